@@ -85,3 +85,17 @@ export function countsStayExactBesideSlowDecider(): Promise<void> {
     deepStrictEqual(new Set(numbers).size, numbers.length, 'a number was given twice');
   });
 }
+
+/** The region's only replica of a counter is very slow. Another region would give out the same numbers. */
+export function countsStayInTheirRegion(): Promise<void> {
+  return onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
+    const options = optionsOf({ isOrderedWithUpdates: true, timeoutMs: 5_000 });
+    const count = (node: string) =>
+      cluster.node(node).service.keyValues.edit('default', 'key', { kind: 'increment', by: 1 }, options);
+    cluster.disk((await count('us-1')).head.receipt.node).slowness = 500;
+    const numbers: unknown[] = [];
+    while (numbers.length < 30)
+      numbers.push(...(await Promise.all(['us-1', 'us-2'].map(count))).map(({ counter }) => counter));
+    deepStrictEqual(new Set(numbers).size, numbers.length, 'a number was given twice');
+  });
+}

@@ -73,8 +73,9 @@ class Doubt {
     if (strikes.length < (isRaised ? STRIKES - 1 : STRIKES)) return;
     if (!isRaised) this.#sinceTick = tick;
     this.lastedTicks = tick - this.#sinceTick;
-    // A part that comes and goes must stay well for clearly longer than it has between its strikes.
-    const longestGap = Math.max(...strikes.map((at, place) => at - (strikes[place - 1] ?? at)));
-    this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * longestGap));
+    // A part that comes and goes must stay well for clearly longer than it has between its strikes. One stray strike shows no such pattern.
+    const gaps = strikes.map((at, place) => at - (strikes[place - 1] ?? at)).sort((one, other) => other - one);
+    const gap = gaps[count === OUTAGE_STRIKES ? 0 : 1] ?? 0;
+    this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * gap));
   }
 }

@@ -23,9 +23,9 @@ export class LinkWatch {
     this.#isNewConnection = true;
   }
 
-  /** The peer has announced that it stops, so the end of its connection is no outage. */
-  onLeaving(): void {
-    this.#wasWorking = false;
+  /** Forgets what has happened since the last tick, as for a peer that has announced its stop. */
+  excuse(): void {
+    [this.#wasWorking, this.#lateMs] = [false, 0];
   }
 
   onRoundTrip(ms: number): void {

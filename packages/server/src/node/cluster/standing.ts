@@ -1,3 +1,4 @@
+import { UNANSWERED_MS } from '../runtime/limits.ts';
 import { type Grade, Grading, SLOW, VERY_SLOW, WELL, worse } from './grade.ts';
 import type { Peer } from './peer.ts';
 
@@ -20,8 +21,10 @@ export class Standing {
   isCommitLate = false;
   /** The grade of most of its links. The cause is then this node's processor or network. */
   links: Grade = WELL;
-  /** When `links` was last worse than `WELL`. */
-  lateAtMs = Number.NEGATIVE_INFINITY;
+  /** Until when others may believe that this node answers late. It is infinite while they are right. */
+  lateUntilMs = Number.NEGATIVE_INFINITY;
+  /** The same for any reason that another node may have to pass over this one. */
+  doubtedUntilMs = Number.NEGATIVE_INFINITY;
 
   get grade(): Grade {
     return worse(this.disk.grade, this.links);
@@ -29,7 +32,7 @@ export class Standing {
 
   /** Called with each tick. Where all stores are equally slow, none is passed over. */
   gradeDisk(commitMs: number | undefined, othersMs: readonly number[]): void {
-    const usualMs = othersMs.toSorted((one, other) => one - other)[(othersMs.length - 1) >> 1];
+    const usualMs = othersMs.toSorted((one, other) => one - other)[othersMs.length >> 1];
     const delayMs = commitMs === undefined || usualMs === undefined ? 0 : commitMs - USUAL_TIMES * usualMs;
     this.isCommitLate = delayMs >= LATE_COMMIT_MS;
     this.disk.onTick(delayMs);
@@ -43,6 +46,10 @@ export class Standing {
       return 2 * shares.reduce((sum, share) => sum + share, 0) > regions.length;
     };
     this.links = isOfMost(SLOW) ? (isOfMost(VERY_SLOW) ? VERY_SLOW : SLOW) : WELL;
-    if (this.links !== WELL) this.lateAtMs = nowMs;
+    const until = (isSo: boolean, ms: number): number =>
+      isSo ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
+    const isDoubted = this.disk.grade !== WELL || peers.some((peer) => linkGradeOf(peer) !== WELL);
+    this.lateUntilMs = until(this.links !== WELL, this.lateUntilMs);
+    this.doubtedUntilMs = until(isDoubted, this.doubtedUntilMs);
   }
 }

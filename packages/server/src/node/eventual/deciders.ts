@@ -1,6 +1,6 @@
 import { namespaceIdOf, type RecordKey, type RegionName } from '@meridian/core/base/ids';
 import { preferenceList, type Replica, shareRegion } from '@meridian/core/cluster/placement/by-distance';
-import { AWAY, WELL, worse } from '../cluster/grade.ts';
+import { AWAY, VERY_SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { compareRegions } from '../routing/by-grade.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -67,17 +67,17 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
       .map(({ store }) => ({ store, distance })),
   );
   const ownGrade = context.store.shared?.isAnswering === false ? AWAY : peers.own.grade;
-  // The clients of a slow node go on reading in its region, so its slowness sends their writes to no other.
-  const farGradeMin = peers.own.grade;
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
     .map(({ store, distance }) => {
       const peer = store === self.store ? undefined : peers.ofStore(store);
-      const grade = peer ? worse(peers.gradeOf(peer), distance > 0 ? farGradeMin : WELL) : ownGrade;
+      const grade = peer ? peers.gradeOf(peer) : ownGrade;
       const isUnfit = peer ? !peer.isFilled || peers.isRetired(peer) : !isFitHere(context);
       return { peer, grade, distance, isUnfit: Number(isUnfit) };
     })
-    .sort((one, other) => compareRegions(one, other) || one.isUnfit - other.isUnfit || one.grade - other.grade)
+    .sort(
+      (one, other) => compareRegions(one, other, VERY_SLOW) || one.isUnfit - other.isUnfit || one.grade - other.grade,
+    )
     .map(({ peer }) => peer);
   const here = ranked.indexOf(undefined);
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };

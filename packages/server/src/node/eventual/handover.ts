@@ -15,7 +15,7 @@ import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/next-record.ts';
 import { type DeciderContext, decidersIn, neighboursOf } from './deciders.ts';
-import { FETCH_MS, hasStoodBack, mayLagNeighbours, mergeFetched, untilNeighboursAreMet } from './neighbours.ts';
+import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet, withoutLate } from './neighbours.ts';
 
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle'>;
 
@@ -136,7 +136,7 @@ export class Handover {
         });
     };
     await untilNeighboursAreMet(this.#context, keys, request);
-    const rivals = this.#neighboursOf(keys).filter((peer) => !hasStoodBack(this.#context, peer));
+    const rivals = withoutLate(this.#context, this.#neighboursOf(keys), keys);
     await mergeFetched(this.#context, await Promise.all(rivals.map(ask)), request);
     return isHeard;
   }

@@ -7,7 +7,7 @@ import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import { AWAY, WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
-import { SILENCE_MS, SUSPECT_MS, UNANSWERED_MS } from '../runtime/limits.ts';
+import { SILENCE_MS, SUSPECT_MS } from '../runtime/limits.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { storeWithin } from '../store/readiness.ts';
@@ -30,7 +30,7 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   if (!hasChoiceOfDecider(context, key)) return false;
   const [first, ...others] = decidersIn(context, key, self.region);
   if (others.length === 0) return false;
-  if (first?.store !== self.store || wasLate(context)) return true;
+  if (first?.store !== self.store || clock.monotonicMs() < peers.own.doubtedUntilMs) return true;
   const nowMs = clock.monotonicMs();
   // Other nodes may go on sending to the neighbour until they have noticed that this one is back.
   const isFresh = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
@@ -38,20 +38,30 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   return !others.every(({ store }) => peers.nodesOf(store).some(isFresh));
 }
 
-/** Whether this node has lately told the others that it answers late. */
-function wasLate({ clock, peers }: Pick<NodeContext, 'clock' | 'peers'>): boolean {
-  return peers.own.links !== WELL || clock.monotonicMs() - peers.own.lateAtMs < UNANSWERED_MS;
-}
-
 /**
- * Whether a decider can do without a neighbour that answers late. Such a neighbour announces all that it decides, and waits for the
- * answers. So it is left out for as long as it announces nothing.
+ * Leaves out the neighbours that answer late, if this store and the others are a majority of the region, and so have every acknowledged
+ * write. A late neighbour announces all that it decides, and waits for the answers. So it is left out only while it announces nothing.
  */
-export function hasStoodBack(context: Pick<NodeContext, 'clock' | 'peers'>, { storeName }: Peer): boolean {
-  const { clock, peers } = context;
-  const isIdle = ({ told, decidingAtMs }: Peer): boolean =>
-    told.links !== WELL && clock.monotonicMs() - decidingAtMs > SUSPECT_MS;
-  return !wasLate(context) && peers.nodesOf(storeName).every(isIdle);
+export function withoutLate(
+  context: Dependencies,
+  neighbours: readonly Peer[],
+  keys: readonly RecordKey[],
+): readonly Peer[] {
+  const { catalog, clock, peers } = context;
+  const nowMs = clock.monotonicMs();
+  const isIdle = ({ told, decidingAtMs, upAtMs }: Peer): boolean =>
+    told.links !== WELL && nowMs - Math.max(decidingAtMs, upAtMs) > SUSPECT_MS;
+  const rest = neighbours.filter(({ storeName }) => !peers.nodesOf(storeName).every(isIdle));
+  if (rest.length === neighbours.length || nowMs < peers.own.lateUntilMs || catalog.layout.isChanging)
+    return neighbours;
+  const hasMajority = (key: RecordKey): boolean => {
+    const all = neighboursOf(context, key);
+    const asked = all.filter(({ store }) =>
+      rest.some((peer) => peer.storeName === store && peer.isFilled && peer.isServing),
+    );
+    return asked.length + 1 >= quorumOf(all.length + 1);
+  };
+  return keys.every(hasMajority) ? rest : neighbours;
 }
 
 /** A node that has just started can be asked to decide before it has met its neighbours. It gives them a moment. */
@@ -110,16 +120,13 @@ export async function mergeFetched(
 
 /** Resolves with the first `needed` answers, or with fewer once all have answered or failed. */
 export function fetchFrom(
-  context: Pick<NodeContext, 'calls' | 'clock' | 'peers'>,
+  { calls, peers }: Pick<NodeContext, 'calls' | 'peers'>,
   neighbours: readonly Peer[],
   needed: number,
   keys: readonly RecordKey[],
   { requestId, deadline }: Pick<RunningRequest, 'requestId' | 'deadline'>,
 ): Promise<readonly RowEntries[]> {
-  const { calls, peers } = context;
-  const asked = neighbours.filter(
-    (peer) => peer.isFilled && peers.gradeOf(peer) !== AWAY && !hasStoodBack(context, peer),
-  );
+  const asked = neighbours.filter((peer) => peer.isFilled && peers.gradeOf(peer) !== AWAY);
   const timeoutMs = Math.ceil(Math.min(FETCH_MS, deadline.leftMs / 4));
   const answers: RowEntries[] = [];
   return new Promise((resolve) => {

@@ -4,6 +4,7 @@ import { compareKeys, type RecordKey, type RegionName, type StoreId, type StoreN
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import { ALL_WELL } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 import { bytesOf } from '../strong/registers/known-values.ts';
 
@@ -38,13 +39,16 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
   if (replicas.length < 2 || catalog.layout.isChanging) return undefined;
   const isFilled = (store: StoreName): boolean =>
     store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isFilled === true;
+  // Only what a store says of itself is known at both ends.
+  const gradeOf = (store: StoreName): number => {
+    const { disk, links } = peers.ofStore(store)?.told ?? ALL_WELL;
+    return store === self.store ? peers.own.grade : Math.max(disk, links);
+  };
   return replicas
     .map(({ store }) => store)
     .filter((store) => store === self.store || peers.isStoreServing(store))
     .sort(
       (one, other) =>
-        Number(isFilled(other)) - Number(isFilled(one)) ||
-        peers.gradeOfStore(one) - peers.gradeOfStore(other) ||
-        compareKeys(one, other),
+        Number(isFilled(other)) - Number(isFilled(one)) || gradeOf(one) - gradeOf(other) || compareKeys(one, other),
     )[0];
 }

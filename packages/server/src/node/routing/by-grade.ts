@@ -1,6 +1,7 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { preferenceList, type Replica } from '@meridian/core/cluster/placement/by-distance';
-import { type Grade, SLOW, WELL } from '../cluster/grade.ts';
+import { type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
+import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
 /** A replica, and the place of its region among those of the key, from the nearest. */
@@ -9,19 +10,25 @@ interface Choice {
   readonly distance: number;
 }
 
-/**
- * Orders the replicas of an eventual key by their regions. A slow one keeps its region's place unless it is very slow, because another
- * region may lack its latest writes.
- */
-export function compareRegions(one: Choice, other: Choice): number {
-  return Math.max(SLOW, one.grade) - Math.max(SLOW, other.grade) || one.distance - other.distance;
+/** The nearest region keeps its place while its replica has no worse grade than `borne`. */
+export function compareRegions(one: Choice, other: Choice, borne: Grade): number {
+  return Math.max(borne, one.grade) - Math.max(borne, other.grade) || one.distance - other.distance;
 }
 
-/** The replicas of a key, the best first. With `areAlike`, any of them gives the same answer, as for a request that needs a majority. */
+/**
+ * The worst grade that a request bears before it goes to another region, which may lack the latest writes of an eventual key. That does not
+ * matter to one that asks a majority. But a counter would give a number twice there, so what needs the decider stays while it can.
+ */
+export function gradeBorneBy({ level, isOrderedWithUpdates, refusesOverlap }: RequestOptions): Grade {
+  if (isOrderedWithUpdates || refusesOverlap) return VERY_SLOW;
+  return level === 'quorum' || level === 'strong' ? WELL : SLOW;
+}
+
+/** The replicas of a key, the best first. A node whose own links are bad gains nothing by leaving its region. */
 export function replicasByGrade(
   { catalog, peers, self }: Pick<NodeContext, 'catalog' | 'peers' | 'self'>,
   key: RecordKey,
-  areAlike: boolean,
+  borne: Grade,
 ): readonly Replica[] {
   const replicas = preferenceList(catalog.replicas(key), self, (region) => peers.rttMs(region));
   const gradeOf = ({ store }: Replica): Grade => {
@@ -36,6 +43,9 @@ export function replicasByGrade(
       grade: gradeOf(replica),
       distance: replicas.findIndex(({ region }) => region === replica.region),
     }))
-    .sort((one, other) => (areAlike ? 0 : compareRegions(one, other)) || one.grade - other.grade)
+    .sort(
+      (one, other) =>
+        compareRegions(one, other, peers.own.links === WELL ? borne : VERY_SLOW) || one.grade - other.grade,
+    )
     .map(({ replica }) => replica);
 }

@@ -3,13 +3,14 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import type { Shape } from '@meridian/core/base/shape';
 import type { Call } from '@meridian/core/protocol/calls';
 import { CallFailed } from '../cluster/calls.ts';
+import { type Grade, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { noReplicaReached, outcomeUnknown } from '../runtime/errors.ts';
 import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
-import { replicasByGrade } from './by-grade.ts';
+import { gradeBorneBy, replicasByGrade } from './by-grade.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
 
@@ -48,7 +49,7 @@ export async function forwardRead<Result>(
   request: RunningRequest,
 ): Promise<Forwarded<Result>> {
   let refusal: unknown;
-  const attempts = [...targetsOf(context, key, request.level)].map((peer) => ({
+  const attempts = [...targetsOf(context, key, WELL)].map((peer) => ({
     patienceMs: forwardPatienceFor(peer),
     run: async () => {
       try {
@@ -78,7 +79,7 @@ export async function forwardWrite<Result>(
   key: RecordKey,
   request: RunningRequest,
   ask: (peer: Peer) => Promise<Result>,
-  targets: Iterable<Peer> = targetsOf(context, key, request.level),
+  targets: Iterable<Peer> = targetsOf(context, key, gradeBorneBy(request)),
 ): Promise<Forwarded<Result>> {
   const { catalog, metrics } = context;
   metrics.writesPassedOn += 1;
@@ -100,9 +101,9 @@ export async function forwardWrite<Result>(
 }
 
 /** Yields one node for each replica, the best first. Whether a replica can serve is checked only when the caller asks for the next one. */
-export function* targetsOf(context: Dependencies, key: RecordKey, level?: RunningRequest['level']): Generator<Peer> {
+export function* targetsOf(context: Dependencies, key: RecordKey, borne: Grade = VERY_SLOW): Generator<Peer> {
   const { peers } = context;
-  const replicas = replicasByGrade(context, key, level === 'quorum' || level === 'strong');
+  const replicas = replicasByGrade(context, key, borne);
   for (const { store } of replicas)
     if (peers.isStoreServing(store, replicas.length === 1)) yield peers.ofStore(store) as Peer;
 }

@@ -2,6 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { READ, type ReadResult, readResult } from '@meridian/core/protocol/calls';
 import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import { type Grade, SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { HEDGE_MS } from '../runtime/limits.ts';
@@ -13,9 +14,9 @@ import { replicasByGrade } from './by-grade.ts';
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'self' | 'sharedCalls'>;
 
 /** One node for each other live replica, the best first. Stores that are being bootstrapped come last, as they may lack the key. */
-export function liveReplicas(context: Dependencies, key: RecordKey): Peer[] {
+export function liveReplicas(context: Dependencies, key: RecordKey, borne: Grade = SLOW): Peer[] {
   const { peers, self } = context;
-  return replicasByGrade(context, key, false)
+  return replicasByGrade(context, key, borne)
     .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
     .map(({ store }) => peers.ofStore(store) as Peer)
     .sort((a, b) => Number(b.isFilled) - Number(a.isFilled));

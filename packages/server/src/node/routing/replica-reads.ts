@@ -9,6 +9,7 @@ import { noneInTime, noReplicaReached, storeTooSlow } from '../runtime/errors.ts
 import { type Attempt, firstSuccess } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
+import { gradeBorneBy } from './by-grade.ts';
 import type { ReadOutcome } from './outcomes.ts';
 import { hopTo, liveReplicas, patienceFor, readFromPeer } from './peer-reads.ts';
 
@@ -108,7 +109,7 @@ export function hedged<Answer>(
 }
 
 function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly Attempt<ReadOutcome>[] {
-  return liveReplicas(context, read.key).map((peer) => attemptAt(context, peer, read));
+  return liveReplicas(context, read.key, gradeBorneBy(read.request)).map((peer) => attemptAt(context, peer, read));
 }
 
 /** One attempt of a hedged read, at `peer`. */

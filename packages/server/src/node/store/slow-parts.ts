@@ -14,20 +14,19 @@ const TOLD_FROM_MS = 5;
 export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log'>): void {
   const { clock, links, localStore, log, peers } = context;
   const [all, before] = [[...peers.all()], peers.own.grade];
+  const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
+  // Nodes of earlier releases heed no grades, so they would choose other deciders and meeting nodes.
+  const isHeeded = all.every(({ protocol = GRADES_SINCE }) => protocol >= GRADES_SINCE);
   for (const peer of all) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
-    if (peer.isLeaving) peer.link.onLeaving();
-    peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
+    if (peer.isLeaving || !isHeeded) peer.link.excuse();
+    peer.link.onTick(isWorking, isHeeded && isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
   }
+  const othersMs = peers
+    .otherStores()
+    .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.told.commitMs ?? []);
+  peers.own.gradeDisk(isHeeded ? commitMs : undefined, othersMs);
   peers.own.gradeLinks(all, clock.monotonicMs());
-  const others = all.filter(
-    (peer) => peers.isLive(peer) && !peers.sharesStore(peer) && (peer.protocol ?? 0) >= GRADES_SINCE,
-  );
-  const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
-  peers.own.gradeDisk(
-    commitMs,
-    others.map(({ told }) => told.commitMs),
-  );
   if ((before === WELL) === (peers.own.grade === WELL)) return;
   if (before !== WELL) log.info({}, 'this node is no longer slow');
   else
@@ -53,6 +52,9 @@ export function slowParts({ peers }: Pick<Dependencies, 'peers'>): {
   links: readonly NodeName[];
 } {
   const { disk, links } = peers.own;
+  const [only] = peers.count === 1 ? peers.all() : [];
+  // Two nodes cannot tell which of them is to blame.
+  if (only) return { disk: disk.isLasting, node: false, links: only.link.grading.isLasting ? [only.node] : [] };
   const isNamed = (peer: Peer): boolean =>
     peer.link.grading.isLasting && peer.told.links === WELL && peers.isLive(peer);
   return {

@@ -152,7 +152,7 @@ export class Views {
     const idOf = new Map(usable.map((id) => [storeNameOf(id), id]));
     const side = this.#servingSide();
     const grades = new Map([...idOf.keys()].map((name) => [name, this.#gradeOf(name)]));
-    for (const gradeMax of [SLOW, VERY_SLOW]) {
+    for (const gradeMax of peers.own.links === WELL ? [SLOW, VERY_SLOW] : [VERY_SLOW]) {
       for (const region of holding.toSorted((one, other) => distance(one) - distance(other))) {
         const assigned: StoreId[] = [];
         while (assigned.length < PARTITIONS) {

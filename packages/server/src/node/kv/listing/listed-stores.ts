@@ -49,7 +49,12 @@ export function storesToAsk(
   const nearestFirst = [...holders].sort((a, b) => distance(a.name) - distance(b.name));
   // Prefer stores that are not very slow, then those whose database answers, then any bootstrapped stores. The last resort is a store that
   // is still being bootstrapped, although it lacks some keys.
-  for (const tests of [[hasGrade(WELL), hasGrade(SLOW)], [isWell], [isBootstrapped], [() => true]]) {
+  for (const tests of [
+    [hasGrade(WELL), peers.own.links === WELL ? hasGrade(SLOW) : isWell],
+    [isWell],
+    [isBootstrapped],
+    [() => true],
+  ]) {
     for (const region of nearestFirst) {
       const live = tests
         .map((isEnough) => region.stores.map(({ name }) => name).filter((store) => isLive(store) && isEnough(store)))
