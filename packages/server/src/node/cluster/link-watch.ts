@@ -18,6 +18,11 @@ export class LinkWatch {
     this.#isFar = isFar;
   }
 
+  /** Of the latest round trips. */
+  get shortestMs(): number {
+    return Math.min(...this.#roundTripsMs);
+  }
+
   onUp(): void {
     this.#roundTripsMs = [];
     this.#isNewConnection = true;
@@ -30,7 +35,7 @@ export class LinkWatch {
 
   onRoundTrip(ms: number): void {
     if (this.#roundTripsMs.push(ms) > ROUND_TRIPS_KEPT) this.#roundTripsMs.shift();
-    this.#lateMs = Math.max(this.#lateMs, ms - (this.#isFar ? Math.min(...this.#roundTripsMs) : 0));
+    this.#lateMs = Math.max(this.#lateMs, ms - (this.#isFar ? this.shortestMs : 0));
   }
 
   onTick(isWorking: boolean, isBulkStuck: boolean): void {

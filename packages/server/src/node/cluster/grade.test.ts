@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { Grading } from './grade.ts';
+
+const DELAYS_MS: Record<string, number> = { s: 100, S: 300 };
+
+/** Each character is a tick: `s` a small delay, `S` a large one, `x` an outage. The result has the grade after each. */
+function gradesOf(ticks: string): string {
+  const grading = new Grading(100);
+  const grades = ticks.split('').map((tick) => {
+    grading.onTick(DELAYS_MS[tick] ?? 0, tick === 'x');
+    return grading.grade;
+  });
+  return grades.join('');
+}
+
+it.each([
+  ['a hiccup raises no doubt', 'SSS...', '000000'],
+  ['nor does one outage', 'x..S..', '000000'],
+  ['trust comes back after a stable period', 'sssss......', '00011111100'],
+  ['a stray strike does not prolong that', 's.......sss......', '00000000001111100'],
+  ['a link that flaps gets no trust in between', 'x....x....x....', '000002222222222'],
+])('%s', (_title, ticks, grades) => {
+  expect(gradesOf(ticks)).toBe(grades);
+});
