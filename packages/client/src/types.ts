@@ -253,6 +253,8 @@ export interface BatchResult extends Partial<Entry> {
   readonly status: number;
   readonly code?: string;
   readonly detail?: string;
+  /** Tells failures of one `code` apart, as `expired` does for an `expiresAt` that has passed. */
+  readonly reason?: string;
 }
 
 export interface NamespaceSettings {

@@ -11,33 +11,48 @@ export interface ClusterStatus {
   readonly backups?: BackupStatus;
 }
 
-/** What needs attention, a sentence for each. The console shows them too. */
-export function attentionLines({ health, regions }: ClusterStatus, nowMs: number, style: Style): string[] {
+interface Concern {
+  /** A `failure` fails `meridian status --check` and `meridian doctor`. */
+  readonly severity: 'failure' | 'warning';
+  readonly text: string;
+}
+
+function concern(severity: Concern['severity'], text: string): Concern {
+  return { severity, text };
+}
+
+/** The concerns as the command line and the console show them. */
+export function attentionLines(status: ClusterStatus, nowMs: number, style: Style): string[] {
+  return concernsOf(status, nowMs).map(({ severity, text }) => style(severity === 'failure' ? 'red' : 'yellow', text));
+}
+
+/** What needs attention, a sentence for each. */
+export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
   return [
-    ...problemLines({ health, regions }, style),
-    ...splitLines(regions, style),
-    ...linkLines(regions, style),
-    ...upgradeLines(health, style),
-    ...layoutLines(health, style),
-    ...removalLines({ health, regions }, nowMs, style),
-    ...quotaLines(health, style),
-    ...precautionLines(health, nowMs, style),
+    ...problemConcerns({ health, regions }),
+    ...splitConcerns(regions),
+    ...linkConcerns(regions),
+    ...upgradeConcerns(health),
+    ...layoutConcerns(health),
+    ...removalConcerns({ health, regions }, nowMs),
+    ...quotaConcerns(health),
+    ...precautionConcerns(health, nowMs),
   ];
 }
 
-function problemLines({ health, regions }: ClusterStatus, style: Style): string[] {
+function problemConcerns({ health, regions }: ClusterStatus): Concern[] {
   const nodes = regions.flatMap((region) => region.nodes);
   // A node that is not in the layout is in no region either.
   const lines = nodes.some(({ name }) => name === health.node)
     ? []
     : (health.problems ?? []).map((problem) => `${health.node}: ${problem}`);
   return [...lines, ...nodes.flatMap((node) => problemsOf(node).map((problem) => `${node.name}: ${problem}`))].map(
-    (line) => style('red', line),
+    (line) => concern('failure', line),
   );
 }
 
 /** Two regions may have lost each other while the node that was asked reaches both. */
-function splitLines(regions: readonly RegionStatus[], style: Style): string[] {
+function splitConcerns(regions: readonly RegionStatus[]): Concern[] {
   const answering = regions.filter(({ reachable }) => reachable);
   const misses = ({ nodes }: RegionStatus, other: RegionStatus): boolean =>
     nodes.every(
@@ -47,7 +62,7 @@ function splitLines(regions: readonly RegionStatus[], style: Style): string[] {
     answering
       .slice(at + 1)
       .filter((other) => misses(one, other) && misses(other, one))
-      .map((other) => style('red', `${one.name} and ${other.name} cannot reach each other`)),
+      .map((other) => concern('failure', `${one.name} and ${other.name} cannot reach each other`)),
   );
 }
 
@@ -55,7 +70,7 @@ function splitLines(regions: readonly RegionStatus[], style: Style): string[] {
 const FULL_LINK_SECONDS_MAX = 15 * 60;
 
 /** Both ends report a detour, and only the sender a full link. Nodes of 0.4.0 report neither. */
-function linkLines(regions: readonly RegionStatus[], style: Style): string[] {
+function linkConcerns(regions: readonly RegionStatus[]): Concern[] {
   const regionOf = new Map(regions.flatMap(({ name, nodes }) => nodes.map((node) => [node.name, name])));
   const detours = new Map<string, string>();
   const fullSeconds = new Map<string, number>();
@@ -68,43 +83,43 @@ function linkLines(regions: readonly RegionStatus[], style: Style): string[] {
     }
   return [
     ...[...detours].map(([pair, via]) =>
-      style('red', `the link between ${pair} is down, and ${via} carries its traffic`),
+      concern('failure', `the link between ${pair} is down, and ${via} carries its traffic`),
     ),
     ...[...fullSeconds].map(([way, seconds]) =>
-      style(
-        seconds >= FULL_LINK_SECONDS_MAX ? 'red' : 'yellow',
+      concern(
+        seconds >= FULL_LINK_SECONDS_MAX ? 'failure' : 'warning',
         `the link from ${way} has been full for ${durationText(seconds * 1_000)}`,
       ),
     ),
   ];
 }
 
-function upgradeLines({ upgrade, version }: Health, style: Style): string[] {
+function upgradeConcerns({ upgrade, version }: Health): Concern[] {
   if (!upgrade || upgrade.isFinished) return [];
   const text =
     upgrade.waitingFor.length > 0
       ? `upgrade to ${version}: ${upgrade.waitingFor.join(', ')} cannot be reached or runs an earlier version`
       : `all nodes run ${version}; finish the upgrade with "meridian upgrade finish", or go back`;
-  return [style('yellow', text)];
+  return [concern('warning', text)];
 }
 
-function layoutLines(health: Health, style: Style): string[] {
+function layoutConcerns(health: Health): Concern[] {
   if (!health.layout) return [];
   const { differingNodes, retired } = health.layout;
   const change = healthChangeText(health);
   return [
-    ...(change ? [style('yellow', `the layout is changing, ${change}`)] : []),
+    ...(change ? [concern('warning', `the layout is changing, ${change}`)] : []),
     ...(differingNodes.length > 0
-      ? [style('red', `the cluster file of ${differingNodes.join(', ')} has other stores than the agreed layout`)]
+      ? [concern('failure', `the cluster file of ${differingNodes.join(', ')} has other stores than the agreed layout`)]
       : []),
-    ...(retired.length > 0 ? [style('yellow', `retired: ${retired.join(', ')}`)] : []),
+    ...(retired.length > 0 ? [concern('warning', `retired: ${retired.join(', ')}`)] : []),
   ];
 }
 
 /** Every deleted key waits for some seconds. */
 const WAIT_WORTH_A_LINE_MS = 120_000;
 
-function removalLines({ health, regions }: ClusterStatus, nowMs: number, style: Style): string[] {
+function removalConcerns({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
   const { removal, node } = health;
   const isReachable = (store: string) =>
     regions.some(({ nodes }) => nodes.some((one) => one.store === store && one.reachable));
@@ -113,30 +128,26 @@ function removalLines({ health, regions }: ClusterStatus, nowMs: number, style: 
     const advice = isReachable(store) ? '' : `; if it is lost: meridian layout retire ${store}`;
     const what = `${countText(keys)} deleted or expired keys (${bytesText(bytes)})`;
     const text = `${node} keeps ${what} until ${store} has seen them, for ${durationText(nowMs - sinceMs)}${advice}`;
-    return style('yellow', text);
+    return concern('warning', text);
   });
 }
 
-function quotaLines({ nearQuota }: Health, style: Style): string[] {
+function quotaConcerns({ nearQuota }: Health): Concern[] {
   return nearQuota.map(({ name, bytes, quotaBytes }) => {
     const percent = Math.floor((100 * bytes) / quotaBytes);
     const text = `the namespace ${name} uses ${percent}% of its quota (${bytesText(bytes)} of ${bytesText(quotaBytes)})`;
-    return style(percent >= 100 ? 'red' : 'yellow', text);
+    return concern(percent >= 100 ? 'failure' : 'warning', text);
   });
 }
 
-function precautionLines(
-  { node, hasUnencryptedLinks, endingTokens = [] }: Health,
-  nowMs: number,
-  style: Style,
-): string[] {
+function precautionConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: Health, nowMs: number): Concern[] {
   const links = `${node} may send data to other nodes unencrypted: start all with --peer-tls require`;
   return [
     ...(hasUnencryptedLinks ? [links] : []),
     ...endingTokens.map(
       ({ name, expiresAtMs }) => `the token ${name} ends in ${durationText(Math.max(0, expiresAtMs - nowMs))}`,
     ),
-  ].map((line) => style('yellow', line));
+  ].map((line) => concern('warning', line));
 }
 
 export function accessLines({ access }: Health, style: Style): string[] {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
-import { attentionLines, type ClusterStatus, isWell } from '@meridian/client/reports/attention';
+import { type ClusterStatus, concernsOf, isWell } from '@meridian/client/reports/attention';
 import { type ClientFlags, withClient } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -30,11 +30,10 @@ export async function status(flags: StatusFlags, dependencies: Dependencies): Pr
   });
 }
 
-/** Whether nothing in the status is red. */
 function isClusterWell(seen: ClusterStatus): boolean {
-  const colours = attentionLines(seen, Date.now(), (look) => String(look));
+  const hasFailure = concernsOf(seen, Date.now()).some(({ severity }) => severity === 'failure');
   const isWhole = seen.regions.every(({ nodes }) => nodes.every(isWell));
-  return seen.health.status === 'ok' && isWhole && !colours.includes('red');
+  return seen.health.status === 'ok' && isWhole && !hasFailure;
 }
 
 async function readStatus(client: MeridianClient): Promise<ClusterStatus> {

@@ -1,4 +1,4 @@
-import { attentionLines, type ClusterStatus } from '@meridian/client/reports/attention';
+import { type ClusterStatus, concernsOf } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText } from '@meridian/client/reports/figures';
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 
@@ -66,11 +66,8 @@ function nodeFindings(seen: Examination): readonly Found[] {
   const silent = nodes.filter(({ failure }) => failure !== undefined);
   // These two have checks of their own.
   const status = { ...seen, health: { ...health, hasUnencryptedLinks: false, endingTokens: [] } };
-  const noted = attentionLines(status, nowMs, (look, text) => `${look} ${text}`).map((line) =>
-    (line.startsWith('red') ? wrong : advice)(
-      line.slice(line.indexOf(' ') + 1),
-      'See "meridian status --nodes", and the logs of the nodes.',
-    ),
+  const noted = concernsOf(status, nowMs).map(({ severity, text }) =>
+    (severity === 'failure' ? wrong : advice)(text, 'See "meridian status --nodes", and the logs of the nodes.'),
   );
   const old = nodes.filter(({ failure, machine }) => failure === undefined && !machine);
   return orElse(

@@ -8,6 +8,7 @@ export interface FailedRow {
   readonly row: PlacedRow;
   readonly code: string;
   readonly detail: string;
+  readonly reason?: string | undefined;
   /** Whether the row itself is valid, so that a later import can write it. */
   readonly isTemporary: boolean;
 }
@@ -74,8 +75,9 @@ export async function sendChunk(
   }
 }
 
-/** The node decides that, because the clock of this machine may be wrong. Its refusal has no code of its own. */
-function hasExpired({ code, detail }: FailedRow): boolean {
+/** The node decides that, because the clock of this machine may be wrong. Nodes up to 0.5.0 give no `reason`. */
+function hasExpired({ code, detail, reason }: FailedRow): boolean {
+  if (reason !== undefined) return reason === 'expired';
   return code === 'INVALID_BODY' && detail.startsWith('The time in "expiresAt" has passed');
 }
 
@@ -98,8 +100,8 @@ async function attemptRows(client: MeridianClient, rows: readonly PlacedRow[]): 
       'The answer has another number of results than the batch has operations.',
     );
   const bad = rows.flatMap((row, at) => {
-    const { status = 500, code = `HTTP_${status}`, detail = 'The node gave no reason.' } = results[at] ?? {};
-    return status < 400 ? [] : [{ row, code, detail, isTemporary: isWorthRetrying(status, code) }];
+    const { status = 500, code = `HTTP_${status}`, detail = 'The node gave no reason.', reason } = results[at] ?? {};
+    return status < 400 ? [] : [{ row, code, detail, reason, isTemporary: isWorthRetrying(status, code) }];
   });
   return {
     replaced: results.filter(({ status }) => status === 200).length,

@@ -39,6 +39,8 @@ export function refusalIfExpired({ expiresAtMs }: PutValue, clock: WallClock): M
   if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) return undefined;
   return new MeridianError(
     'INVALID_BODY',
+    // Clients up to 0.5.0 know this refusal by its first words, so those must stay.
     'The time in "expiresAt" has passed, so the value would expire at once. Nothing was written. Send a "ttl" to give it a new lifetime.',
+    { reason: 'expired' },
   );
 }
