@@ -87,8 +87,7 @@ describe('the packages, installed outside of the checkout', () => {
       const nodes = expect.stringMatching(/^http:/) as string;
       expect(await printed('client')).toEqual(['3', 'cart:7', '2 7.9', nodes, "{ name: 'Ada' }", '']);
       expect(await printed('recipes')).toEqual([
-        '1',
-        "{ items: { tea: 1 }, coupon: 'SPRING' }",
+        '{ items: { tea: 2 } }',
         "{ user: 'ada', theme: 'dark' }",
         'undefined',
         'true',

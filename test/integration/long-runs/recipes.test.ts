@@ -1,0 +1,191 @@
+import { readFileSync } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
+import { join } from 'node:path';
+import { compileFunction } from 'node:vm';
+import { MeridianRequestError } from '@meridian/client/errors';
+import { startCluster } from '@meridian/server/testing/index';
+import type { TestCluster } from '@meridian/server/testing/types';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../../support/eventually.ts';
+import { ROOT } from '../../support/installed-packages.ts';
+
+/** The functions of the page. */
+interface Recipes {
+  addItem(cart: string, item: string, count: number): Promise<void>;
+  setCount(cart: string, item: string, count: number): Promise<void>;
+  logIn(user: string): Promise<string>;
+  sessionOf(id: string): Promise<unknown>;
+  isAllowed(client: string, perMinute: number): Promise<boolean>;
+  take(item: string, count: number, order: string): Promise<boolean>;
+  transfer(from: string, to: string, amount: number, id: string): Promise<boolean>;
+  setName(userId: string, name: string): Promise<boolean>;
+  order(customer: string, items: string[]): Promise<void>;
+  lead(work: (fence: number, signal: AbortSignal) => Promise<void>): Promise<void>;
+}
+
+const PAGE = readFileSync(join(ROOT, 'docs/guide/recipes.md'), 'utf8');
+const DECLARATIONS = /^const [A-Z_]+ = .*?$|^(?:async )?function (\w+).*?^\}$/gms;
+const SIX_DAYS_MS = 6 * 86_400_000;
+
+/** All calls of the recipes happen in the same millisecond. */
+class StoppedDate extends Date {
+  static override now = (): number => 0;
+
+  constructor() {
+    super(0);
+  }
+}
+
+/** The application of one region, with the functions as the page prints them. */
+function applicationIn(region: string) {
+  const found = [...PAGE.matchAll(DECLARATIONS)];
+  const source = stripTypeScriptTypes(found.map(([text]) => text).join('\n'));
+  const clients = { nearby: cluster.client(region), exact: cluster.client(region, { namespace: 'exact' }) };
+  const given = { ...clients, MeridianRequestError, Date: StoppedDate };
+  const load = compileFunction(
+    `${source}\nreturn { ${found.flatMap(([, name]) => name ?? []).join()} };`,
+    Object.keys(given),
+  );
+  return { region, ...clients, ...(load(...Object.values(given)) as Recipes) };
+}
+
+type Application = ReturnType<typeof applicationIn>;
+let cluster: TestCluster;
+let us: Application;
+let eu: Application;
+let ap: Application;
+
+beforeAll(async () => {
+  cluster = await startCluster({ regions: ['us', 'eu', 'ap'], namespaces: { exact: { mode: 'strong' } }, rttMs: 20 });
+  [us, eu, ap] = [applicationIn('us'), applicationIn('eu'), applicationIn('ap')];
+});
+afterAll(() => cluster.stop());
+
+const everywhere = <Result>(act: (application: Application) => Promise<Result>) => Promise.all([us, eu, ap].map(act));
+const successes = async (act: (application: Application) => Promise<boolean>) =>
+  (await everywhere(act)).filter(Boolean).length;
+
+async function expectEverywhere(key: string, value: unknown): Promise<void> {
+  await expect
+    .poll(() => everywhere(async ({ nearby }) => (await nearby.get(key))?.value), { message: key })
+    .toEqual([value, value, value]);
+}
+
+/** What `ap` does in `race` is concurrent with what the others do. */
+async function inSplit(race: () => Promise<unknown>): Promise<void> {
+  await cluster.settle();
+  await cluster.split('ap');
+  await race().finally(() => cluster.heal());
+}
+
+/** By the heading of the recipe. Those that need all regions come before the first split. */
+const RACES: Readonly<Record<string, () => Promise<void>>> = {
+  'A stock that cannot fall below zero': async () => {
+    await us.exact.put('stock:lamp', 5);
+    expect(await successes((one) => one.take('lamp', 2, 'the same order'))).toBe(3);
+    expect(await successes((one) => one.take('lamp', 2, one.region))).toBe(1);
+    expect((await eu.exact.get('stock:lamp'))?.value).toBe(1);
+  },
+  'A transfer': async () => {
+    await us.exact.put('balance:ada', 100);
+    expect(await successes((one) => one.transfer('ada', 'bob', 10, 'the same transfer'))).toBe(3);
+    expect(await successes((one) => one.transfer('ada', 'bob', 70, one.region))).toBe(1);
+    await Promise.all([us.transfer('ada', 'bob', 5, 'there'), ap.transfer('bob', 'ada', 7, 'back')]);
+    expect(await eu.exact.transaction((tx) => tx.getMany(['balance:ada', 'balance:bob']), { readOnly: true })).toEqual([
+      22, 78,
+    ]);
+  },
+  'A user with a unique name': async () => {
+    expect(await successes((one) => one.setName(one.region, 'ada'))).toBe(1);
+    expect(await successes((one) => one.setName('bob', `bob-${one.region}`))).toBe(3);
+    const { items } = await us.exact.listPage({ prefix: 'name:bob' });
+    const user = await us.exact.get<{ name: string }>('user:bob');
+    expect(items.map(({ key }) => key)).toEqual([`name:${user?.value.name}`]);
+  },
+  'A unique number': async () => {
+    expect(new Set(await everywhere(({ exact }) => exact.increment('last-invoice'))).size).toBe(3);
+  },
+  'Orders, the newest first': async () => {
+    await everywhere((one) => Promise.all([one.order('ada', ['lamp']), one.order('ada', ['bulb'])]));
+    await expect.poll(async () => (await eu.nearby.listPage({ prefix: 'orders/ada/' })).items).toHaveLength(6);
+  },
+  'A leader': async () => {
+    const first = Promise.withResolvers<{ fence: number; signal: AbortSignal }>();
+    // Its work never ends, like that of a process that hangs.
+    void ap.lead((fence, signal) => new Promise(() => first.resolve({ fence, signal })));
+    const old = await first.promise;
+    const steps: unknown[] = [];
+    const work = async (fence: number): Promise<void> => {
+      steps.push({ hasOldStopped: old.signal.aborted, isFenced: fence > old.fence });
+      await us.nearby.put('work', fence);
+      steps.push('done');
+    };
+    await inSplit(() => Promise.all([us.lead(work), eu.lead(work)]));
+    const term = [{ hasOldStopped: true, isFenced: true }, 'done'];
+    expect(steps).toEqual([...term, ...term]);
+  },
+  'A cart': async () => {
+    const carts = {
+      old: { tea: 1, jam: 1 },
+      filled: { tea: 4 },
+      emptied: { tea: 1 },
+      raced: { tea: 2 },
+      bought: { jam: 1 },
+    };
+    for (const cart of Object.keys(carts)) {
+      await us.addItem(cart, 'tea', 1);
+      // The week is nearly over.
+      await us.nearby.touch(cart, 3_600);
+    }
+    await us.addItem('old', 'jam', 1);
+    await inSplit(async () => {
+      await everywhere((one) => one.addItem('filled', 'tea', 1));
+      await everywhere((one) => one.setCount('emptied', 'tea', 0));
+      await Promise.all([us.setCount('raced', 'tea', 0), ap.addItem('raced', 'tea', 2)]);
+      await Promise.all([us.nearby.delete('bought'), ap.addItem('bought', 'jam', 1)]);
+    });
+    await us.addItem('emptied', 'tea', 1);
+    for (const [cart, items] of Object.entries(carts)) {
+      await expectEverywhere(cart, { items });
+      expect(Date.parse((await eu.nearby.get(cart))?.expiresAt ?? '') - Date.now(), cart).toBeGreaterThan(SIX_DAYS_MS);
+    }
+  },
+  'A session store': async () => {
+    const [ended, used] = [await us.logIn('ada'), await us.logIn('bob')];
+    await inSplit(async () => {
+      await us.nearby.delete(`session:${ended}`);
+      await ap.sessionOf(ended);
+      await ap.nearby.merge(`session:${ended}`, { theme: 'dark' });
+      await ap.sessionOf(used);
+      await us.nearby.touch(`session:${used}`, 1);
+      await eventually(async () => !(await us.nearby.get(`session:${used}`)), { what: 'the end of the session' });
+    });
+    await expectEverywhere(`session:${ended}`, undefined);
+    await expectEverywhere(`session:${used}`, { user: 'bob' });
+  },
+  'A rate limiter': async () => {
+    await inSplit(async () => {
+      for (const one of [us, ap]) expect(await successes(() => one.isAllowed('ada', 2))).toBe(2);
+    });
+    await expectEverywhere('rate:ada:0', 6);
+    expect(await eu.isAllowed('ada', 6)).toBe(false);
+  },
+  'Feature flags': async () => {
+    await ap.nearby.put('flag/new', true);
+    const flags = await ap.nearby.mirror<boolean>('flag/');
+    onTestFinished(() => flags.close());
+    await inSplit(async () => {
+      await us.nearby.put('flag/new', false);
+      expect(flags.get('flag/new')).toBe(true);
+    });
+    await expect.poll(() => flags.get('flag/new')).toBe(false);
+  },
+};
+
+describe('the recipes of the guide', () => {
+  it('all have their races here', () => {
+    expect(new Set(Object.keys(RACES))).toEqual(new Set(PAGE.match(/(?<=^## ).*/gm)));
+  });
+
+  it.each(Object.entries(RACES))('keep their promises in races: %s', (_heading, race) => race());
+});
