@@ -36,6 +36,11 @@ export function valueHeadOf(answer: HttpAnswer): ValueHead {
   return { context: '', etag: '""', ...headOf(answer) };
 }
 
+/** `false` also if a proxy has removed the tag, which alone shows the mode. */
+export function isOfEventualNamespace({ etag = '""', version }: AnswerHead): boolean {
+  return etag !== '""' && version === undefined;
+}
+
 /** Tags of strong namespaces are `"v<version>.<generation of the namespace>"`. */
 function versionOf(etag: string | undefined): number | undefined {
   const version = /"v(\d+)\./.exec(etag ?? '')?.[1];

@@ -1,7 +1,8 @@
 import { BoundedMap } from '../../core/src/base/bounded-map.ts';
 import { essenceOf, JSON_MEDIA } from '../../core/src/base/media-types.ts';
 import * as Accepted from './accepted-options.ts';
-import { ensureSuccess, headOf, unlessNotFound, valueHeadOf } from './answers.ts';
+import { ensureSuccess, headOf, isOfEventualNamespace, unlessNotFound, valueHeadOf } from './answers.ts';
+import { BATCH_WAIT_MS, sendBatch } from './batch.ts';
 import { ClusterClient } from './cluster-client.ts';
 import { conditionHeaders } from './conditions.ts';
 import type { HttpAnswer, HttpRequest, RepeatedEffect } from './connection.ts';
@@ -15,11 +16,13 @@ import {
   operationText,
   rawBytesOf,
   ttlOf,
+  warnOfBytes,
 } from './envelopes.ts';
 import { foreign } from './errors.ts';
 import { type Digits, digitsIn } from './exact-json.ts';
 import { optionsOf, refusal, warnOnce } from './given-options.ts';
 import { jsonText } from './json-text.ts';
+import { warnOfStrongLevel } from './level-warnings.ts';
 import { checkBound, type Listing, listingOf, pageSizeOf } from './listing.ts';
 import { type LockedKey, withLock } from './lock.ts';
 import type {
@@ -41,6 +44,7 @@ import type {
   WriteOptions,
 } from './options.ts';
 import { keyPath, keysPath, namespacePath } from './paths.ts';
+import { TextDecoder } from './platform.ts';
 import { JSON_BODY, Requests } from './requests.ts';
 import { RetryQueue } from './retry-queue.ts';
 import { checked, checkedEntry } from './schema.ts';
@@ -70,12 +74,12 @@ interface Unchecked {
 
 /** The digits of rounded integers are remembered for this many keys. */
 const KEYS_WITH_DIGITS_MAX = 10_000;
-/** Operations of a batch may queue this long before their own timeout begins. */
-const BATCH_WAIT_MS = 30_000;
 /** Keys that one request deletes, so that it is answered soon. */
 const DELETED_AT_ONCE = 1_000;
 /** To count millions of keys takes a while. */
 const COUNT_WAIT_MS = 600_000;
+const ROUNDING_WARNING =
+  'A value has an integer beyond 2^53, which was rounded when it was read. To see all its digits, give the client `parse: parseExact`.';
 const LIMIT_WARNING =
   'In `list`, `limit` is the size of a page, and all keys follow. To stop after that many, use `maxItems`.';
 
@@ -142,7 +146,9 @@ export class MeridianClient extends ClusterClient {
   #rememberDigits(path: string, answer: HttpAnswer): void {
     const digits = digitsIn(new TextDecoder().decode(answer.bytes));
     this.#digits.delete(path);
-    if (digits) this.#digits.set(path, digits);
+    if (!digits) return;
+    this.#digits.set(path, digits);
+    if (!this.#requests.options.parse) warnOnce(ROUNDING_WARNING, ROUNDING_WARNING);
   }
 
   /** Reads the exact bytes of the winner. */
@@ -164,11 +170,10 @@ export class MeridianClient extends ClusterClient {
    * Creates or replaces a value: bytes, JSON, or text if the options have a `contentType`.
    * @throws MeridianRequestError INVALID_BODY if JSON cannot hold the value
    */
-  put(key: string, value: unknown, options?: PutOptions): Promise<Api.Written>;
+  put<Value = unknown>(key: string, value: Value, options?: PutOptions): Promise<Api.Written>;
   async put(key: string, value: unknown, given?: PutOptions): Promise<Api.Written> {
     const options = optionsOf('put', given, Accepted.PUT);
-    if (options.schema) await checked(options.schema, value, key, true);
-    const content = await contentOf(value, options, this.#digits.get(this.#keyPath(key, options)));
+    const content = await this.#content(key, value, options, this.#digits.get(this.#keyPath(key, options)));
     const context = contextOfWinner(options) ?? options.context;
     return this.#put(key, content, { ...options, context });
   }
@@ -225,7 +230,9 @@ export class MeridianClient extends ClusterClient {
     const { min, max, create } = options;
     const change = { increment: by, min, max, create, ttl: ttlOf(options) };
     const answer = this.#requests.fromMeridian(ensureSuccess(await this.#edit(key, change, options)));
-    await this.#mirrored(key, headOf(answer), options);
+    const head = headOf(answer);
+    if (isOfEventualNamespace(head)) warnOfStrongLevel('increment', options, this.#requests.options);
+    await this.#mirrored(key, head, options);
     const { parse } = this.#requests;
     if (hasFields(by)) return sumsOf(by, exactValueIn(answer) ?? (await this.#exactValue(key, options)), parse);
     const sum = counterIn(answer, parse);
@@ -281,10 +288,9 @@ export class MeridianClient extends ClusterClient {
    * Creates a value.
    * @throws MeridianRequestError KEY_EXISTS if the key has a live value, as far as the consistency level shows
    */
-  async create(key: string, value: unknown, given?: CreateValueOptions): Promise<Api.Written> {
+  async create<Value = unknown>(key: string, value: Value, given?: CreateValueOptions): Promise<Api.Written> {
     const options = optionsOf('create', given, Accepted.CREATE);
-    if (options.schema) await checked(options.schema, value, key, true);
-    return this.#create(key, await contentOf(value, options), options);
+    return this.#create(key, await this.#content(key, value, options), options);
   }
 
   /** Like `create`, for a JSON value whose text is stored exactly as given. */
@@ -369,14 +375,21 @@ export class MeridianClient extends ClusterClient {
     return { ...page, items: page.items.map(withText), ...(date === null ? {} : { date }) };
   }
 
-  /** Runs up to 1,000 independent operations. The results are in the same order. A batch that is sent again is applied again. */
+  /**
+   * Runs up to 1,000 independent operations. The results are in the same order, and each has its own `status`. What a node surely has not
+   * applied goes on to the next. A batch that is sent again is applied again.
+   */
   async batch(operations: readonly Api.BatchOperation[], given?: ReadOptions): Promise<readonly Api.BatchResult[]> {
     if (!Array.isArray(operations as unknown))
       throw refusal('operations', "`batch` takes an array, such as `[{ op: 'get', key: 'a' }]`.");
     const isRead = operations.every(({ op }) => op === 'get');
     const options = optionsOf('batch', given, isRead ? Accepted.READ : Accepted.BATCH);
     const texts = operations.map((operation) => operationText(operation));
-    return this.#batch(texts, options, isRead ? 'none' : 'again');
+    for (const operation of operations) if (operation.op === 'put') warnOfBytes(operation.value);
+    const results = await this.#batch(texts, options, isRead ? 'none' : 'again');
+    const sum = results.find(({ status }, at) => operations[at]?.op === 'increment' && Number(status) < 300);
+    if (sum && !('version' in sum)) warnOfStrongLevel('increment', options, this.#requests.options);
+    return results;
   }
 
   /** Like `batch`, for operations given as JSON texts, so that values keep their exact text. */
@@ -390,21 +403,8 @@ export class MeridianClient extends ClusterClient {
     options: ReadOptions,
     repeated: RepeatedEffect,
   ): Promise<readonly Api.BatchResult[]> {
-    const body = `{"operations":[${operations.join(',')}]}`;
-    const path = `${this.#keysPath(options)}batch`;
-    const answer = await this.#requests.send(
-      {
-        method: 'POST',
-        path,
-        query: stalenessQuery(options),
-        body,
-        headers: JSON_BODY,
-        waitMs: BATCH_WAIT_MS,
-        repeated,
-      },
-      options,
-    );
-    const results = this.#requests.listIn<Api.BatchResult>(this.#requests.json(answer), 'results').map(withText);
+    const request = { path: `${this.#keysPath(options)}batch`, query: stalenessQuery(options), repeated };
+    const results = await sendBatch(this.#requests, request, operations, options);
     // Only the result of a read says whether there is a conflict.
     const writes = results.filter(({ status, conflict }) => Number(status) < 300 && conflict === undefined);
     await Promise.all(writes.map((result) => this.#mirrored(result.key ?? '', result, options)));
@@ -522,6 +522,16 @@ export class MeridianClient extends ClusterClient {
     return this.#requests.answer({ method: 'GET', path, query: stalenessQuery(options), headers: { accept } }, options);
   }
 
+  async #content(key: string, value: unknown, options: PutOptions, digits?: Digits): Promise<EnvelopeTexts> {
+    const { schema } = options;
+    if (schema) await checked(schema, value, key, 'given');
+    const content = await contentOf(value, options, digits);
+    if (schema)
+      await checked(schema, withText(this.#requests.parse(envelope(content)) as Api.ValueSeen).value, key, 'readBack');
+    warnOfBytes(value);
+    return content;
+  }
+
   async #put(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
     const body = envelope({ ...fields, ...lifetimeFields(options) });
     return this.#write('PUT', key, body, 'application/json', options);
@@ -529,7 +539,9 @@ export class MeridianClient extends ClusterClient {
 
   async #create(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
     const body = envelope({ key: JSON.stringify(key), ...fields, ...lifetimeFields(options) });
-    return this.#write('POST', key, body, 'application/json', options);
+    const written = await this.#write('POST', key, body, 'application/json', options);
+    if (isOfEventualNamespace(written.head)) warnOfStrongLevel('create', options, this.#requests.options);
+    return written;
   }
 
   async #write(
@@ -550,7 +562,7 @@ export class MeridianClient extends ClusterClient {
   async #edit(key: string, change: object, options: EditOptions): Promise<HttpAnswer> {
     const path = this.#keyPath(key, options);
     const headers = { ...JSON_BODY, ...writeHeaders(options) };
-    const body = jsonText(change, this.#digits.get(path));
+    const body = jsonText(change, this.#digits.get(path), 'merge' in change);
     return this.#requests.answer({ method: 'PATCH', path, body, headers }, options);
   }
 

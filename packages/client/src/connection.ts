@@ -37,6 +37,10 @@ export interface HttpRequest {
    * called first. Without it, the doubt is reported in place of the refusal.
    */
   readonly onDoubt?: (() => void) | undefined;
+  /** Of several endpoints, only these are asked. */
+  readonly among?: readonly string[] | undefined;
+  /** With several endpoints, it is called with those that come after the one that has answered. */
+  readonly onServed?: (untried: readonly string[]) => void;
   /** The request has no choice of consistency, so the client's default is not sent. */
   readonly isAlwaysStrong?: boolean;
 }

@@ -1,6 +1,7 @@
 import type { HttpAnswer } from './connection.ts';
 import { parseExact } from './exact-json.ts';
 import { refusal } from './given-options.ts';
+import { TextDecoder } from './platform.ts';
 
 type Parse = (text: string) => unknown;
 type Fields = Readonly<Record<string, unknown>>;

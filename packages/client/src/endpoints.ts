@@ -99,11 +99,14 @@ export class Endpoints implements Sender {
 
   async #askPreferred(request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
+    const { among, onServed } = request;
+    const nodes = among ? this.#nodes.filter(({ endpoint }) => among.includes(endpoint)) : this.#nodes;
     const askedMs = performance.now();
     // If the node has stopped, only the requests that it has got by then wait for it.
     const slow = setTimeout(() => this.#compareSoon(), SLOW_MS + (request.holdMs ?? 0));
     try {
-      const { answer, node } = await new Attempts(this.#nodes, request, pace).run();
+      const { answer, node } = await new Attempts(nodes, request, pace).run();
+      onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== preferred || answer.status >= 500) this.#compareSoon();
       else if (performance.now() - askedMs <= NEAR_MS) this.#isDueAtMs = askedMs + COMPARE_EVERY_MS;
       if (node !== preferred && answer.status < 500) this.#prefer(node);

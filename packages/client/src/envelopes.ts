@@ -1,8 +1,9 @@
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
-import { refusal, withOwnLifetime } from './given-options.ts';
+import { refusal, warnOnce, withOwnLifetime } from './given-options.ts';
 import { jsonText } from './json-text.ts';
 import type { PutOptions, WriteOptions } from './options.ts';
+import { TextEncoder } from './platform.ts';
 import type { BatchOperation } from './types.ts';
 import { contextOfWinner } from './values.ts';
 
@@ -24,10 +25,12 @@ export function envelope(fields: EnvelopeTexts): string {
 }
 
 const BYTES_MEDIA = 'application/octet-stream';
+const BYTES_WARNING =
+  'The value is bytes, which `get` reads back as a string, in base64 unless they are text. Use `putRaw` or `createRaw`, and `getRaw`.';
 
 /** Like `contentFields`, and reads a `Blob`. */
 export async function contentOf(value: unknown, options: PutOptions = {}, digits?: Digits): Promise<EnvelopeTexts> {
-  if (typeof Blob === 'undefined' || !(value instanceof Blob)) return contentFields(value, options, digits);
+  if (!isBlob(value)) return contentFields(value, options, digits);
   return bytesFields(new Uint8Array(await value.arrayBuffer()), options.contentType ?? (value.type || BYTES_MEDIA));
 }
 
@@ -44,7 +47,7 @@ function contentFields(value: unknown, { contentType, encoding }: PutOptions, di
   )
     return bytesFields(new TextEncoder().encode(value), contentType);
   return {
-    value: jsonText(value, digits),
+    value: jsonText(value, digits, true),
     ...(encoding === undefined ? {} : { encoding: JSON.stringify(encoding) }),
     ...(contentType === undefined ? {} : { contentType: JSON.stringify(contentType) }),
   };
@@ -66,7 +69,7 @@ export function operationText(given: BatchOperation, digits?: Digits): string {
   const operation = withOwnLifetime(given, given.op === 'put' ? ['ttlSeconds', 'expiresAt'] : ['ttlSeconds']);
   if (operation.op === 'increment' || operation.op === 'touch' || operation.op === 'merge') {
     const { ttlSeconds, ttl, ...others }: Pick<WriteOptions, 'ttlSeconds' | 'ttl'> = operation;
-    return jsonText({ ...others, ttl: ttlOf({ ttlSeconds, ttl }) }, digits);
+    return jsonText({ ...others, ttl: ttlOf({ ttlSeconds, ttl }) }, digits, operation.op === 'merge');
   }
   if (operation.op !== 'put') return jsonText(operation);
   const { value, encoding, contentType, ttl, ttlSeconds, expiresAt, context, siblings, ...others } = operation;
@@ -90,10 +93,19 @@ export async function rawBytesOf(value: unknown, contentType: unknown): Promise<
   if (typeof contentType !== 'string')
     throw refusal('contentType', "The media type, such as 'image/png', comes after the bytes and before the options.");
   if (typeof value === 'string') return new TextEncoder().encode(value);
-  const bytes = bytesIn(typeof Blob !== 'undefined' && value instanceof Blob ? await value.arrayBuffer() : value);
+  const bytes = bytesIn(isBlob(value) ? await value.arrayBuffer() : value);
   if (!bytes)
     throw refusal('bytes', 'A raw value must be bytes, such as a Uint8Array. For JSON, use `put` or `create`.');
   return bytes;
+}
+
+/** Not for the function of a transaction, which reads bytes as bytes. */
+export function warnOfBytes(value: unknown): void {
+  if (bytesIn(value) || isBlob(value)) warnOnce(BYTES_WARNING, BYTES_WARNING);
+}
+
+function isBlob(value: unknown): value is Blob {
+  return typeof Blob !== 'undefined' && value instanceof Blob;
 }
 
 function bytesIn(value: unknown): Uint8Array | undefined {

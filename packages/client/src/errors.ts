@@ -1,4 +1,5 @@
 import { ERRORS, type ErrorCode, type Figures, isErrorCode, type RetryAdvice } from '../../core/src/base/errors.ts';
+import { TextDecoder } from './platform.ts';
 
 export type { ErrorCode, Figures, RetryAdvice } from '../../core/src/base/errors.ts';
 

@@ -58,9 +58,9 @@ const BROWSER_HINT = ": the node is down, or its setting --cors-origins lacks th
 const DENO_CONNECT = 'client error (Connect): ';
 
 export function failureOf(error: unknown): FetchFailure {
-  const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
+  const cause = isError(error) && isError(error.cause) ? error.cause : error;
   const { code, syscall } = cause as SystemError;
-  const message = cause instanceof Error ? cause.message : String(cause);
+  const message = isError(cause) ? cause.message : String(cause);
   const [, connectReason] = message.split(DENO_CONNECT);
   const name = typeof code === 'string' ? code : message;
   const isHidden = cause === error && code === undefined && 'location' in globalThis;
@@ -69,4 +69,9 @@ export function failureOf(error: unknown): FetchFailure {
     reason: REASONS[name] ?? connectReason ?? `${message || String(code)}${isHidden ? BROWSER_HINT : ''}`,
     wasSent: !NEVER_SENT.has(name) && syscall !== 'connect' && connectReason === undefined,
   };
+}
+
+/** In Jest, the errors of `fetch` come from another context, which has its own `Error`. */
+function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
 }

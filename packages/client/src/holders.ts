@@ -3,6 +3,7 @@ import { hashedPartOf, type PartitionBy } from '../../core/src/base/hash-tag.ts'
 import type { HttpAnswer, HttpConnection, HttpRequest } from './connection.ts';
 import { partitionOf } from './partition.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
+import { TextDecoder } from './platform.ts';
 
 /** The endpoints are asked about a namespace at most once in this time. */
 const ASK_AGAIN_MS = 2_000;

@@ -11,17 +11,19 @@ const BOXES: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigI
  * The JSON text of a value. A `bigint`, numbers of `parseExact`, and integers that were rounded when the key was read get all their
  * digits. As in `JSON.stringify`, members of an object that are `undefined` or functions are left out. Warns once of each kind
  * of value that is read back as something else, such as a `Buffer` or a `Date`.
+ * @param isStored whether a `bigint` is such a value. As the step of an increment, it is not.
  * @throws MeridianRequestError INVALID_BODY for what JSON cannot hold, and `JSON.stringify` would replace without a word: `undefined`,
  * `NaN`, a promise, a map, a set, bytes inside of a value
  */
-export function jsonText(value: unknown, digits?: Digits): string {
-  const found = { isExact: true, digits };
+export function jsonText(value: unknown, digits?: Digits, isStored = false): string {
+  const found = { isExact: true, digits, isStored };
   check(value, '', 0, found);
   return (found.isExact ? JSON.stringify(value) : stringifyExactly(value, digits)) ?? refuse('', 'undefined');
 }
 
 interface Found {
   isExact: boolean;
+  readonly isStored: boolean;
   readonly digits: Digits | undefined;
 }
 
@@ -37,6 +39,7 @@ function check(value: unknown, path: string, depth: number, found: Found): void 
     return;
   }
   if (typeof value === 'bigint' || value instanceof ExactNumber) {
+    if (typeof value === 'bigint' && found.isStored) warn(path, BIGINT);
     found.isExact = false;
     return;
   }
@@ -98,6 +101,7 @@ function warn(path: string, what: string): void {
   warnOnce(what, `${placeOf(path)} is ${what}`);
 }
 
+const BIGINT = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
 const ROUNDED = 'Read with the option `parse: parseExact` to tell them apart.';
 
 function refuse(path: string, what: string, advice = 'JSON cannot hold that.'): never {

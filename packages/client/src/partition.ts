@@ -1,3 +1,5 @@
+import { TextEncoder } from './platform.ts';
+
 /*
  * The partition of a key, as nodes compute it: the top 10 bits of its XXH3-64 with the seed 0. The algorithm and its constants are those of
  * the xxHash specification, github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md. The client has no dependencies, so it has the forms for
@@ -12,7 +14,6 @@ const SECRET_HEX =
   'eac5ac8334d3ebc3';
 const SECRET = new DataView(Uint8Array.from(SECRET_HEX.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16)).buffer);
 const [PRIME, MIX_1, MIX_2] = [0x9e3779b185ebca87n, 0x165667919e3779f9n, 0x9fb21c651e98df25n];
-const encoder = new TextEncoder();
 
 const low = (number: bigint): bigint => BigInt.asUintN(64, number);
 const secret = (at: number): bigint => SECRET.getBigUint64(at, true);
@@ -20,7 +21,7 @@ const rotated = (number: bigint, bits: bigint): bigint => low(number << bits) | 
 
 /** `undefined` for a key that is too long. */
 export function partitionOf(namespaceId: string, key: string): number | undefined {
-  const bytes = encoder.encode(`${namespaceId}\0${key}`);
+  const bytes = new TextEncoder().encode(`${namespaceId}\0${key}`);
   if (bytes.length < 4 || bytes.length > BYTES_MAX) return undefined;
   const input = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const hashOf = bytes.length <= 8 ? hashOfFew : bytes.length <= 16 ? hashOfSome : hashOfMany;

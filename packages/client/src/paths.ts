@@ -1,4 +1,5 @@
 import { MeridianRequestError } from './errors.ts';
+import { TextEncoder } from './platform.ts';
 
 export const DEFAULT_NAMESPACE = 'default';
 /** The longest key, in UTF-8 bytes. */

@@ -9,6 +9,7 @@ import { withDoubtsNamed } from './lost-answers.ts';
 import type { ClientOptions, ClusterOptions, RequestOptions } from './options.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
 import { withPatience } from './patience.ts';
+import { platformFetch, TextDecoder } from './platform.ts';
 import { Session } from './session.ts';
 import { withToken } from './token.ts';
 import { TURN, type WithTurn } from './turn.ts';
@@ -151,7 +152,7 @@ function checkOptions(options: ClientOptions | ClusterOptions): void {
 
 /** @throws TypeError if a certificate cannot be used */
 function fetchFor({ fetch: given, ca, clientCertificate }: Partial<ClientOptions>): typeof fetch {
-  if (ca === undefined && clientCertificate === undefined) return given ?? fetch;
+  if (ca === undefined && clientCertificate === undefined) return given ?? platformFetch();
   if (given)
     throw new TypeError(
       `Pass either \`${ca === undefined ? 'clientCertificate' : 'ca'}\` or \`fetch\`: a \`fetch\` of your own chooses its certificates itself.`,

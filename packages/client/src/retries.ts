@@ -21,7 +21,11 @@ export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): Re
 
 export function outcomeOfAnswer(answer: HttpAnswer): Outcome {
   if (answer.status < 500 && answer.status !== 408) return 'decided';
-  const { code } = problemOf(answer);
+  return outcomeOfCode(problemOf(answer).code);
+}
+
+/** For a failure on the side of the server. */
+export function outcomeOfCode(code: string): Outcome {
   // A proxy may send this answer after it forwarded the request, so only error codes of a node count.
   if (!isErrorCode(code)) return 'unknown';
   const { retry } = ERRORS[code];

@@ -4,6 +4,12 @@ import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
 
 const ISSUES_SHOWN = 3;
+const SUBJECTS = {
+  stored: 'The stored value',
+  given: 'Nothing was written, because the value',
+  readBack:
+    'Nothing was written, because the value would be read back as JSON, where dates and bytes are strings. That',
+};
 
 /**
  * Returns what the schema makes of a value.
@@ -13,7 +19,7 @@ export async function checked<Value>(
   schema: Schema<Value>,
   value: unknown,
   key: string,
-  isWrite: boolean,
+  subject: keyof typeof SUBJECTS,
 ): Promise<Value> {
   if (typeof schema['~standard']?.validate !== 'function')
     throw refusal('schema', '`schema` must be a Standard Schema, as Zod and Valibot make them.');
@@ -23,11 +29,10 @@ export async function checked<Value>(
     const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
     return where === '' ? message : `${where}: ${message}`;
   });
-  const what = isWrite ? 'Nothing was written, because the value' : 'The stored value';
   throw new MeridianRequestError(
     422,
     'SCHEMA_MISMATCH',
-    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}`,
+    `${SUBJECTS[subject]} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}`,
     { key, issues },
   );
 }
@@ -40,7 +45,7 @@ export async function checkedEntry<Value>(
 ): Promise<Entry<Value>> {
   const check = async <Seen extends { readonly value: unknown }>(seen: Seen) => ({
     ...seen,
-    value: await checked(schema, seen.value, key, false),
+    value: await checked(schema, seen.value, key, 'stored'),
   });
   return { ...(await check(entry)), ...(entry.siblings && { siblings: await Promise.all(entry.siblings.map(check)) }) };
 }

@@ -1,4 +1,5 @@
 import { COLLECTION_MEDIA, valueForm } from '../../core/src/base/media-types.ts';
+import { TextDecoder } from './platform.ts';
 import type { ValueSeen } from './types.ts';
 
 /** The text of a text value. `undefined` for JSON and other bytes. */

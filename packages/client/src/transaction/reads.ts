@@ -1,6 +1,7 @@
 import type { HttpAnswer } from '../connection.ts';
 import { foreign, MeridianRequestError } from '../errors.ts';
 import { type Digits, digitsIn } from '../exact-json.ts';
+import { TextDecoder } from '../platform.ts';
 import type { ValueSeen } from '../types.ts';
 import type { Step, TransactionRequests } from './request.ts';
 import type { TransactionResult, TransactOptions } from './types.ts';

@@ -1,7 +1,7 @@
 import * as Accepted from '../accepted-options.ts';
 import { hasFields, refuseOptionsAsStep } from '../edits.ts';
 import { operationText, ttlOf } from '../envelopes.ts';
-import { optionsOf, refusal } from '../given-options.ts';
+import { optionsOf, refusal, warnOnce } from '../given-options.ts';
 import { checkKey } from '../paths.ts';
 import type { BatchOperation, ValueSeen } from '../types.ts';
 import { withText } from '../values.ts';
@@ -53,8 +53,14 @@ export class Run {
 
   #handle(): Transaction {
     return {
-      get: <Value>(key: string) => this.#handled(this.#read([key]).then(([value]) => value as Value | undefined)),
-      getMany: <Value>(keys: readonly string[]) => this.#handled(this.#read(keys) as Promise<(Value | undefined)[]>),
+      get: <Value>(key: string, given?: unknown) => {
+        warnOfOptions('tx.get', given);
+        return this.#handled(this.#read([key]).then(([value]) => value as Value | undefined));
+      },
+      getMany: <Value>(keys: readonly string[], given?: unknown) => {
+        warnOfOptions('tx.getMany', given);
+        return this.#handled(this.#read(keys) as Promise<(Value | undefined)[]>);
+      },
       put: (key, value, given) => {
         const options = optionsOf('tx.put', given, Accepted.TRANSACTION_PUT);
         const { expiresAt, contentType, encoding } = options;
@@ -132,4 +138,13 @@ export class Run {
     if (this.#hasEnded)
       throw refusal('tx', 'The function of this transaction has ended. It must `await` all that uses `tx`.');
   }
+}
+
+/** Programs of earlier releases may pass options to a read, so they are not refused. `keys.map(tx.get)` passes an index, which has none. */
+function warnOfOptions(method: string, given: unknown): void {
+  if (Object.values(given ?? {}).every((option) => option === undefined)) return;
+  warnOnce(
+    method,
+    `\`${method}\` ignores all options. It reads in the namespace of its transaction, and checks no schema.`,
+  );
 }

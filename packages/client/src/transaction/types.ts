@@ -68,7 +68,7 @@ export interface Transaction {
   /** Like `get`, for several keys in one request. */
   getMany<Value = unknown>(keys: readonly string[]): Promise<(Value | undefined)[]>;
   /** Replaces the value, its media type and its lifetime, like `client.put`. */
-  put(key: string, value: unknown, options?: TransactionPutOptions): void;
+  put<Value = unknown>(key: string, value: Value, options?: TransactionPutOptions): void;
   delete(key: string): void;
   /**
    * Adds `by`, which is 1 by default, to a number or to fields of an object. Concurrent changes to the key cause no retry, unless the

@@ -5,6 +5,7 @@ import { foreign, type MeridianRequestError, MeridianUnreachableError, problemOf
 import { failureOf } from '../fetch-failures.ts';
 import { watchPath } from '../paths.ts';
 import { pause } from '../patience.ts';
+import { TextDecoder, TextEncoder } from '../platform.ts';
 import type { Requests } from '../requests.ts';
 import { BetterNode, discard } from './better-node.ts';
 import { Delays } from './delays.ts';

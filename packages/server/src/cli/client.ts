@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
+import { ON_LEVEL_WARNING } from '@meridian/client/level-warnings';
 import type { ReadOptions } from '@meridian/client/options';
 import type { NamespaceInfo, Receipt } from '@meridian/client/types';
 import { isBearerToken } from '@meridian/core/base/bearer-token';
@@ -11,6 +12,7 @@ import type { SettingName, Settings } from '../config/settings.ts';
 import { readTokenFile } from '../config/token-file.ts';
 import { certificatesFor } from './certificates.ts';
 import type { Dependencies } from './dependencies.ts';
+import { printNote } from './output/print.ts';
 import { readSessionToken, writeSessionToken } from './session-file.ts';
 
 /** Flags that client commands share, as commander passes them. */
@@ -62,8 +64,12 @@ export async function withClient<Result>(
   const receipts: Receipt[] = [];
   // Without a level, the node uses the namespace's own, which may be stronger than any default here.
   const level = sessionFile !== undefined && flags.consistency === undefined ? 'session' : consistency;
+  const warnings = {
+    [ON_LEVEL_WARNING]: (warning: string) => void printNote(dependencies.stderr, warning, flags, { warning }),
+  };
   const client = new MeridianClient({
     ...settings,
+    ...warnings,
     token: tokenFor(flags, dependencies),
     ...certificatesFor(flags, dependencies),
     ...(level === undefined ? {} : { consistency: level }),

@@ -1,0 +1,79 @@
+import type { HttpRequest } from './connection.ts';
+import { foreign, MeridianRequestError } from './errors.ts';
+import type { RequestOptions } from './options.ts';
+import { JSON_BODY, type Requests } from './requests.ts';
+import { mayBeApplied, outcomeOfCode } from './retries.ts';
+import type { BatchOperation, BatchResult } from './types.ts';
+import { withText } from './values.ts';
+
+/** Operations of a batch may queue this long before their own timeout begins. */
+export const BATCH_WAIT_MS = 30_000;
+
+interface Placed extends Pick<BatchOperation, 'op' | 'key'> {
+  readonly at: number;
+}
+
+/**
+ * Sends operations, which are JSON texts, and takes those that a node could not serve to the next one. Once a node has answered, only an
+ * abort fails the call: any other error would hide what has been applied.
+ */
+export async function sendBatch(
+  requests: Requests,
+  request: Pick<HttpRequest, 'path' | 'query' | 'repeated'>,
+  operations: readonly string[],
+  options: RequestOptions,
+): Promise<readonly BatchResult[]> {
+  const beginsUntilMs = performance.now() + BATCH_WAIT_MS;
+  let among: readonly string[] | undefined;
+  const onServed = (untried: readonly string[]): void => {
+    among = untried;
+  };
+  const send = async (texts: readonly string[], waitMs: number): Promise<BatchResult[]> => {
+    const body = `{"operations":[${texts.join(',')}]}`;
+    const answer = await requests.send(
+      { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed },
+      options,
+    );
+    return requests.listIn<BatchResult>(requests.json(answer), 'results').map(withText);
+  };
+  const results = await send(operations, BATCH_WAIT_MS);
+  while (among?.length && performance.now() < beginsUntilMs) {
+    const left = repeatable(operations, results);
+    if (left.length === 0) break;
+    try {
+      const next = await send(
+        left.map(({ at }) => operations[at] as string),
+        beginsUntilMs - performance.now(),
+      );
+      if (next.length !== left.length) throw foreign(requests.connection.endpoint);
+      for (const [index, { at }] of left.entries()) results[at] = next[index] as BatchResult;
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      const isUnreadable = error instanceof MeridianRequestError && error.status < 300;
+      if (isUnreadable || mayBeApplied(error))
+        for (const { at, op, key } of left) if (op !== 'get') results[at] = inDoubt(key);
+      break;
+    }
+  }
+  return results;
+}
+
+/** Operations on a key run in order, so one is repeated only together with all later ones on its key. */
+function repeatable(operations: readonly string[], results: readonly BatchResult[]): readonly Placed[] {
+  const outcomes = results.map(({ status, code = '' }) => (Number(status) < 500 ? 'decided' : outcomeOfCode(code)));
+  if (results.length !== operations.length || outcomes.every((outcome) => outcome === 'decided')) return [];
+  const settledKeys = new Set<string>();
+  const left: Placed[] = [];
+  for (let at = operations.length - 1; at >= 0; at--) {
+    const { op, key } = JSON.parse(operations[at] as string) as BatchOperation;
+    const isHarmless = outcomes[at] === 'not-applied' || (outcomes[at] === 'unknown' && op === 'get');
+    if (isHarmless && !settledKeys.has(key)) left.push({ at, op, key });
+    else settledKeys.add(key);
+  }
+  return left.reverse();
+}
+
+function inDoubt(key: string): BatchResult {
+  const detail = 'The operation went on to another node, whose answer was lost. It may have been applied.';
+  return { status: 504, code: 'OUTCOME_UNKNOWN', detail, key };
+}

@@ -1,0 +1,21 @@
+// Jest with jsdom runs a program in a context without `fetch`, `TextEncoder` and `TextDecoder`. There the client uses those of Node.
+
+/** Not an import, so that tools that pack this file for browsers do not look for the module. */
+function globalsWith(name: keyof typeof globalThis): typeof globalThis {
+  if (name in globalThis) return globalThis;
+  return globalThis.process?.getBuiltinModule?.('node:vm').runInThisContext('globalThis') ?? globalThis;
+}
+
+export const TextEncoder: typeof globalThis.TextEncoder = globalsWith('TextEncoder').TextEncoder;
+export const TextDecoder: typeof globalThis.TextDecoder = globalsWith('TextDecoder').TextDecoder;
+
+export function platformFetch(): typeof fetch {
+  const globals = globalsWith('fetch');
+  if (globals === globalThis) return fetch;
+  return (input, init) => {
+    // Node refuses the signals of jsdom.
+    const end = new globals.AbortController();
+    init?.signal?.addEventListener('abort', () => end.abort());
+    return globals.fetch(input, { ...init, signal: end.signal });
+  };
+}
