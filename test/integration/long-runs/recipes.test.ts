@@ -75,7 +75,11 @@ async function expectEverywhere(key: string, value: unknown): Promise<void> {
 async function inSplit(race: () => Promise<unknown>): Promise<void> {
   await cluster.settle();
   await cluster.split('ap');
-  await race().finally(() => cluster.heal());
+  try {
+    await race();
+  } finally {
+    await cluster.heal();
+  }
 }
 
 /** By the heading of the recipe. Those that need all regions come before the first split. */
