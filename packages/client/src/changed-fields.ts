@@ -10,7 +10,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export function storedFields(value: unknown, digits: Digits | undefined): Fields | undefined {
   if (!hasFields(value)) return undefined;
   try {
-    const stored = parseExact(jsonText(value, digits));
+    const stored = parseExact(jsonText(value, digits, true));
     return hasFields(stored) ? stored : undefined;
   } catch {
     // A whole write of it says what JSON cannot hold.

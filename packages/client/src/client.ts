@@ -47,7 +47,7 @@ import { keyPath, keysPath, namespacePath } from './paths.ts';
 import { TextDecoder } from './platform.ts';
 import { JSON_BODY, Requests } from './requests.ts';
 import { RetryQueue } from './retry-queue.ts';
-import { checked, checkedEntry } from './schema.ts';
+import { checked, checkedEntry, checkReadBack } from './schema.ts';
 import { TransactionRequests } from './transaction/request.ts';
 import { transact } from './transaction/transact.ts';
 import { transaction } from './transaction/transaction.ts';
@@ -194,11 +194,17 @@ export class MeridianClient extends ClusterClient {
     const giveTurnBack = (turn: RequestOptions) => this.#waitInLine(key, 0, turn);
     const merge = async (fields: object, how: MergeOptions & WriteOptions) => this.#merge(key, fields, how);
     const digits = () => this.#digits.get(this.#keyPath(key, options));
+    // A merge has only some fields, so the whole value is checked here.
+    const checkedChange = async (value: Value | undefined): Promise<Value> => {
+      const next = await change(value);
+      if (options.schema) await this.#content(key, next, options, digits());
+      return next;
+    };
     return update(
       { read: this.read.bind(this), put: this.put.bind(this), merge, digits, giveTurnBack },
       this.#retries,
       key,
-      change,
+      checkedChange,
       options,
     );
   }
@@ -524,10 +530,10 @@ export class MeridianClient extends ClusterClient {
 
   async #content(key: string, value: unknown, options: PutOptions, digits?: Digits): Promise<EnvelopeTexts> {
     const { schema } = options;
-    if (schema) await checked(schema, value, key, 'given');
+    if (schema) await checked(schema, value, key, true);
     const content = await contentOf(value, options, digits);
     if (schema)
-      await checked(schema, withText(this.#requests.parse(envelope(content)) as Api.ValueSeen).value, key, 'readBack');
+      await checkReadBack(schema, withText(this.#requests.parse(envelope(content)) as Api.ValueSeen).value, key);
     warnOfBytes(value);
     return content;
   }

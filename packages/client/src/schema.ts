@@ -4,12 +4,6 @@ import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
 
 const ISSUES_SHOWN = 3;
-const SUBJECTS = {
-  stored: 'The stored value',
-  given: 'Nothing was written, because the value',
-  readBack:
-    'Nothing was written, because the value would be read back as JSON, where dates and bytes are strings. That',
-};
 
 /**
  * Returns what the schema makes of a value.
@@ -19,7 +13,8 @@ export async function checked<Value>(
   schema: Schema<Value>,
   value: unknown,
   key: string,
-  subject: keyof typeof SUBJECTS,
+  isWrite: boolean,
+  subject = 'the value',
 ): Promise<Value> {
   if (typeof schema['~standard']?.validate !== 'function')
     throw refusal('schema', '`schema` must be a Standard Schema, as Zod and Valibot make them.');
@@ -29,12 +24,18 @@ export async function checked<Value>(
     const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
     return where === '' ? message : `${where}: ${message}`;
   });
+  const what = isWrite ? `Nothing was written, because ${subject}` : 'The stored value';
   throw new MeridianRequestError(
     422,
     'SCHEMA_MISMATCH',
-    `${SUBJECTS[subject]} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}`,
+    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}`,
     { key, issues },
   );
+}
+
+/** Checks what a read would make of a value that is about to be written. */
+export async function checkReadBack(schema: Schema<unknown>, value: unknown, key: string): Promise<void> {
+  await checked(schema, value, key, true, 'the value as it would be read back, with strings for dates and bytes,');
 }
 
 /** Checks the value of an entry, and its siblings. */
@@ -45,7 +46,7 @@ export async function checkedEntry<Value>(
 ): Promise<Entry<Value>> {
   const check = async <Seen extends { readonly value: unknown }>(seen: Seen) => ({
     ...seen,
-    value: await checked(schema, seen.value, key, 'stored'),
+    value: await checked(schema, seen.value, key, false),
   });
   return { ...(await check(entry)), ...(entry.siblings && { siblings: await Promise.all(entry.siblings.map(check)) }) };
 }

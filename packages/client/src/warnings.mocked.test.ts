@@ -11,8 +11,10 @@ async function warningsOf(call: Call): Promise<unknown[]> {
   vi.resetModules();
   const { MeridianClient } = await import('./client.ts');
   const warn = vi.spyOn(console, 'warn').mockReturnValue();
-  const fetch: typeof globalThis.fetch = async (url) => {
+  const fetch: typeof globalThis.fetch = async (url, init) => {
     const isStrong = (url as string).includes('/exact/');
+    if ((url as string).endsWith('/new') && init?.method === 'GET')
+      return Response.json({ code: 'KEY_NOT_FOUND' }, { status: 404 });
     const results = JSON.stringify([{ status: 200, etag: 'v1.1', ...(isStrong && { version: 1 }) }]);
     const headers = { 'meridian-region': 'us-east', etag: isStrong ? '"v1.1"' : '"abc"' };
     return new Response(`{"key":"k","value":1234567890123456789,"results":${results}}`, { headers });
@@ -33,6 +35,7 @@ it.each<[string, Call]>([
   ['"id" in the value is a bigint', (client) => client.put<{ id: bigint }>('k', { id: 1n })],
   ['is a bigint', (client) => client.merge('k', { id: 1n })],
   ['is a bigint', (client) => client.batch([{ op: 'merge', key: 'k', merge: { id: 1n } }])],
+  ['is a bigint', (client) => client.update('new', () => ({ id: 1n }))],
   ['rounded', (client) => client.get('k')],
   ['base64', (client) => client.create<Uint8Array>('k', bytes)],
   ['base64', (client) => client.batch([{ op: 'put', key: 'k', value: bytes }])],
@@ -68,6 +71,8 @@ function schemaOf(fits: (value: unknown) => boolean): Schema<unknown> {
 it('writes with a schema only what the schema can read', async () => {
   await warningsOf(async (client) => {
     const mismatch = { code: 'SCHEMA_MISMATCH' };
+    const schema = schemaOf((value) => Object(value).at instanceof Date);
+    await expect(client.update('new', () => ({ at: new Date() }), { schema })).rejects.toMatchObject(mismatch);
     await expect(
       client.put('k', new Date(), { schema: schemaOf((value) => value instanceof Date) }),
     ).rejects.toMatchObject(mismatch);
