@@ -120,6 +120,7 @@ export const RANGE = namesOf<ListRange>({
   pageSize: true,
   limit: true,
   values: true,
+  conflicts: true,
   cursor: true,
 });
 /** Other clients split these over two arguments in their own ways, and call the size of a page `batchSize` or `count`. */

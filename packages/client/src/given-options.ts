@@ -27,6 +27,7 @@ const ANSWER_FIELDS: ReadonlySet<string> = new Set([
   'expiresAt',
   'conflict',
   'conflicts',
+  'overruled',
   'siblings',
   'status',
   'entry',

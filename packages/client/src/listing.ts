@@ -8,7 +8,7 @@ const PAGE_SIZE_MAX = 1_000;
 
 /** What a call of `list` or `listPage` asks for. */
 export interface Listing {
-  readonly range: Pick<ListRange, 'prefix' | 'start' | 'end' | 'reverse' | 'values'>;
+  readonly range: Pick<ListRange, 'prefix' | 'start' | 'end' | 'reverse' | 'values' | 'conflicts'>;
   readonly options: ReadOptions;
   readonly cursor: string | undefined;
   readonly pageSize: number | undefined;
@@ -42,6 +42,7 @@ export function listingOf(method: string, range: ListRange | undefined, options:
       end: given('end'),
       reverse: given('reverse'),
       values: given('values'),
+      conflicts: given('conflicts') || undefined,
     },
     options: {
       namespace: given('namespace'),

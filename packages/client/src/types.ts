@@ -82,6 +82,14 @@ export interface SiblingSeen<Value = unknown> extends ValueSeen<Value> {
   readonly valueContext?: string;
 }
 
+/** A delete, or a removal of a field, that has lost to a concurrent write. */
+export interface Overruled {
+  /** The names that lead to the field. Empty for a delete of the key. */
+  readonly path: readonly string[];
+  readonly region: string | null;
+  readonly time: string;
+}
+
 export interface Entry<Value = unknown> extends ValueSeen<Value> {
   readonly key: string;
   readonly context: string;
@@ -93,6 +101,8 @@ export interface Entry<Value = unknown> extends ValueSeen<Value> {
   readonly conflicts?: readonly (readonly string[])[];
   /** All live values, the winner first. Only if there are several. */
   readonly siblings?: readonly SiblingSeen<Value>[];
+  /** Only if there are any. They add no sibling, so `conflict` may be false. */
+  readonly overruled?: readonly Overruled[];
 }
 
 /** Of an answer about a value that exists, or that was written. */
@@ -191,6 +201,8 @@ export interface ListRange {
   /** Another name of `pageSize`, as in the HTTP API. */
   readonly limit?: number | undefined;
   readonly values?: boolean | undefined;
+  /** Only the keys that have `siblings` or `overruled`. Nodes before 0.6.0 refuse it. */
+  readonly conflicts?: boolean | undefined;
   /** The `cursor` of a page of the same range. The listing goes on after that page. */
   readonly cursor?: string | undefined;
 }

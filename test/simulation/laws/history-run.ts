@@ -9,6 +9,7 @@ import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { WholeValue } from '@meridian/core/record/view/whole-values';
 import { FIELDS, type History, type Step } from './histories.ts';
 import { begins, holds, Judge, type Law, type Value, type View, type Write } from './laws.ts';
+import { complaintsOfOverruled } from './overruled.ts';
 import { isDead, Replica, withoutEndingLosers } from './replica.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -43,6 +44,7 @@ export class HistoryRun {
   readonly #clients: (Held | undefined)[] = [];
   #nowMs = 10_000;
   #increments = 0;
+  #hasOldWrites = false;
 
   constructor(history: History) {
     const { aheadMs, isLww, setting, steps, workload } = history;
@@ -229,7 +231,7 @@ export class HistoryRun {
     }
     const endMs = (typeof answer === 'object' ? answer.expiresAtMs : null) ?? NEVER;
     const write: Write = {
-      ...{ name: `"${name}"`, timeMs: replica.nowMs(), saw: this.#known(at), met, before, facts: [], endMs },
+      ...{ name: `"${name}"`, at, timeMs: replica.nowMs(), saw: this.#known(at), met, before, facts: [], endMs },
       ...about,
       remakesInner: makesInner && [...met].some(({ sets = [] }) => sets.length > 1),
       replaces: (fact) => makesInner || (about.replaces?.(fact) ?? false),
@@ -244,6 +246,7 @@ export class HistoryRun {
   /** The old format notes neither what a client has read beyond its replica, nor that a key begins anew. */
   #noteWeaknessOf(write: Write): void {
     const { body, isPart, saw, met } = write;
+    this.#hasOldWrites = true;
     if (begins(write) && this.#replicas.some(({ isUpgraded }) => isUpgraded))
       this.lawsOfUnnotedWrites.push('gone', 'kept');
     // Keys that two replicas begin without knowing of each other stay one key with one lifetime, even after one of them is deleted.
@@ -291,7 +294,11 @@ export class HistoryRun {
       latestMs: this.#nowMs + Math.max(...aheadMs),
       skewMs: Math.max(...aheadMs) - Math.min(...aheadMs),
     };
-    for (const [law, why] of new Judge(workload, [...has], view, clocks).complaints()) {
+    const complaints = [...new Judge(workload, [...has], view, clocks).complaints()];
+    // The format of 0.4.0 does not say whether an edit came before or after a delete.
+    if (!this.#hasOldWrites)
+      for (const why of complaintsOfOverruled(workload, [...has], view)) complaints.push(['told', why]);
+    for (const [law, why] of complaints) {
       const shown = view.values.map(({ body, endMs }) => brief(body) + until(endMs)).join(' | ') || 'nothing';
       this.#complain(law, `${why}: at ${this.#nowMs} replica ${at} shows ${shown}`);
     }
@@ -304,8 +311,10 @@ export class HistoryRun {
       endMs: value.expiresAtMs ?? NEVER,
       conflicts: value.conflicts?.flat() ?? [],
     });
-    const values = this.#replicas[at]!.values().map(plain);
-    return { values, all: [...values, ...this.#replicas[at]!.ledger().map(plain)] };
+    const replica = this.#replicas[at]!;
+    const shown = replica.values();
+    const values = shown.map(plain);
+    return { values, all: [...values, ...replica.ledger().map(plain)], overruled: replica.overruled(shown[0]) };
   }
 
   #bytesOf(json: unknown): Uint8Array {

@@ -12,6 +12,7 @@ export const LAWS = {
   gone: 'Nothing of an ended or deleted key shows in a later one, and neither does its lifetime.',
   ends: 'A key ends if all who created it gave it a lifetime.',
   taken: 'A put is refused only if its client asks for that. No write is if its replica has just what the client read.',
+  told: 'A delete or removal holds, or a read lists it as overruled. None is listed that has met no other write.',
 };
 
 export type Law = keyof typeof LAWS;
@@ -28,6 +29,8 @@ export interface Value {
 export interface View {
   readonly values: readonly Value[];
   readonly all: readonly Value[];
+  /** The deletes and removals that the read lists, each with the replica that took it. */
+  readonly overruled: readonly { readonly at: number; readonly path: readonly string[] }[];
 }
 
 /** A field's value, or an increment. The increments of a history are powers of 4, so a sum tells which it has, and how often. */
@@ -39,6 +42,8 @@ export interface Fact {
 
 export interface Write {
   readonly name: string;
+  /** The replica that took it. */
+  readonly at: number;
   /** By the clock of its replica. */
   readonly timeMs: number;
   /** When its client was told that the key ends. */

@@ -7,7 +7,9 @@ import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.tes
 import { decodeRecord, encodeRecord, recordDeadFromMs } from '@meridian/core/record/codec/record-codec';
 import { checkChanges } from '@meridian/core/record/crdt/check-changes';
 import { RecordWriter } from '@meridian/core/record/crdt/record-writer';
+import { namesIn } from '@meridian/core/record/objects/paths';
 import { contextAfter, contextOfAll, contextOfValue } from '@meridian/core/record/view/contexts';
+import { overruledIn } from '@meridian/core/record/view/overruled';
 import { ShownKey } from '@meridian/core/record/view/shown-key';
 import { hiddenValues, shownValues, type WholeValue } from '@meridian/core/record/view/whole-values';
 import { recordBefore } from '@meridian/core/replication/gc';
@@ -38,6 +40,11 @@ export class Replica {
 
   values(): readonly WholeValue[] {
     return shownValues(this.record, this.#showing);
+  }
+
+  overruled(winner: WholeValue | undefined) {
+    const removals = winner ? overruledIn(this.record!, winner, this.#showing) : [];
+    return removals.map(({ dot, path }) => ({ at: Number(/\d+/.exec(dot.store)), path: namesIn(path) }));
   }
 
   ledger(): readonly Sibling[] {

@@ -1,4 +1,4 @@
-import { type Mutation, seeds } from './mutation.ts';
+import { type Mutation, scenario, seeds } from './mutation.ts';
 
 /** Harmful rules of merging. An oracle that restated them would pass, so the laws have to find them. */
 export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -93,5 +93,21 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     foundBy: seeds('laws', 60),
+  },
+  'removal-loses-in-silence': {
+    rule: 'a read lists the removals that have lost',
+    edits: [
+      {
+        file: 'packages/core/src/record/objects/shown-object.ts',
+        find: 'if (lost && value)',
+        replacement: 'if (false)',
+      },
+    ],
+    foundBy: scenario('overruled', 'removalsThatLoseAreListed'),
+  },
+  'new-key-overrules-delete': {
+    rule: 'a delete has not lost if the key was created again after it',
+    edits: [{ file: 'packages/core/src/record/view/overruled.ts', find: 'timeMs <= deletedMs', replacement: 'true' }],
+    foundBy: scenario('overruled', 'removalsThatLoseAreListed'),
   },
 };

@@ -250,10 +250,22 @@ function isSameValue(one: Entry, other: Entry): boolean {
 }
 
 /** The entry with the concurrent values that are still live, if there are any. */
-function withoutExpired<Value>({ key, context, siblings = [] }: Entry<Value>, nowMs: number): Entry<Value> | undefined {
+function withoutExpired<Value>(
+  { key, context, siblings = [], overruled }: Entry<Value>,
+  nowMs: number,
+): Entry<Value> | undefined {
   const live = siblings.filter((sibling) => endOf(sibling) > nowMs);
   const [winner, another] = live;
-  return winner && { key, context, ...winner, conflict: another !== undefined, ...(another && { siblings: live }) };
+  return (
+    winner && {
+      key,
+      context,
+      ...winner,
+      conflict: another !== undefined,
+      ...(another && { siblings: live }),
+      ...(overruled && { overruled }),
+    }
+  );
 }
 
 /** All readers get the same objects, so none may change them. */

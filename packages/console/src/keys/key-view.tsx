@@ -1,4 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
+import { momentText } from '@meridian/client/reports/figures';
+import { overruledSentences } from '@meridian/client/reports/overruled';
 import type { Finding, ReadEntry, ValueSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
@@ -65,6 +67,11 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
       </h2>
       {!found && <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Reading…'}</p>}
       {found && !entry && <p class="hint">This key has no value.</p>}
+      {overruledSentences(entry?.overruled, momentText).map((sentence) => (
+        <p key={sentence} class="warning">
+          {sentence}
+        </p>
+      ))}
       {entry && !entry.siblings && (
         <Lifetime
           expiresAt={entry.expiresAt}

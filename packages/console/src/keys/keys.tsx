@@ -122,7 +122,7 @@ export function Keys({ connection, namespaces, rights, place, go }: KeysProps): 
   );
 }
 
-/** Elsewhere, each key has one value. */
+/** A strong namespace has no concurrent writes. */
 function canConflict(namespace: NamespaceInfo | undefined): boolean {
-  return namespace?.mode !== 'strong' && namespace?.conflict !== 'lww';
+  return namespace?.mode !== 'strong';
 }

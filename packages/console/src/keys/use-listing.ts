@@ -3,13 +3,12 @@ import type { ListPage } from '@meridian/client/types';
 import { useCallback, useEffect, useMemo, useRef } from 'preact/hooks';
 import { type Repeated, useRepeated } from '../use-repeated.ts';
 import { type Branches, branchesPage, type Position } from './branches.ts';
-import { conflictsPage } from './conflicts-page.ts';
 import { type Changes, WATCHED_EVERY_MS } from './use-changes.ts';
 
 /** The pauses are for each page that is shown: without a watch, and at least after a change. */
 const LIST = { pageSize: 200, everyMs: 3_000, pauseMs: 1_000 };
-/** A search for conflicts reads more. */
-const SEARCH = { pageSize: 1_000, everyMs: 10_000, pauseMs: 10_000 };
+/** A search for conflicts makes the node read far more keys than it lists. */
+const SEARCH = { pageSize: 200, everyMs: 10_000, pauseMs: 10_000 };
 
 export interface Listing extends Repeated<Branches> {
   /** Shows one more page. */
@@ -24,7 +23,8 @@ export function useListing(client: MeridianClient, prefix: string, isSearch: boo
   const { pageSize, everyMs, pauseMs } = isSearch ? SEARCH : LIST;
   const shown = useMemo(() => ({ pages: 1 }), [client, prefix, isSearch]);
   const ask = useCallback(() => {
-    const list = ({ start, cursor }: Position) => client.listPage({ prefix, start, pageSize, values: false }, cursor);
+    const list = ({ start, cursor }: Position) =>
+      client.listPage({ prefix, start, pageSize, values: false, conflicts: isSearch }, cursor);
     return firstPages((from) => (isSearch ? conflictsIn(list, from) : branchesPage(list, prefix, from)), shown.pages);
   }, [client, prefix, isSearch, pageSize, shown]);
   const isLive = changes.liveness === 'live';
@@ -45,7 +45,7 @@ export function useListing(client: MeridianClient, prefix: string, isSearch: boo
 }
 
 async function conflictsIn(list: (position: Position) => Promise<ListPage>, from?: Position): Promise<Branches> {
-  const { items, cursor } = await conflictsPage((next) => list({ cursor: next }), from?.cursor);
+  const { items, cursor } = await list({ cursor: from?.cursor });
   return {
     items: items.map(({ key }) => ({ path: key, conflict: true })),
     next: cursor === undefined ? undefined : { cursor },

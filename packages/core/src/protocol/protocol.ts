@@ -15,6 +15,9 @@ export const PROTOCOL_VERSION_MIN = 12;
 /** The first version whose nodes can read records that note the lives of a key, and the contexts of their values. */
 export const LIVES_SINCE = 13;
 
+/** Reads list `overruled`. Clients may send an answer back to any node, and an older one refuses a member that it does not know. */
+export const OVERRULED_SINCE = 14;
+
 /** The first version with a bulk lane and with relays. They concern only a connection, so two nodes use them as soon as both can. */
 export const LANES_SINCE = 13;
 

@@ -3,7 +3,7 @@ import { MeridianClient } from '@meridian/client/client';
 import { fieldsText } from '@meridian/client/reports/figures';
 import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { describe, expect, it } from 'vitest';
-import { makeFieldConflict } from '../http/field-conflict.testing.ts';
+import { makeFieldConflict, makeOverruledRemoval } from '../http/field-conflict.testing.ts';
 import { TWO_REGIONS } from '../node/simulated-node.testing.ts';
 import { type CommandOptions, runCommand } from './command-line.testing.ts';
 import { ServedNode } from './served-node.testing.ts';
@@ -112,6 +112,17 @@ describe('a conflict in a field', () => {
     expect((await meridian(['get', 'cart'])).err).toContain('They disagree in the field items.thé.');
     const { out: stdin } = await meridian(['get', 'cart', '--json']);
     expect(JSON.parse(stdin).conflicts).toEqual([['items', 'thé']]);
+    expect((await meridian(['import', '--prefix', 'old:'], { stdin })).code).toBe(0);
+  });
+
+  it('is found by list and named by get if a removal has lost it', async () => {
+    await node.reset({ regions: TWO_REGIONS });
+    await makeOverruledRemoval(node.simulated);
+    expect((await meridian(['list', '--conflicts'])).out).toBe('user\n');
+    const sentence = /A removal of the field rôle in eu-central \(.+\) was overruled/;
+    expect(await shown('get', 'user')).toMatch(sentence);
+    expect((await meridian(['get', 'user'])).err).toMatch(sentence);
+    const { out: stdin } = await meridian(['get', 'user', '--json']);
     expect((await meridian(['import', '--prefix', 'old:'], { stdin })).code).toBe(0);
   });
 

@@ -100,6 +100,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--end <KEY>', 'stop before this key')
     .option('--limit <COUNT>', 'list at most this many keys')
     .option('--reverse', 'list the last keys first')
+    .option('--conflicts', 'only keys with concurrent values, or an overruled delete or removal')
     .option('--values', 'print values too')
     .option(...MAX_STALENESS)
     .option('--json', 'print one JSON object for each key')

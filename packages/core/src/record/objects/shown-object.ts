@@ -40,6 +40,9 @@ export interface Rival {
   readonly dot: Dot;
 }
 
+/** A write that has removed the field at `path`, or deleted the key. */
+export type Removal = Pick<CrdtEntry, 'path' | 'dot' | 'timeMs'>;
+
 /** Decides the conflict at a field. `rivals` have different values, and the winner comes first. */
 export type Choose = (path: Path, rivals: readonly Rival[]) => Rival;
 
@@ -102,26 +105,59 @@ export class ShownObject {
     return object !== undefined;
   }
 
-  jsonOf(value: FieldValue, choose = WINNER): Uint8Array | undefined {
-    return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value);
+  jsonOf(value: FieldValue, choose = WINNER, lost?: Removal[]): Uint8Array | undefined {
+    return value === undefined || value instanceof Uint8Array ? value : this.json(choose, value, lost);
   }
 
-  json(choose = WINNER, object = this.root): Uint8Array {
-    return object.base.with(this.changedMembers(object, choose));
+  /** `lost` gets the removals of fields that the result has nevertheless. */
+  json(choose = WINNER, object = this.root, lost?: Removal[]): Uint8Array {
+    return object.base.with(this.changedMembers(object, choose, lost));
   }
 
   /** The members in which an object differs from its base, in the order in which they were added. */
-  changedMembers({ path, base, below }: ObjectNode, choose = WINNER): MemberChanges {
+  changedMembers(object: ObjectNode, choose = WINNER, lost?: Removal[]): MemberChanges {
+    const { path, base, below } = object;
     const members = [...byMember(path, below)].sort((one, other) => one.place - other.place);
     const changed = new Map<QuotedName, Uint8Array | undefined>();
     if (members.length === 0) return changed;
     const held = base.find(members.map(({ name }) => name));
-    for (const { name, here, deeper } of members) {
+    for (const member of members) {
+      const { name, here, deeper } = member;
       const before = held.get(name);
-      const value = this.jsonOf(this.#field(path + name, before, here, deeper ?? NONE, choose), choose);
+      const value = this.jsonOf(this.#field(path + name, before, here, deeper ?? NONE, choose), choose, lost);
+      if (lost && value) this.#addLostRemovals(lost, object, member, before);
       if (value !== before) changed.set(name, value);
     }
     return changed;
+  }
+
+  /** Adds the removals of a field that is shown nevertheless. An increment of it defeats none, because it is added to their result. */
+  #addLostRemovals(lost: Removal[], parent: ObjectNode, member: MemberGroup, held: Uint8Array | undefined): void {
+    const { name, here, deeper = NONE } = member;
+    const put = held || parent.base === MembersBase.EMPTY ? undefined : this.#put;
+    const isLeftOut = put?.notes && this.#wasThereBeforePut(here, deeper);
+    if (!isLeftOut && !here.some(isRemoval)) return;
+    const path = parent.path + name;
+    if (this.#withoutCounts(path, held, here, deeper, WINNER) === undefined) return;
+    const removals = here.filter((one) => isRemoval(one) && !this.#isSeenByPut(one));
+    for (const { dot, timeMs } of isLeftOut ? [...removals, put] : removals) lost.push({ path, dot, timeMs });
+  }
+
+  /** Whether concurrent changes prove that a field existed when the client of the put read the key. */
+  #wasThereBeforePut(here: readonly CrdtEntry[], below: readonly CrdtEntry[]): boolean {
+    let isWritten = false;
+    for (const one of here) {
+      if (one.kind !== 'field') continue;
+      isWritten = true;
+      const read = this.#isBesidePut(one) ? this.#readByPut(one) : NO_DIGEST;
+      if (read !== NO_DIGEST && read !== UNKNOWN_DIGEST) return true;
+    }
+    // An edit that finds no object around its field writes one.
+    return !isWritten && below.some((one) => one.kind === 'field' && this.#isBesidePut(one));
+  }
+
+  #isBesidePut(change: FieldEntry): boolean {
+    return !this.#hasSeenPut(change) && !this.#isSeenByPut(change);
   }
 
   /** Decides one field. `held` is what the base has there, `here` are the changes at its path, and `below` those further down. */
@@ -310,6 +346,10 @@ export function firstUnseen(change: FieldEntry, seen: VersionVector): FieldEntry
 /** Says that a put has won the field at `path`, with the content that has `digest`, against the change `loser`. */
 export function digestOfWin(path: Path, digest: number, loser: Dot): number {
   return digestOfText(`${path} ${digest} ${dotText(loser)}`);
+}
+
+function isRemoval(change: CrdtEntry): boolean {
+  return change.kind === 'field' && change.value === null;
 }
 
 function isMarkedInexactly({ dot, start }: Count, here: readonly CrdtEntry[]): boolean {

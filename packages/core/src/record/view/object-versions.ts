@@ -4,7 +4,7 @@ import { plainBytesOf } from '../codec/compressed-value.ts';
 import { digestOfJson, digestOfText, NO_DIGEST } from '../objects/digests.ts';
 import { Memo } from '../objects/memo.ts';
 import { namesIn, type Path } from '../objects/paths.ts';
-import { type Choose, PUT_PARTY, type Rival, type ShownObject } from '../objects/shown-object.ts';
+import { type Choose, PUT_PARTY, type Removal, type Rival, type ShownObject } from '../objects/shown-object.ts';
 import type { ShownValue } from './shown-key.ts';
 
 /** An object with changes, written out as JSON. */
@@ -13,6 +13,8 @@ export interface ObjectVersions {
   readonly winner: Uint8Array;
   /** The paths of the fields in which concurrent writes disagree. */
   readonly conflicts: readonly (readonly string[])[];
+  /** The removals of fields that the winner has nevertheless. */
+  readonly lostRemovals: readonly Removal[];
   /** `Version.digest` of the winner. */
   readonly digest: number;
   /** The object once more for each party that has lost, with the fields that it has lost. The latest comes first. */
@@ -26,7 +28,7 @@ export interface ObjectVersions {
   }[];
 }
 
-/** An answer names at most this many fields that are in conflict. The values show all of them. */
+/** An answer names at most this many fields that are in conflict, and as many overruled removals. */
 export const CONFLICTS_NAMED_MAX = 1_000;
 
 /** Most objects are read more often than they are changed, so all but the smallest are remembered as they were written out. */
@@ -36,12 +38,9 @@ const remembered = new Memo<ObjectVersions>(
   ({ winner, losers }) => winner.length * (1 + losers.length),
 );
 
-/** Writes out the object of a value. Without `withLosers`, only the winner is set. */
+/** Writes out the object of a value. Without `withLosers`, only the winner and `lostRemovals` are set. */
 export function writtenOut({ sources }: ShownValue, object: ShownObject, withLosers: boolean): ObjectVersions {
-  const compute = (): ObjectVersions =>
-    withLosers
-      ? versionsOf(object, sources[0]?.dot)
-      : { winner: object.json(), conflicts: [], digest: NO_DIGEST, losers: [] };
+  const compute = (): ObjectVersions => (withLosers ? versionsOf(object, sources[0]?.dot) : winnerAlone(object));
   const pages = object.changes.pagesOfFields(object.root.path).map(({ bytes }) => bytes);
   const bytes = pages.reduce(
     (sum, { length }) => sum + length,
@@ -58,14 +57,22 @@ export function writtenOut({ sources }: ShownValue, object: ShownObject, withLos
   });
 }
 
+function winnerAlone(object: ShownObject): ObjectVersions {
+  const lostRemovals: Removal[] = [];
+  const winner = object.json(undefined, object.root, lostRemovals);
+  return { winner, conflicts: [], lostRemovals, digest: NO_DIGEST, losers: [] };
+}
+
 function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const paths = new Set<Path>();
   const losses = new Losses();
-  const { body: winner, digest } = versionOf(object, (path, [first, ...others]) => {
+  const lostRemovals: Removal[] = [];
+  const chooseWinner: Choose = (path, [first, ...others]) => {
     if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
     for (const loser of others) losses.add(path, loser);
     return first as Rival;
-  });
+  };
+  const { body: winner, digest } = versionOf(object, chooseWinner, lostRemovals);
   const losers = [...losses.latest]
     .sort(([, one], [, other]) => other.timeMs - one.timeMs)
     .map(([party, { dot, timeMs, writer }]) => {
@@ -75,7 +82,7 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
       const isTaken = party === PUT_PARTY && dot.sequence === losses.latest.get(dot.store)?.dot.sequence;
       return { ...versionOf(object, choose), dot: isTaken && put ? put : dot, timeMs, writer, party };
     });
-  return { winner, conflicts: [...paths].sort().map(namesIn), digest, losers };
+  return { winner, conflicts: [...paths].sort().map(namesIn), lostRemovals, digest, losers };
 }
 
 /**
@@ -105,12 +112,17 @@ class Losses {
   }
 }
 
-function versionOf(object: ShownObject, choose: Choose): { readonly body: Uint8Array; readonly digest: number } {
+function versionOf(
+  object: ShownObject,
+  choose: Choose,
+  lost?: Removal[],
+): { readonly body: Uint8Array; readonly digest: number } {
   const chosen: string[] = [];
-  const body = object.json((path, rivals) => {
+  const chooseAndNote: Choose = (path, rivals) => {
     const rival = choose(path, rivals);
     chosen.push(`${path} ${digestOfJson(object.jsonOf(rival.value))}`);
     return rival;
-  });
+  };
+  const body = object.json(chooseAndNote, object.root, lost);
   return { body, digest: digestOfText(chosen.sort().join()) };
 }

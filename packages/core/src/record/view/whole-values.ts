@@ -5,9 +5,9 @@ import { type Dot, sameDot } from '../causality/dot.ts';
 import { isLive, type Sibling, type VersionedRecord } from '../causality/record.ts';
 import { typeOfValue } from '../codec/compressed-value.ts';
 import { mediaOf, releasedCollectionOf } from '../objects/object-types.ts';
-import { AS_PUT, type ShownObject } from '../objects/shown-object.ts';
+import { AS_PUT, type Removal, type ShownObject } from '../objects/shown-object.ts';
 import { isPlainRecord } from './key-parts.ts';
-import { writtenOut } from './object-versions.ts';
+import { type ObjectVersions, writtenOut } from './object-versions.ts';
 import { type Showing, ShownKey, type ShownValue, type StoredValue } from './shown-key.ts';
 
 /** Tells apart the versions of an object whose fields are in conflict. */
@@ -27,6 +27,8 @@ export interface WholeValue extends StoredValue {
   readonly version?: Version | undefined;
   /** The fields in which concurrent writes disagree. Only the winning version of an object has them. */
   readonly conflicts?: readonly (readonly string[])[] | undefined;
+  /** `ObjectVersions.lostRemovals`. Only the winning version of an object has them. */
+  readonly lostRemovals?: readonly Removal[] | undefined;
 }
 
 /**
@@ -92,21 +94,27 @@ export function ownVersionOf(value: ShownValue): WholeValue {
 
 /** A value with the winner in each of its fields. */
 export function winnerOf(value: ShownValue): WholeValue {
-  return withBody(value, value.object ? writtenOut(value, value.object, false).winner : value.body);
+  return value.object ? withWinner(value, writtenOut(value, value.object, false)) : withBody(value, value.body);
 }
 
 export function versionsOf(value: ShownValue): readonly WholeValue[] {
   if (!value.object) return [winnerOf(value)];
-  const { winner, conflicts, digest, losers } = writtenOut(value, value.object, true);
-  if (losers.length === 0) return [withBody(value, winner)];
+  const versions = writtenOut(value, value.object, true);
+  const { conflicts, digest, losers } = versions;
+  if (losers.length === 0) return [withWinner(value, versions)];
   return [
-    { ...withBody(value, winner), conflicts, version: { of: value.dot, digest } },
+    { ...withWinner(value, versions), conflicts, version: { of: value.dot, digest } },
     ...losers.map(({ body, party, digest, ...write }) => ({
       ...withBody(value, body),
       ...write,
       version: { of: value.dot, loser: party, digest },
     })),
   ];
+}
+
+function withWinner(value: ShownValue, { winner, lostRemovals }: ObjectVersions): WholeValue {
+  const whole = withBody(value, winner);
+  return lostRemovals.length === 0 ? whole : { ...whole, lostRemovals };
 }
 
 function withBody(value: ShownValue, body: Uint8Array): WholeValue {

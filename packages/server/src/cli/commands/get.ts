@@ -1,5 +1,6 @@
 import { parseExact } from '@meridian/client/exact-json';
 import { fieldsText } from '@meridian/client/reports/figures';
+import { overruledSentences } from '@meridian/client/reports/overruled';
 import type { ReadEntry, Receipt } from '@meridian/client/types';
 import { collectionKindOf, textOf } from '@meridian/client/values';
 import { type ClientFlags, readOptionsOf, withClient } from '../client.ts';
@@ -21,6 +22,8 @@ export async function get(key: string, flags: ClientFlags, dependencies: Depende
     return;
   }
   await printReadable(entry, dependencies);
+  for (const sentence of overruledSentences(entry.overruled))
+    await printLine(dependencies.stdout, styles(dependencies).out('yellow', printable(sentence)));
   await printReceipt(receipt, flags, dependencies);
 }
 
@@ -35,6 +38,7 @@ async function getBytes(key: string, flags: ClientFlags, dependencies: Dependenc
       `${JSON.stringify(key)} has ${entry.siblings.length} concurrent values, and this is the winner.${fields} To see all, add --json.`,
     );
   }
+  for (const sentence of overruledSentences(entry.overruled)) await printLine(dependencies.stderr, printable(sentence));
   await printReceipt(receipt, flags, dependencies);
 }
 

@@ -16,6 +16,7 @@ interface ListFlags extends ClientFlags {
   readonly end?: string;
   readonly limit?: string;
   readonly reverse?: boolean;
+  readonly conflicts?: boolean;
   readonly values?: boolean;
 }
 
@@ -31,6 +32,7 @@ export async function list(given: string | undefined, flags: ListFlags, dependen
     ...(start === undefined ? {} : { start }),
     ...(end === undefined ? {} : { end }),
     ...(flags.reverse ? { reverse: true } : {}),
+    conflicts: flags.conflicts,
     pageSize: Math.min(limit, PAGE_SIZE),
     values: flags.values ?? false,
   };
@@ -84,7 +86,7 @@ export function lineFor(
   const text = valueLine(item);
   const shown = text !== undefined && isTerminal ? printable(text) : text;
   const value = shown ?? out('dim', `<${item.contentType ?? 'bytes'}>`);
-  return `${out('cyan', key)}\t${value}${item.conflict ? out('yellow', '  (conflict)') : ''}`;
+  return `${out('cyan', key)}\t${value}${item.conflict || item.overruled ? out('yellow', '  (conflict)') : ''}`;
 }
 
 /**

@@ -39,6 +39,7 @@ const FIELDS_OF_ANSWERS = new Set([
   'region',
   'conflict',
   'conflicts',
+  'overruled',
   'siblings',
   'etag',
   'receipt',

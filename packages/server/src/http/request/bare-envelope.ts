@@ -15,7 +15,17 @@ const TYPES_OF_STRINGS = ['text/plain;charset=UTF-8', 'text/plain; charset=utf-8
 
 const NAMES: ReadonlySet<string> = new Set(ENVELOPE_FIELDS);
 /** Fields of answers that are common in other data too. Only with `context` beside them is the body taken for an envelope. */
-const NAMES_OF_ANSWERS = ['time', 'region', 'conflict', 'conflicts', 'siblings', 'status', 'expiresAt', 'version'];
+const NAMES_OF_ANSWERS = [
+  'time',
+  'region',
+  'conflict',
+  'conflicts',
+  'overruled',
+  'siblings',
+  'status',
+  'expiresAt',
+  'version',
+];
 
 /** The start of an object, perhaps after a byte order mark. */
 const OBJECT = /^(?:\xef\xbb\xbf)?\s*\{/;

@@ -3,7 +3,14 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { JSON_MEDIA, type ValueForm, valueForm } from '@meridian/core/base/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { AnswerHead, ListItem, ReadAnswer, SeenValue, WriteAnswer } from '../../node/service/key-values.ts';
+import type {
+  AnswerHead,
+  ListItem,
+  Overruled,
+  ReadAnswer,
+  SeenValue,
+  WriteAnswer,
+} from '../../node/service/key-values.ts';
 import type { LedgerItem } from '../../node/service/namespaces.ts';
 import type { HttpContext } from '../http-context.ts';
 import { isJson } from '../json/reader.ts';
@@ -35,7 +42,15 @@ export function writeEnvelope(json: JsonWriter, data: KeyData, withValues = true
     if (winner.conflicts) json.ascii(`,"conflicts":${binaryText(JSON.stringify(winner.conflicts))}`);
     writeSiblings(json, data.values);
   }
+  if (winner.overruled && withValues) json.ascii(`,"overruled":${overruledText(winner.overruled)}`);
   json.ascii(`,"expiresAt":${instantText(winner.expiresAtMs)}${versionText(data.version)}}`);
+}
+
+/** The member `overruled` as binary text. */
+export function overruledText(overruled: readonly Overruled[]): string {
+  return binaryText(
+    JSON.stringify(overruled.map(({ path, region, timeMs }) => ({ path, region, time: timeText(timeMs) }))),
+  );
 }
 
 function writeValue(json: JsonWriter, value: SeenValue): void {

@@ -192,6 +192,12 @@ const Sibling = model('Sibling', {
   expiresAt: nullable(Time),
 });
 
+const Overruled = model('Overruled', {
+  path: Type.Array(Type.String(), { description: 'The names that lead to the field. Empty for a delete of the key.' }),
+  region: nullable(Type.String()),
+  time: Time,
+});
+
 export const Envelope = model(
   'Envelope',
   {
@@ -217,6 +223,12 @@ export const Envelope = model(
     ),
     siblings: Type.Optional(
       Type.Array(Sibling, { description: 'All concurrent values, the winner first. Only if there is a conflict.' }),
+    ),
+    overruled: Type.Optional(
+      Type.Array(Overruled, {
+        description:
+          'The deletes and the removals of fields that have lost to a concurrent write. Only if there are any.',
+      }),
     ),
     expiresAt: nullable(Time),
     version: Version,

@@ -1,12 +1,14 @@
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
+import { LIVES_SINCE, OVERRULED_SINCE } from '@meridian/core/protocol/protocol';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
 import { compressedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/codec/compressed-value';
 import { CollectionFields } from '@meridian/core/record/objects/collection-fields';
 import { collectionOf, mediaOf } from '@meridian/core/record/objects/object-types';
+import { namesIn } from '@meridian/core/record/objects/paths';
 import { contextOfValue } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
+import { overruledIn } from '@meridian/core/record/view/overruled';
 import { type Showing, ShownKey } from '@meridian/core/record/view/shown-key';
 import { liveSiblings, shownValues, winnerOf } from '@meridian/core/record/view/whole-values';
 import type { SeenValue } from '../service/key-values.ts';
@@ -41,12 +43,25 @@ export function seenValues(
   showing: Showing,
 ): readonly SeenValue[] {
   const live = shownValues(record, showing);
-  if (live.length < 2) return live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store));
-  return live.map((value) => ({
-    ...seenValue(reader, value, value.writer ?? value.dot.store),
-    context: tokens.context(key, contextOfValue(record, value, showing.decompress, reader.upgrade.isOn(LIVES_SINCE))),
-    conflicts: value.conflicts,
+  const values: readonly SeenValue[] =
+    live.length < 2
+      ? live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store))
+      : live.map((value) => ({
+          ...seenValue(reader, value, value.writer ?? value.dot.store),
+          context: tokens.context(
+            key,
+            contextOfValue(record, value, showing.decompress, reader.upgrade.isOn(LIVES_SINCE)),
+          ),
+          conflicts: value.conflicts,
+        }));
+  const lost = live[0] && overruledIn(record, live[0], showing);
+  if (!lost?.length || !reader.upgrade.isOn(OVERRULED_SINCE)) return values;
+  const overruled = lost.map(({ path, dot, timeMs }) => ({
+    path: namesIn(path),
+    region: reader.placement.regionOfWriter(storeNameOf(dot.store)) ?? null,
+    timeMs,
   }));
+  return values.with(0, { ...(values[0] as SeenValue), overruled });
 }
 
 /**

@@ -98,6 +98,9 @@ export const HEDGE_MS = 100;
 
 /** The maximum bytes of records on one page of a listing. */
 export const LIST_BYTES_MAX = 4 * 1024 * 1024;
+/** No index has the keys with a conflict. So a search for them answers with what it has after about this many rows, or bytes of them. */
+export const SEARCHED_ROWS_MAX = 10_000;
+export const SEARCHED_BYTES_MAX = 16 * 1024 * 1024;
 /** How long a quorum read waits for the remaining replicas before it starts read repair of the stale ones. */
 export const REPAIR_WAIT_MS = 1_000;
 

@@ -3,6 +3,7 @@ import { valueForm } from '@meridian/core/base/media-types';
 import { WorkQueue } from '../../../admission/time-slices.ts';
 import type { ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
 import { jsonStringLength } from '../../json/text.ts';
+import { overruledText } from '../../response/envelope.ts';
 
 /** How many reads of a batch run at the same time: at first, and when its values have turned out to be small. */
 const READS_MIN = 8;
@@ -91,6 +92,7 @@ function* bytesInEnvelope(values: readonly SeenValue[], bytesMax: number): Corou
   if (plainBytes > bytesMax) return plainBytes;
   let bytes = values.length > 1 ? yield* bytesInJson(values[0] as SeenValue) : 0;
   if (values[0]?.conflicts) bytes += Buffer.byteLength(JSON.stringify(values[0].conflicts));
+  if (values[0]?.overruled) bytes += overruledText(values[0].overruled).length;
   for (const value of values) {
     if (bytes > bytesMax) break;
     bytes += yield* bytesInJson(value);

@@ -33,6 +33,7 @@ export const ENVELOPE_FIELDS = {
   region: IGNORED,
   conflict: IGNORED,
   conflicts: IGNORED,
+  overruled: IGNORED,
   siblings: IGNORED,
   status: IGNORED,
   version: IGNORED,

@@ -1,7 +1,7 @@
 import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { TWO_REGIONS } from '../../../node/simulated-node.testing.ts';
-import { makeFieldConflict } from '../../field-conflict.testing.ts';
+import { makeFieldConflict, makeOverruledRemoval } from '../../field-conflict.testing.ts';
 import { JSON_HEADERS, type Opened, openHttp } from '../../http.testing.ts';
 
 let opened: Opened;
@@ -267,5 +267,30 @@ describe('a conflict in a field', () => {
       false,
       undefined,
     ]);
+  });
+});
+
+describe('a removal that has lost', () => {
+  beforeEach(async () => {
+    await opened.reset({ regions: TWO_REGIONS });
+    await makeOverruledRemoval(opened.node);
+  });
+
+  it('is named in reads, listings and batches, but not without values', async () => {
+    const overruled = [{ path: ['rôle'], region: 'eu-central', time: expect.stringMatching(/Z$/) }];
+    const user = { value: { rôle: 'admin' }, conflict: false, overruled };
+    expect(await read('/kv/user')).toMatchObject(user);
+    expect(await batch([{ op: 'get', key: 'user' }])).toMatchObject([user]);
+    for (const more of ['reverse=true', 'consistency=quorum', 'consistency=strong'])
+      expect((await read(`/kv/?conflicts=true&${more}`)).items).toMatchObject([user]);
+    const bare = await opened.call('GET', '/kv/?conflicts=true&values=false');
+    expect(bare.json().items).toMatchObject([{ key: 'user' }]);
+    expect(bare.payload).not.toContain('rôle');
+  });
+
+  it.each(['alone', 'in a batch'])('is no longer listed once the answer is sent back %s', async (way) => {
+    const answer = await read('/kv/user');
+    await (way === 'alone' ? opened.put('/kv/user', answer) : batch([{ op: 'put', ...answer }]));
+    expect(await read('/kv/?conflicts=true')).toEqual({ items: [] });
   });
 });

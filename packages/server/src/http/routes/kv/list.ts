@@ -35,6 +35,12 @@ const ListQuery = strictObject({
     }),
   ),
   values: Type.Optional(Type.Boolean({ default: true, description: '`false` returns the keys without their values.' })),
+  conflicts: Type.Optional(
+    Type.Boolean({
+      description:
+        '`true` lists only the keys that have `siblings` or `overruled`. A page may be empty although it has a cursor.',
+    }),
+  ),
 });
 
 const BareItem = model('ListedKey', {
@@ -88,6 +94,7 @@ async function list(http: HttpContext, request: FastifyRequest, reply: FastifyRe
     limit: query.limit ?? LIST_LIMIT_DEFAULT,
     cursor: query.cursor,
     withBodies: query.values ?? true,
+    isOnlyConflicts: query.conflicts,
   };
   const answer = await serviceOf(http, request).listing.list(
     namespaceOf(request),

@@ -3,7 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
-import type { Hop, ListItem } from '../../service/key-values.ts';
+import type { Hop, ListItem, SeenValue } from '../../service/key-values.ts';
 import { restOf, type Span } from './direction.ts';
 import type { PageRequest } from './listing-pages.ts';
 
@@ -17,6 +17,7 @@ export interface ListingProgress {
   readonly limit: number;
   readonly withBodies: boolean;
   readonly withConflicts: boolean;
+  readonly isOnlyConflicts: boolean;
   readonly options: RunningRequest;
   readonly isStrong: boolean;
   readonly token: SessionToken;
@@ -41,6 +42,11 @@ export interface ListingProgress {
 
 export function isFull({ items, limit, bytes }: ListingProgress): boolean {
   return items.length >= limit || bytes >= LIST_BYTES_MAX;
+}
+
+/** Whether a key with these values belongs in the answer. */
+export function isWanted({ isOnlyConflicts }: ListingProgress, values: readonly SeenValue[]): boolean {
+  return isOnlyConflicts ? values.length > 1 || values[0]?.overruled !== undefined : values.length > 0;
 }
 
 export function pageRequest(progress: ListingProgress, rowsMax: number, stores: readonly StoreName[]): PageRequest {

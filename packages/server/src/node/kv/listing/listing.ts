@@ -19,6 +19,7 @@ import type { Proven } from '@meridian/core/replication/quorums/listing-proof';
 import type { Namespaces } from '../../namespaces/namespaces.ts';
 import { isFreshEnough, refuseBoundOnMajority, tooStale } from '../../routing/freshness.ts';
 import { begin, type Deadline, type RunningRequest } from '../../runtime/deadline.ts';
+import { SEARCHED_BYTES_MAX, SEARCHED_ROWS_MAX } from '../../runtime/limits.ts';
 import { roundMs, yieldToOthers } from '../../runtime/timing.ts';
 import type {
   DeletedPage,
@@ -41,7 +42,7 @@ import { edgeBeyond, firstEdge, restOf, type Span } from './direction.ts';
 import { type ListedItem, ListedItems, READS_AT_ONCE } from './listed-items.ts';
 import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
-import { isFull, type ListingProgress, pageRequest } from './listing-progress.ts';
+import { isFull, isWanted, type ListingProgress, pageRequest } from './listing-progress.ts';
 import { LocalPages, type Page } from './local-pages.ts';
 
 type Dependencies = Pick<
@@ -199,6 +200,7 @@ export class Listing implements ListingService {
       limit: range.limit,
       withBodies: range.withBodies ?? true,
       withConflicts: range.withConflicts ?? true,
+      isOnlyConflicts: range.isOnlyConflicts ?? false,
       options,
       isStrong,
       token,
@@ -208,7 +210,8 @@ export class Listing implements ListingService {
       answered: new Set(),
       isWithoutDeleted: isStrong && namespace.mode === 'strong',
       edge: start,
-      isComplete: compareKeys(rest.from, rest.to) >= 0,
+      isComplete:
+        compareKeys(rest.from, rest.to) >= 0 || (range.isOnlyConflicts === true && namespace.mode === 'strong'),
       bytes: 0,
       rounds: 0,
       seen: token,
@@ -249,12 +252,19 @@ export class Listing implements ListingService {
     const { clock } = this.#context;
     let stores = asked;
     let rowsMax = progress.limit;
+    const searched = { rows: 0, bytes: 0 };
     while (!progress.isComplete && !isFull(progress)) {
       if (progress.edge !== progress.start && progress.options.deadline.isOver) return;
       try {
         const pages = await this.#pages.read(stores, pageRequest(progress, rowsMax, stores));
         stores = stores.filter((store) => !pages.failed.includes(store));
         await this.#take(progress, pages);
+        if (progress.isOnlyConflicts) {
+          // Deleted keys are not among the rows, but they were read too.
+          searched.rows += Math.max(rowsMax, pages.rows.length);
+          searched.bytes += bytesIn(pages);
+          if (searched.rows >= SEARCHED_ROWS_MAX || searched.bytes >= SEARCHED_BYTES_MAX) return;
+        }
       } catch (error) {
         if (!(error instanceof MeridianError)) throw error;
         const others = this.#otherStores(progress);
@@ -359,13 +369,20 @@ function isShownByFew({ rows, answered }: MergedPages, proofs: readonly (Proven 
   return rows.filter(([, shown], at) => !proofs[at] && shown.size < answered.length).length > READS_AT_ONCE;
 }
 
+function bytesIn({ rows }: MergedPages): number {
+  let bytes = 0;
+  for (const [, copies] of rows) for (const copy of copies.values()) bytes += copy.length;
+  return bytes;
+}
+
 /** Adds an item, and returns whether the answer is full. */
 function add(progress: ListingProgress, key: RecordKey, { context, version, values, seen }: ListedItem): boolean {
   progress.edge = edgeBeyond(key, progress.isReverse);
   progress.seen = join(progress.seen, seen);
-  if (values.length === 0) return false;
+  if (!isWanted(progress, values)) return false;
   const kept = progress.withBodies ? values : values.map(withoutBody);
   for (const value of kept) progress.bytes += value.plainBytes ?? value.body.length;
+  if (kept[0]?.overruled) progress.bytes += JSON.stringify(kept[0].overruled).length;
   progress.items.push({ key: plainKeyOf(key), context, version, values: kept });
   return isFull(progress);
 }

@@ -1,0 +1,45 @@
+// A delete or a removal that loses has no value that could be a sibling. So readers are told of it apart from the values.
+
+import { sameDot } from '../causality/dot.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
+import type { CrdtEntry } from '../crdt/crdt-entry.ts';
+import { KEY_PATH } from '../objects/paths.ts';
+import type { Removal } from '../objects/shown-object.ts';
+import { CONFLICTS_NAMED_MAX } from './object-versions.ts';
+import { type Showing, ShownKey } from './shown-key.ts';
+import type { WholeValue } from './whole-values.ts';
+
+const NONE: readonly never[] = [];
+
+/** The deletes, and then the removals of fields, in spite of which a key shows `winner`. That is the first of its `shownValues`. */
+export function overruledIn(record: VersionedRecord, winner: WholeValue, showing: Showing): readonly Removal[] {
+  const { siblings } = record;
+  const { lostRemovals = NONE } = winner;
+  if (lostRemovals.length === 0 && !siblings.some(isTombstone)) return NONE;
+  // Beside another value, a put may lack a field because only the other one has ever had it.
+  const hasRivalValues = siblings.filter((one) => !isTombstone(one)).length > 1;
+  const removals = hasRivalValues ? lostRemovals.filter(({ dot }) => !sameDot(dot, winner.dot)) : lostRemovals;
+  const deletes = lostDeletes(record, showing).map(({ dot, timeMs }) => ({ path: KEY_PATH, dot, timeMs }));
+  return [...deletes, ...removals].slice(0, CONFLICTS_NAMED_MAX);
+}
+
+/** A put drops the tombstones that it finds, so one beside a value has lost. An edit keeps them, even if it creates the key anew. */
+function lostDeletes(record: VersionedRecord, showing: Showing): readonly Sibling[] {
+  const tombstones = record.siblings.filter(isTombstone);
+  const outlivedBy = (changes: readonly CrdtEntry[] = NONE) =>
+    tombstones.filter((tombstone) => changes.some((change) => isOfDeletedKey(change, tombstone)));
+  // A shortcut for a counter or a hash that was deleted and created again.
+  if (tombstones.length === record.siblings.length && outlivedBy(record.changes?.ofKey).length === 0) return NONE;
+  const { values, counts, parts } = new ShownKey(record, showing);
+  return values.some(({ sources }) => sources.length > 0) ? tombstones : outlivedBy([...counts, ...parts.creations]);
+}
+
+/** An edit that has found the key deleted has a later time than the tombstone (rule 3), and begins a later life (rule 9). */
+function isOfDeletedKey({ kind, timeMs, life }: CrdtEntry, { timeMs: deletedMs, notes }: Sibling): boolean {
+  if (kind === 'mark') return false;
+  return timeMs <= deletedMs || (life !== undefined && notes !== undefined && life.firstMs <= notes.life.lastMs);
+}
+
+function isTombstone({ body }: Sibling): boolean {
+  return body === null;
+}
