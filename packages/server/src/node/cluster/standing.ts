@@ -45,7 +45,11 @@ export class Standing {
       const shares = regions.map((all) => all.filter((peer) => linkGradeOf(peer) >= grade).length / all.length);
       return 2 * shares.reduce((sum, share) => sum + share, 0) > regions.length;
     };
-    this.links = isOfMost(SLOW) ? (isOfMost(VERY_SLOW) ? VERY_SLOW : SLOW) : WELL;
+    // Its links regain trust one by one. It keeps the blame until the last has, or it would blame that peer and disagree with all others.
+    const isRecovering =
+      this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.told.links === WELL);
+    if (isOfMost(VERY_SLOW)) this.links = VERY_SLOW;
+    else this.links = isOfMost(SLOW) || isRecovering ? SLOW : WELL;
     const until = (isSo: boolean, ms: number): number =>
       isSo ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
     const isDoubted = this.disk.grade !== WELL || peers.some((peer) => linkGradeOf(peer) !== WELL);

@@ -2,7 +2,7 @@ import { BoundedMap } from '@meridian/core/base/bounded-map';
 import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
-import { AWAY, WELL } from '../../cluster/grade.ts';
+import { AWAY, type Grade, SLOW, WELL, worse } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 
@@ -122,9 +122,7 @@ export class HotKeys {
     let best: Peer | undefined;
     let bestGrade = isUnfit ? AWAY : peers.own.grade;
     for (const peer of peers.all()) {
-      // A node with bad links often misses the pings of the meeting node. Choosing another would make the two compete.
-      const isOnlyUnheard = peers.own.links !== WELL && peer.isUp && peer.isServing && peers.isQuiet(peer);
-      const grade = isOnlyUnheard ? peers.pastGradeOf(peer) : peers.gradeOf(peer);
+      const grade = this.#gradeOf(peer);
       if (grade === AWAY || distanceOf(peer.node) === undefined) continue;
       if (!catalog.isPlacedIn(namespace, peer.region)) continue;
       if (key && !catalog.replicas(key).some(({ store }) => store === peer.storeName)) continue;
@@ -133,5 +131,13 @@ export class HotKeys {
       if (order < 0 || (order === 0 && peer.node < other)) [best, bestGrade] = [peer, grade];
     }
     return best;
+  }
+
+  /** Two meeting nodes compete, which is worse than one that is a little slow. So this leaves out most of what only this node sees. */
+  #gradeOf(peer: Peer): Grade {
+    const { peers } = this.#context;
+    const isOnlyUnheard = peers.own.links !== WELL && peer.isUp && peer.isServing && peers.isQuiet(peer);
+    const grade = peers.gradeOf(peer);
+    return isOnlyUnheard || grade === SLOW ? worse(peer.told.disk, peer.told.links) : grade;
   }
 }
