@@ -163,6 +163,8 @@ export interface RegionStatus {
 
 export interface SlowRequest {
   readonly requestId: string;
+  /** From the header `traceparent`, if the request had one. */
+  readonly traceId?: string;
   /** When it ended. */
   readonly atMs: number;
   readonly operation: string;

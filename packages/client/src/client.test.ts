@@ -402,6 +402,7 @@ describe('MeridianClient', () => {
       status: 503,
       code: 'QUORUM_UNAVAILABLE',
       detail: 'too few',
+      requestId: 'r',
       retry: 'later',
       figures: { required: 2, reached: 1, missingRegions: ['eu'] },
     });

@@ -20,13 +20,16 @@ export class MeridianRequestError extends Error {
   readonly detail: string;
   /** Further fields of the error, such as `required`, `reached` and `missingRegions` of QUORUM_UNAVAILABLE. */
   readonly figures: Figures;
+  /** Finds the request in the log and the spans of its node. `undefined` if the error is not the answer of a node. */
+  readonly requestId: string | undefined;
   readonly #isInDoubt: boolean;
 
-  constructor(status: number, code: string, detail: string, figures: Figures = {}, doubt?: Doubt) {
+  constructor(status: number, code: string, detail: string, figures: Figures = {}, doubt?: Doubt, requestId?: string) {
     super(`${code}: ${detail}`);
     this.status = status;
     this.code = code;
     this.detail = detail;
+    this.requestId = requestId;
     this.figures = doubt ? { ...figures, ...doubt } : figures;
     this.#isInDoubt = doubt !== undefined;
   }
@@ -134,7 +137,8 @@ export function problemOf({
   const text = problem.detail ?? problem.title;
   const detail = typeof text === 'string' ? text : `The server answered with status ${status}.`;
   const figures = Object.fromEntries(Object.entries(problem).filter(([name]) => !STANDARD_MEMBERS.has(name)));
-  return new MeridianRequestError(status, code, detail, figures as Figures, doubt);
+  const requestId = typeof problem.requestId === 'string' ? problem.requestId : undefined;
+  return new MeridianRequestError(status, code, detail, figures as Figures, doubt, requestId);
 }
 
 /** Empty if the text is no JSON object. */

@@ -103,7 +103,7 @@ function needsStrongNamespace(error: unknown): MeridianRequestError | undefined 
   if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_NEEDS_STRONG_NAMESPACE') return undefined;
   const detail =
     "A lock needs a namespace of mode strong. Create one with `putNamespace('locks', { mode: 'strong' })`, and pass `{ namespace: 'locks' }`.";
-  return new MeridianRequestError(error.status, error.code, detail, error.figures);
+  return new MeridianRequestError(error.status, error.code, detail, error.figures, undefined, error.requestId);
 }
 
 /**

@@ -42,7 +42,7 @@ export function SlowRequests({ connection }: { readonly connection: Connection }
 }
 
 function Row({ request }: { readonly request: SlowRequest }): VNode {
-  const { operation, namespace, level, outcome, requestId, tookMs, hops, atMs, count } = request;
+  const { operation, namespace, level, outcome, requestId, traceId, tookMs, hops, atMs, count } = request;
   const share = (ms: number): string => `${(100 * ms) / tookMs}%`;
   return (
     <tr>
@@ -52,6 +52,7 @@ function Row({ request }: { readonly request: SlowRequest }): VNode {
           {level}
           {count > 1 && <b> · slowest of {countText(count)}</b>}
           <span class="wide"> · {requestId}</span>
+          {traceId && <span class="wide"> · trace {traceId}</span>}
         </div>
       </td>
       <td class="figure">{durationText(tookMs)}</td>

@@ -5,6 +5,7 @@ import { zstdCompressSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { bundleInto } from '../../support/bundle.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
+import { Collector, SAMPLED } from '../../support/collector.ts';
 import { pathOfMachine, ROOT, runProgram } from '../../support/installed-packages.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { folderOfNode, OLDER_NODES } from '../../support/older-nodes.ts';
@@ -32,9 +33,13 @@ const UNANSWERED_CALL = `
 export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
   describe(`on Node ${OLDER_NODES.join(', ')}`, () => {
     let cluster: Cluster;
+    const collector = new Collector();
     const on = (version: string) => ({
       executable: executableOfPackage(),
-      env: { PATH: [folderOfNode(version), pathOfMachine()].join(delimiter) },
+      env: {
+        PATH: [folderOfNode(version), pathOfMachine()].join(delimiter),
+        OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
+      },
     });
     const client = (node: string, namespace = 'default') => cluster.client(node, { namespace, timeoutMs: 30_000 });
 
@@ -46,11 +51,18 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
     }
 
     beforeAll(async () => {
+      await collector.listen();
       cluster = await newCluster(Object.fromEntries(NODES.map((node) => [node, [node]])));
       await Promise.all(OLDER_NODES.map((version) => cluster.start(nameOf(version), on(version))));
       await cluster.waitUntilConnected();
     });
-    afterAll(() => cluster?.remove());
+    afterAll(() => cluster?.remove().finally(() => collector.close()));
+
+    it.each(NODES)('sends spans: %s', async (node) => {
+      const headers = { traceparent: SAMPLED, 'x-request-id': `traced-at-${node}` };
+      await fetch(`${cluster.url(node)}/kv/absent`, { headers });
+      await expect.poll(() => collector.text).toContain(`traced-at-${node}`);
+    });
 
     it('replicates full blocks, makes a backup, and restores it', async () => {
       for (const node of NODES)

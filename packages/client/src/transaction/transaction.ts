@@ -87,7 +87,10 @@ function checkArguments(work: unknown, { retryForMs }: TransactionOptions): void
     throw refusal('retryForMs', 'The option `retryForMs` must be a number of milliseconds, 0 or more.');
 }
 
-function tooBusy({ status, code, failed, figures }: MeridianRequestError, runs: number): MeridianRequestError {
+function tooBusy(
+  { status, code, failed, figures, requestId }: MeridianRequestError,
+  runs: number,
+): MeridianRequestError {
   const detail = `Others changed what the transaction had read, last ${JSON.stringify(failed?.key)}, and the time for another run is over. Nothing was written.`;
-  return new MeridianRequestError(status, code, detail, { ...figures, runs });
+  return new MeridianRequestError(status, code, detail, { ...figures, runs }, undefined, requestId);
 }

@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Identity } from '../node/service/service.ts';
 import type { HttpContext } from './http-context.ts';
 import { keepService } from './request/client.ts';
+import { traceIdOf } from './request/trace-parent.ts';
 import { abort, refuse } from './response/send.ts';
 
 /** Paths that need no credentials: health checks, the description of the API, the console, and the start page, which leads there. */
@@ -24,7 +25,11 @@ export function authenticated(http: HttpContext, handle: RequestListener): Reque
       return;
     }
     const requestId = http.ids.of(request);
-    const error = access.refuse(identity, { requestId, address: http.addresses.of(request) });
+    const error = access.refuse(identity, {
+      requestId,
+      traceId: traceIdOf(request),
+      address: http.addresses.of(request),
+    });
     refuse(http, request, response, error, requestId);
   };
   return (request, response) => {

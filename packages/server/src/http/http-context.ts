@@ -19,6 +19,7 @@ import type { ArrivingBodies, UnsentAnswers } from './connection/client-memory.t
 import type { HttpLimits } from './limits.ts';
 import type { LongRequests } from './long-requests.ts';
 import type { ClientAddresses, RequestIds } from './request/client.ts';
+import type { RequestSpans } from './request-spans.ts';
 import type { CorsOrigins } from './response/cors.ts';
 
 export interface MetricsSource {
@@ -57,6 +58,8 @@ export interface HttpContext {
   readonly requestLimits: RequestLimits | undefined;
   readonly addresses: ClientAddresses;
   readonly ids: RequestIds;
+  /** `undefined` unless the node has a collector. */
+  readonly spans: RequestSpans | undefined;
   readonly metrics: MetricsSource;
   readonly history: HistorySource;
   readonly machine: Machine;

@@ -11,6 +11,7 @@ import { RequestLimits } from '../node/rate-limits/request-limits.ts';
 import type { Service, ServiceAccess } from '../node/service/service.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
 import { QUIET_MACHINE } from '../ports/machine.testing.ts';
+import type { SpanSink } from '../ports/spans.ts';
 import type { WanChange, WanLab } from './http-context.ts';
 import type { HttpLimits } from './limits.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
@@ -55,6 +56,7 @@ export interface Opening {
   readonly rateLimits?: RateLimits;
   readonly trustedProxies?: readonly string[];
   readonly tls?: TlsPort;
+  readonly spans?: SpanSink;
 }
 
 /** Creates an HTTP server in front of a simulated node. It has no socket until `http.listen`. */
@@ -91,6 +93,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
     trustedProxies,
     limits,
     corsOrigins,
+    spans: opening.spans,
     isCutOff: opening.isCutOff,
     allowedHosts: opening.allowedHosts,
     tls,

@@ -38,14 +38,15 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     if (fault) refuseAndClose(request, response, fault);
     else handle(request, response);
   };
-  const listener: RequestListener = (request, response) => {
+  const traced = (next: RequestListener): RequestListener => http.spans?.around(next) ?? next;
+  const listener = traced((request, response) => {
     // This connection closes after its last answer and gets no further ones (closing.ts).
     if (request.socket.writableEnded) return;
     if (isEndUncertain(request)) response.shouldKeepAlive = false;
     // Without a socket, the response has to wait for earlier ones. This is rare.
     if (response.socket === null) beginInTurn(begin, request, response);
     else begin(request, response);
-  };
+  });
   const server = new PlainFirstServer(
     {
       maxHeaderSize: HEADER_BYTES_MAX,
@@ -66,7 +67,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
     socket.once('end', () => closeUnlessAnswered(socket, limits.leftTimeoutMs));
   });
   server.answerPlain({
-    handle: handle as unknown as PlainHandling['handle'],
+    handle: traced(handle) as unknown as PlainHandling['handle'],
     admit: http.longRequests.admit,
     isPlain: plainAt(http),
     headersTimeoutMs: limits.headersTimeoutMs,

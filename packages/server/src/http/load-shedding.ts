@@ -23,6 +23,7 @@ interface Queued {
  */
 export function queued(http: HttpContext, next: RequestListener): Queued {
   const handle: RequestListener = (request, response) => {
+    http.spans?.of(request)?.onTurn();
     try {
       next(request, response);
     } catch (thrown) {

@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener } from 'node:http';
 import type { LimitReached, RequestLimits } from '../node/service/request-limits.ts';
 import type { HttpContext } from './http-context.ts';
 import { keptService } from './request/client.ts';
+import { traceIdOf } from './request/trace-parent.ts';
 import { refuse } from './response/send.ts';
 
 /** A load balancer must not take a node out of service because of its own questions. */
@@ -35,7 +36,11 @@ function limited(http: HttpContext, handle: RequestListener, check: Check): Requ
       return;
     }
     const requestId = http.ids.of(request);
-    const error = requestLimits.refuse(reached, { requestId, address: http.addresses.of(request) });
+    const error = requestLimits.refuse(reached, {
+      requestId,
+      traceId: traceIdOf(request),
+      address: http.addresses.of(request),
+    });
     refuse(http, request, response, error, requestId);
   };
 }

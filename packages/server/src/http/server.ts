@@ -15,6 +15,7 @@ import type { Compressor } from '../ports/compressor.ts';
 import type { HistorySource } from '../ports/history.ts';
 import type { Log } from '../ports/log.ts';
 import type { Machine } from '../ports/machine.ts';
+import type { SpanSink } from '../ports/spans.ts';
 import { authenticated } from './authentication.ts';
 import { ArrivingBodies, UnsentAnswers } from './connection/client-memory.ts';
 import type { App, HttpContext, MetricsSource, WanLab } from './http-context.ts';
@@ -27,6 +28,7 @@ import { limitedByAddress, limitedByToken } from './rate-limiting.ts';
 import { installBodyParsers } from './request/body-parser.ts';
 import { ClientAddresses, RequestIds } from './request/client.ts';
 import { compileValidator, parseQuery } from './request/validators.ts';
+import { RequestSpans } from './request-spans.ts';
 import type { CorsOrigins } from './response/cors.ts';
 import { failBeforeRoute, installFailures, PathMethods } from './response/failures.ts';
 import { installOpenApi } from './routes/openapi.ts';
@@ -49,6 +51,8 @@ export interface HttpServerOptions {
   readonly hasConsole?: boolean | undefined;
   readonly limits?: Partial<HttpLimits> | undefined;
   readonly log: Log;
+  /** Gets the spans of sampled requests. */
+  readonly spans?: SpanSink | undefined;
   readonly version: string;
   /** Names of the layout's regions. */
   readonly regions: () => readonly string[];
@@ -173,6 +177,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     requestLimits,
     addresses,
     ids: new RequestIds(),
+    spans: options.spans && new RequestSpans(options.spans),
     metrics,
     history: options.history,
     machine: options.machine,

@@ -25,6 +25,7 @@ import { History } from '../observability/history/history.ts';
 import { openLog } from '../observability/log.ts';
 import { Metrics } from '../observability/metrics.ts';
 import type { Log } from '../ports/log.ts';
+import type { SpanSink } from '../ports/spans.ts';
 import { adapterProblems } from './adapter-problems.ts';
 import { endsWithin } from './ends-within.ts';
 import { openAlerts } from './open-alerts.ts';
@@ -32,6 +33,7 @@ import { backupTargetsOf } from './open-backup-target.ts';
 import { openJwtVerifier } from './open-jwt-verifier.ts';
 import { openMachine } from './open-machine.ts';
 import { openRedisPort } from './open-redis-port.ts';
+import { openSpans } from './open-spans.ts';
 import { openStore } from './open-store.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
 import { restartingNode, type StartedNode } from './restarting-node.ts';
@@ -49,13 +51,15 @@ export interface StartOptions extends ServeOptions {
   readonly version: string;
   /** Called if the store has not closed within its time when the node stops. */
   readonly onStoreLeftOpen: () => void;
+  /** Called if the collector has not taken the last spans within its time. */
+  readonly onSpansLeft?: () => void;
 }
 
 /** Starts a node, and starts it again whenever its store has to be salvaged. If that fails, the process ends. */
-export function startNode(options: StartOptions): Promise<RunningNode> {
-  const { nodeName, clusterFile, settings } = options;
+export async function startNode(options: StartOptions): Promise<RunningNode> {
+  const { nodeName, clusterFile, settings, version } = options;
   const found = findNode(clusterFile, nodeName);
-  if (!found) return Promise.reject(new Error(`the cluster file has no node ${nodeName}`));
+  if (!found) throw new Error(`the cluster file has no node ${nodeName}`);
   const own = { place: found.node, inFile: found.region };
   const log = openLog({
     level: settings.logLevel,
@@ -63,20 +67,35 @@ export function startNode(options: StartOptions): Promise<RunningNode> {
     node: nodeName,
     region: found.region.name,
   });
-  return restartingNode({
-    start: (onStoreDamaged) => startOnce({ ...options, ...own, log, onStoreDamaged }),
+  const spans = await openSpans(process.env, {
+    node: nodeName,
+    region: found.region.name,
+    version,
+    log,
+    clock: systemClock,
+  });
+  const running = await restartingNode({
+    start: (onStoreDamaged) => startOnce({ ...options, ...own, log, spans: spans?.sink, onStoreDamaged }),
     waitFor: (starting) => closesInTime(starting, log, options),
     onFailed: (error) => {
       log.error({ reason: (error as Error).message }, 'the node could not start again');
       process.exit(1);
     },
   });
+  const stop = async (): Promise<void> => {
+    await running.stop();
+    if (!spans || (await spans.close())) return;
+    log.warn({}, 'the last spans did not reach the collector');
+    options.onSpansLeft?.();
+  };
+  return { ...running, stop };
 }
 
 interface NodeStart extends StartOptions {
   readonly place: ClusterNode;
   readonly inFile: ClusterFile['regions'][number];
   readonly log: ReturnType<typeof openLog>;
+  readonly spans: SpanSink | undefined;
   readonly onStoreDamaged: () => void;
 }
 
@@ -207,6 +226,7 @@ async function assembleNode(options: NodeStart) {
     log.warn({}, 'data may go to other nodes unencrypted: use --peer-tls require, unless the network encrypts it');
   const http = await createHttpServer({
     machine,
+    spans: options.spans,
     access: meridian.access,
     isCutOff: meridian.isCutOff,
     requestLimits: meridian.requestLimits,

@@ -9,6 +9,7 @@ import type { Identity, Service } from '../../node/service/service.ts';
 import type { Reidentify } from '../../node/service/watch.ts';
 import type { HttpContext } from '../http-context.ts';
 import { keptService } from './client.ts';
+import { traceIdOf } from './trace-parent.ts';
 
 /** A path with a part that is empty, `.` or `..`. URL parsers read `%2e` as a dot. */
 const REWRITTEN_PART = /^[^?#]*\/(?:\.|%2e){0,2}(?:[/?#]|$)/i;
@@ -50,6 +51,8 @@ export function optionsOf(http: HttpContext, request: FastifyRequest, response?:
   const { consistency } = request.query as { consistency?: Level };
   return {
     requestId: request.id,
+    traceId: traceIdOf(request.raw),
+    trace: http.spans?.of(request.raw)?.trace,
     address: http.addresses.of(request.raw),
     level: consistency ?? 'eventual',
     isDefaultLevel: consistency === undefined,

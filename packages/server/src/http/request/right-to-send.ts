@@ -2,6 +2,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Wanted, WantedSomewhere } from '../../node/service/rights.ts';
 import type { HttpContext } from '../http-context.ts';
 import { keyOf, namespaceOf, serviceOf } from './call.ts';
+import { traceIdOf } from './trace-parent.ts';
 
 /**
  * Refuses a request before its body is read or decompressed, if the client lacks the right for any body that it could send. The service
@@ -10,7 +11,7 @@ import { keyOf, namespaceOf, serviceOf } from './call.ts';
 export function checkRightToSend(http: HttpContext, request: FastifyRequest): void {
   if (http.access.isOpen) return;
   const service = serviceOf(http, request);
-  const caller = { requestId: request.id, address: http.addresses.of(request.raw) };
+  const caller = { requestId: request.id, traceId: traceIdOf(request), address: http.addresses.of(request.raw) };
   for (const wanted of rightsFor(request)) service.checkAhead(wanted, caller);
 }
 

@@ -4,6 +4,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { Reidentify, Watch, WatchEvent, WatchSink } from '../../node/service/watch.ts';
 import type { HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
+import { traceIdOf } from '../request/trace-parent.ts';
 import { eventText, linesOf } from './event-text.ts';
 import { publicError, renderProblem } from './problem.ts';
 import { NOT_EMBEDDABLE, pairsOf, sendFailure } from './send.ts';
@@ -120,7 +121,9 @@ export class EventStream implements WatchSink {
       return;
     }
     const error = publicError(thrown);
-    if (error.code === 'INTERNAL') http.log.error({ requestId, err: thrown }, 'watch failed');
+    http.spans?.of(raw.req)?.onFailure(requestId, error);
+    if (error.code === 'INTERNAL')
+      http.log.error({ requestId, traceId: traceIdOf(raw.req), err: thrown }, 'watch failed');
     // A client that does not read would keep the connection, and with it a node that stops.
     if (this.#socket.writableLength > UNSENT_BYTES_MAX.tls || (http.isStopping && !this.hasRoom())) raw.destroy();
     else raw.end(`${linesOf('error', binaryText(renderProblem(error, requestId)))}\n`, 'latin1');

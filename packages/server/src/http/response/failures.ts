@@ -11,6 +11,7 @@ export function installFailures(app: App, http: HttpContext, paths: PathMethods)
       sendMissing(http, request, reply, paths);
       return;
     }
+    http.spans?.of(request.raw)?.onRoute(request);
     sendFailure(http, reply.raw, request.id, translated(error));
   });
   app.setNotFoundHandler((request, reply) => {

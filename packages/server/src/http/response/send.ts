@@ -8,6 +8,7 @@ import { isRead } from '../connection/plain/plain-request.ts';
 import { dateText, PlainResponse } from '../connection/plain/plain-response.ts';
 import type { HttpContext } from '../http-context.ts';
 import { binaryText, JsonWriter } from '../json/writer.ts';
+import { traceIdOf } from '../request/trace-parent.ts';
 import { PROBLEM_TYPE, publicError, RETRY_AFTER_SECONDS, renderProblem } from './problem.ts';
 
 export const JSON_TYPE = 'application/json; charset=utf-8';
@@ -104,7 +105,7 @@ export function writeAnswers(): void {
 
 /** For a failure that no answer can report. Only the connection of this request ends. */
 export function abort(http: HttpContext, request: IncomingMessage, thrown: unknown): void {
-  http.log.error({ err: thrown }, 'request failed');
+  http.log.error({ traceId: traceIdOf(request), err: thrown }, 'request failed');
   http.arriving.release(request);
   request.socket.destroy();
 }
@@ -230,7 +231,8 @@ export function sendFailure(
 ): void {
   const error = publicError(thrown);
   const { status, retry } = ERRORS[error.code];
-  logFailure(http, requestId, error, thrown);
+  logFailure(http, raw.req, requestId, error, thrown);
+  http.spans?.of(raw.req)?.onFailure(requestId, error);
   if (raw.headersSent) {
     http.arriving.release(raw.req);
     raw.destroy();
@@ -289,14 +291,20 @@ const UNLOGGED: ReadonlySet<ErrorCode> = new Set(['NOT_BUILT', 'SHUTTING_DOWN'])
 const REFUSAL_LOG_INTERVAL_MS = 1000;
 const refusalLoggedMs = new Map<ErrorCode, number>();
 
-function logFailure(http: HttpContext, requestId: string, error: MeridianError, thrown: unknown): void {
+function logFailure(
+  http: HttpContext,
+  request: IncomingMessage,
+  requestId: string,
+  error: MeridianError,
+  thrown: unknown,
+): void {
   if (error.code === 'INTERNAL') {
-    http.log.error({ requestId, err: thrown }, 'request failed');
+    http.log.error({ requestId, traceId: traceIdOf(request), err: thrown }, 'request failed');
     return;
   }
   if (error.status < 500 || UNLOGGED.has(error.code)) return;
   const nowMs = performance.now();
   if (nowMs - (refusalLoggedMs.get(error.code) ?? -Infinity) < REFUSAL_LOG_INTERVAL_MS) return;
   refusalLoggedMs.set(error.code, nowMs);
-  http.log.warn({ requestId, code: error.code, detail: error.message }, 'request refused');
+  http.log.warn({ requestId, traceId: traceIdOf(request), code: error.code, detail: error.message }, 'request refused');
 }

@@ -57,6 +57,7 @@ const Ring = model('KeyPlacement', {
 
 const SlowRequest = model('SlowRequest', {
   requestId: Type.String(),
+  traceId: Type.Optional(Type.String({ description: 'From the header `traceparent`, if the request had one.' })),
   atMs: Type.Integer({ description: 'When it ended.' }),
   operation: Type.String(),
   namespace: nullable(Type.String()),

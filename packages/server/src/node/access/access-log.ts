@@ -38,11 +38,11 @@ export class AccessLog {
   }
 
   /** Logs a refused request. The requested key is left out, because some applications have secrets in their keys. */
-  refused(client: string, { requestId, address }: Caller, wanted?: Pick<Wanted, 'verb' | 'namespace'>): void {
+  refused(client: string, { requestId, traceId, address }: Caller, wanted?: Pick<Wanted, 'verb' | 'namespace'>): void {
     const counted = this.#countedFor(client, address);
     counted.count += 1;
     if (counted.count > LINES_MAX) return;
-    const fields = { requestId, client, address, verb: wanted?.verb, namespace: safe(wanted?.namespace) };
+    const fields = { requestId, traceId, client, address, verb: wanted?.verb, namespace: safe(wanted?.namespace) };
     this.#log.warn(fields, this.#mode === 'log' ? 'access would be refused' : 'access refused');
   }
 
@@ -69,14 +69,14 @@ export class AccessLog {
 
   /** Logs an administrative action. A restore to a time before `beganAt` undoes it. `target` is the namespace, token or role that it changed. */
   acted(
-    { requestId, address }: Caller,
+    { requestId, traceId, address }: Caller,
     client: string,
     act: string,
     target: string | undefined,
     outcome: string,
     beganAt?: string,
   ): void {
-    const fields = { requestId, client, address, act, target: safe(target), outcome, beganAt };
+    const fields = { requestId, traceId, client, address, act, target: safe(target), outcome, beganAt };
     this.#log.info(fields, 'administrative act');
   }
 

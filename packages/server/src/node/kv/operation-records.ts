@@ -19,7 +19,7 @@ export interface EndedOperation {
   readonly level: Level;
   /** `ok`, or the `codeOf` its error. */
   readonly outcome: string;
-  /** Says which other nodes were waited for. It is read only if the operation was slow. */
+  /** Says which other nodes were waited for. It is read only if the operation was slow, or becomes spans. */
   readonly head?: { readonly receipt: Pick<Receipt, 'hops'> } | undefined;
   /** How many keys had this outcome. The default is 1. */
   readonly count?: number | undefined;
@@ -50,7 +50,7 @@ export class OperationRecords {
     this.#slowRequests = slowRequests;
   }
 
-  add({ requestId, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
+  add({ requestId, traceId, trace, deadline, isTentative }: RunningRequest, ended: EndedOperation): void {
     const { operation, namespace, level, outcome, head, count = 1 } = ended;
     if (isTentative && REFUSALS_OF_ONE_KEY.has(outcome)) return;
     const { catalog, clusterClock, metrics } = this.#context;
@@ -62,9 +62,14 @@ export class OperationRecords {
       !ANSWERS.has(outcome) ? 'failed' : operation === 'get' || operation === 'list' ? 'read' : 'write',
       count,
     );
+    if (trace) {
+      trace.addHops(head?.receipt.hops ?? [], deadline.startedAtMs);
+      trace.attributes = { 'meridian.namespace': catalog.get(namespace)?.name, 'meridian.level': level };
+    }
     if (tookMs < SLOW_FROM_MS) return;
     const slow = {
       requestId,
+      traceId,
       atMs: Math.floor(clusterClock.wallMs()),
       operation,
       namespace: catalog.get(namespace) ? namespace : null,
@@ -94,6 +99,7 @@ export class OperationRecords {
       const answer = outcomes[at] as Outcome<OperationAnswer>;
       const outcome = outcomeOf(answer);
       if (operation !== 'get' && outcome === 'ok') metrics.writesAcknowledged += 1;
+      if (!(answer instanceof Error)) request.trace?.addHops(answer.head.receipt.hops, request.deadline.startedAtMs);
       const next = operations[at + 1];
       if (next && nameOf(next) === operation && outcomeOf(outcomes[at + 1]) === outcome) continue;
       const head = answer instanceof Error ? (answer instanceof RefusedError ? answer.head : undefined) : answer.head;

@@ -21,14 +21,14 @@ export class LimitLog {
     this.#log = log;
   }
 
-  refused({ client, limit }: LimitReached, { requestId, address }: Caller, nowMs: number): void {
+  refused({ client, limit }: LimitReached, { requestId, traceId, address }: Caller, nowMs: number): void {
     if (this.#clients.size === 0) this.#startedAtMs = nowMs;
     if (this.#clients.has(client) || this.#clients.size >= LINES_MAX) {
       this.#notLogged += 1;
       return;
     }
     this.#clients.add(client);
-    this.#log.warn({ requestId, client, address, limit }, 'client refused for its number of requests');
+    this.#log.warn({ requestId, traceId, client, address, limit }, 'client refused for its number of requests');
   }
 
   onTick(nowMs: number): void {

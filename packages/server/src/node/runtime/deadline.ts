@@ -1,5 +1,6 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { RequestTrace } from '../service/request-trace.ts';
 import { within } from './timing.ts';
 
 /** Lets a forwarded write take effect while its sender surely waits for it. Later, it could replace what the client has written since. */
@@ -19,9 +20,12 @@ export class Deadline {
   readonly timeoutMs: number;
   /** Only a write that another node has forwarded has one. */
   readonly permit: WritePermit | undefined;
+  /** Only a request that becomes spans has one. It is here because the deadline reaches every stage that waits. */
+  readonly trace: RequestTrace | undefined;
   readonly #clock: Clock;
 
-  constructor(clock: Clock, timeoutMs: number, permit?: WritePermit) {
+  constructor(clock: Clock, timeoutMs: number, permit?: WritePermit, trace?: RequestTrace) {
+    this.trace = trace;
     this.permit = permit;
     this.#clock = clock;
     this.startedAtMs = clock.monotonicMs();
@@ -56,7 +60,7 @@ export class Deadline {
    * at most `limitMs`.
    */
   share(share: number, limitMs = Number.POSITIVE_INFINITY): Deadline {
-    return new Deadline(this.#clock, Math.min(limitMs, share * this.leftMs), this.permit);
+    return new Deadline(this.#clock, Math.min(limitMs, share * this.leftMs), this.permit, this.trace);
   }
 
   /** Resolves with the result of `work`, or rejects with the error from `late` if the deadline passes first. The work is not cancelled. */
@@ -79,6 +83,8 @@ export function begin(clock: Clock, options: RequestOptions | RunningRequest): R
   // A spread would be several times slower, and give requests many shapes. The type makes sure that no field is left out.
   return {
     requestId: options.requestId,
+    traceId: options.traceId,
+    trace: options.trace,
     address: options.address,
     level: options.level,
     timeoutMs: options.timeoutMs,
@@ -97,6 +103,6 @@ export function begin(clock: Clock, options: RequestOptions | RunningRequest): R
     isTentative: options.isTentative,
     session: options.session,
     conditions: options.conditions,
-    deadline: new Deadline(clock, options.timeoutMs),
+    deadline: new Deadline(clock, options.timeoutMs, undefined, options.trace),
   } satisfies Record<keyof RunningRequest, unknown>;
 }

@@ -1,5 +1,6 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { RefusedOverlap } from '@meridian/core/record/crdt/unseen-writes';
+import type { RequestTrace } from './request-trace.ts';
 
 export const LEVELS = ['eventual', 'session', 'quorum', 'strong'] as const;
 export type Level = (typeof LEVELS)[number];
@@ -8,6 +9,8 @@ export type Level = (typeof LEVELS)[number];
 export interface Caller {
   /** Appears in the logs of every node that works on the request. */
   readonly requestId: string;
+  /** The trace that the client has named. Other nodes do not learn it. */
+  readonly traceId?: string | undefined;
   /** The client's IP address. If the request came through a proxy whose forwarding headers are not trusted, the proxy's address. */
   readonly address?: string | undefined;
 }
@@ -60,6 +63,8 @@ export interface RequestOptions extends Caller {
   readonly isLargeStep?: boolean | undefined;
   /** Set by a caller that tries a refused step again in parts. No client gets that refusal, so the metrics leave it out. */
   readonly isTentative?: boolean | undefined;
+  /** Set if the request becomes spans. */
+  readonly trace?: RequestTrace | undefined;
   /** The session token as the client sent it. */
   readonly session?: string | undefined;
   readonly conditions?: WriteConditions | undefined;

@@ -76,6 +76,7 @@ export const SLOW_REQUEST_RIGHTS: Rights<SlowRequestService> = {
 /** A slow operation on a key. The key is left out, because the `monitor` permission does not allow seeing keys. */
 export interface SlowRequest {
   readonly requestId: string;
+  readonly traceId?: string | undefined;
   /** When the operation ended. */
   readonly atMs: number;
   readonly operation: string;

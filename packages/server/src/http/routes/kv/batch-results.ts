@@ -53,7 +53,10 @@ export function noRoom(http: HttpContext, key: string, options: RequestOptions):
 export function failed(http: HttpContext, thrown: unknown, options: RequestOptions): Result {
   const error = publicError(thrown);
   if (error.code === 'INTERNAL')
-    http.log.error({ requestId: options.requestId, err: thrown }, 'operation of a batch failed');
+    http.log.error(
+      { requestId: options.requestId, traceId: options.traceId, err: thrown },
+      'operation of a batch failed',
+    );
   return { body: problemText(error, options.requestId) };
 }
 

@@ -180,13 +180,15 @@ export class TransactionRouting {
     }
   }
 
-  async #at({ node }: Peer, transaction: Transaction, call: NamespaceCall): Promise<Routed> {
+  async #at({ node, region }: Peer, transaction: Transaction, call: NamespaceCall): Promise<Routed> {
     const { namespace, requestId, deadline } = call;
     const sent = transactCall(namespace, transaction, this.#hotOf(transaction, call));
     const extras = transactExtras(transaction);
-    const result = await this.#context.calls.call(node, requestId, deadline.leftMs, sent, transactResult, extras, {
+    const calling = this.#context.calls.call(node, requestId, deadline.leftMs, sent, transactResult, extras, {
       isRead: isReadOnly(transaction),
     });
+    deadline.trace?.follow({ node, region, round: 1 }, calling, this.#context.clock);
+    const result = await calling;
     for (const key of result[5]) this.#hotKeys.onTold(recordKey(namespace, key), false);
     return outcomeIn(result);
   }

@@ -258,10 +258,20 @@ export class OperationRun implements Participant {
       this.#isMissingHere = reply?.kind !== 'accepted';
     }
     if (reply?.kind === 'refused') this.#replicas.onFloor(this.key, floorIn(reply.promised));
+    if (name === this.#context.self) this.#trace(undefined, sentAtMs, ms);
     if (!reply || this.#done) return;
     if (!this.#answered.includes(name)) this.#answered.push(name);
     const hop = this.#replicas.hopOf(name, question.round, sentAtMs - this.deadline.startedAtMs, ms);
-    if (hop) this.#hops.push(hop);
+    if (!hop) return;
+    this.#hops.push(hop);
+    this.#trace(hop, sentAtMs, ms);
+  }
+
+  /** The receipt would not do for this, because transactions and failed requests have none. */
+  #trace(hop: Hop | undefined, sentAtMs: number, ms: number): void {
+    this.deadline.trace?.waited(hop, sentAtMs, sentAtMs + ms);
+    if (this.#companions)
+      for (const { deadline } of this.#companions) deadline.trace?.waited(hop, sentAtMs, sentAtMs + ms);
   }
 
   /**

@@ -1,0 +1,113 @@
+import { ROOT_CONTEXT, SpanKind, SpanStatusCode, TraceFlags, type Tracer, trace } from '@opentelemetry/api';
+import { ExportResultCode, millisToHrTime, TraceState } from '@opentelemetry/core';
+import { OTLPTraceExporter as JsonExporter } from '@opentelemetry/exporter-trace-otlp-http';
+import { OTLPTraceExporter as ProtobufExporter } from '@opentelemetry/exporter-trace-otlp-proto';
+import { defaultResource, detectResources, envDetector, resourceFromAttributes } from '@opentelemetry/resources';
+import { BatchSpanProcessor, type SpanExporter, TracerProvider } from '@opentelemetry/sdk-trace';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { SpanSink, TracedRequest } from '../../ports/spans.ts';
+
+/** Spans that wait for the collector or are on their way, which take a few megabytes. */
+const UNSENT_SPANS_MAX = 4_096;
+const SEND_AFTER_MS = 1_000;
+const WARNING_INTERVAL_MS = 60_000;
+
+export interface OtlpOptions {
+  readonly url: string;
+  readonly isJson: boolean;
+  readonly node: string;
+  readonly region: string;
+  readonly version: string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Sends spans to a collector of OpenTelemetry. Its libraries read the variables for headers, TLS, compression and the resource. */
+export class OtlpSpans implements SpanSink {
+  readonly #options: OtlpOptions;
+  readonly #provider: TracerProvider;
+  readonly #tracer: Tracer;
+  #unsent = 0;
+  #lost = 0;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: OtlpOptions) {
+    const { url, isJson, node, region, version } = options;
+    this.#options = options;
+    const exporter = this.#counting(isJson ? new JsonExporter({ url }) : new ProtobufExporter({ url }));
+    const own = resourceFromAttributes({
+      'service.name': 'meridian',
+      'service.version': version,
+      'service.instance.id': node,
+      'meridian.region': region,
+    });
+    this.#provider = new TracerProvider({
+      resource: defaultResource()
+        .merge(own)
+        .merge(detectResources({ detectors: [envDetector] })),
+      spanProcessors: [
+        new BatchSpanProcessor({ exporter, maxQueueSize: UNSENT_SPANS_MAX, scheduledDelayMillis: SEND_AFTER_MS }),
+      ],
+    });
+    this.#tracer = this.#provider.getTracer('meridian', version);
+  }
+
+  add(request: TracedRequest): void {
+    const count = 1 + request.waits.length;
+    // The library's own bound would drop parts of a request, and only after the work of making them.
+    if (this.#unsent + count > UNSENT_SPANS_MAX) {
+      this.#lose(count, 'too many spans wait for it');
+      return;
+    }
+    this.#unsent += count;
+    this.#record(request);
+  }
+
+  /** Sends what is left. This takes as long as the collector does, and cannot be cancelled. Rejects if it fails. */
+  close(): Promise<void> {
+    return this.#provider.shutdown();
+  }
+
+  #record({ parent, state, name, startMs, endMs, attributes = {}, hasFailed, waits }: TracedRequest): void {
+    const { clock } = this.#options;
+    const offsetMs = clock.wallMs() - clock.monotonicMs();
+    const at = (ms: number) => millisToHrTime(ms + offsetMs);
+    const caller = trace.setSpanContext(ROOT_CONTEXT, {
+      traceId: parent.traceId,
+      spanId: parent.spanId,
+      traceFlags: TraceFlags.SAMPLED,
+      isRemote: true,
+      ...(state ? { traceState: new TraceState(state) } : {}),
+    });
+    const span = this.#tracer.startSpan(name, { kind: SpanKind.SERVER, startTime: at(startMs), attributes }, caller);
+    if (hasFailed) span.setStatus({ code: SpanStatusCode.ERROR });
+    const within = trace.setSpan(ROOT_CONTEXT, span);
+    for (const wait of waits)
+      this.#tracer
+        .startSpan(wait.name, { startTime: at(wait.startMs), attributes: wait.attributes ?? {} }, within)
+        .end(at(wait.endMs));
+    span.end(at(endMs));
+  }
+
+  #counting(exporter: SpanExporter): SpanExporter {
+    return {
+      export: (spans, done) =>
+        exporter.export(spans, (result) => {
+          this.#unsent -= spans.length;
+          const error: NodeJS.ErrnoException | undefined = result.error;
+          if (result.code !== ExportResultCode.SUCCESS) this.#lose(spans.length, String(error?.code ?? error?.message));
+          done(result);
+        }),
+      shutdown: () => exporter.shutdown(),
+    };
+  }
+
+  #lose(count: number, reason: string): void {
+    const { clock, log } = this.#options;
+    this.#lost += count;
+    if (clock.monotonicMs() - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
+    this.#warnedAtMs = clock.monotonicMs();
+    log.warn({ spansLost: this.#lost, reason }, 'spans did not reach the collector');
+  }
+}

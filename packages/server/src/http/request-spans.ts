@@ -1,0 +1,105 @@
+import type { EventEmitter } from 'node:events';
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { FastifyRequest } from 'fastify';
+import { RequestTrace } from '../node/service/request-trace.ts';
+import type { SpanSink, TracedRequest, TraceParent } from '../ports/spans.ts';
+import { PlainResponse } from './connection/plain/plain-response.ts';
+import { traceParentOf } from './request/trace-parent.ts';
+
+/** OpenTelemetry's conventions for HTTP name only these. */
+const KNOWN_METHOD = /^(?:GET|HEAD|PUT|POST|PATCH|DELETE|OPTIONS|QUERY|TRACE)$/;
+
+/** Makes spans of the requests that their callers have sampled. Only a node with a collector has this. */
+export class RequestSpans {
+  readonly #sink: SpanSink;
+  readonly #open = new WeakMap<IncomingMessage, OpenSpan>();
+
+  constructor(sink: SpanSink) {
+    this.#sink = sink;
+  }
+
+  /** Wraps the first listener that gets a request, so that requests which never reach a route have a span too. */
+  around(next: RequestListener): RequestListener {
+    return (request, response) => {
+      const parent = traceParentOf(request);
+      if (parent?.isSampled) this.#begin(parent, request, response);
+      next(request, response);
+    };
+  }
+
+  of(request: IncomingMessage): OpenSpan | undefined {
+    return request.headers.traceparent === undefined ? undefined : this.#open.get(request);
+  }
+
+  #begin(parent: TraceParent, request: IncomingMessage, response: ServerResponse): void {
+    const span = new OpenSpan(parent, 'encrypted' in request.socket ? 'https' : 'http');
+    this.#open.set(request, span);
+    const closing: EventEmitter = response instanceof PlainResponse ? request.socket : response;
+    const end = (): void => {
+      closing.off('close', end);
+      if (this.#open.delete(request)) this.#sink.add(span.end(request, response));
+    };
+    response.once('finish', end);
+    closing.on('close', end);
+  }
+}
+
+class OpenSpan {
+  readonly trace = new RequestTrace();
+  readonly #parent: TraceParent;
+  readonly #scheme: string;
+  readonly #startMs = performance.now();
+  #turnMs: number | undefined;
+  #requestId: string | undefined;
+  #route: string | undefined;
+  #error: MeridianError | undefined;
+
+  constructor(parent: TraceParent, scheme: string) {
+    this.#parent = parent;
+    this.#scheme = scheme;
+  }
+
+  onTurn(): void {
+    this.#turnMs = performance.now();
+  }
+
+  onRoute({ id, routeOptions }: FastifyRequest): void {
+    this.#requestId = id;
+    this.#route = routeOptions.url;
+  }
+
+  onFailure(requestId: string, error: MeridianError): void {
+    this.#requestId = requestId;
+    this.#error = error;
+  }
+
+  /** The conventions ask for `url.path` and `url.query` too, but those have keys. */
+  end({ method = '', headers }: IncomingMessage, { headersSent, statusCode }: ServerResponse): TracedRequest {
+    const [startMs, endMs, error] = [this.#startMs, performance.now(), this.#error];
+    const isKnown = KNOWN_METHOD.test(method);
+    // A status below 500 is no failure of the server.
+    const hasFailed = !headersSent || (error?.status ?? statusCode) >= 500;
+    const missing = error?.figures.missingRegions;
+    return {
+      parent: this.#parent,
+      state: headers.tracestate as string | undefined,
+      name: `${isKnown ? method : 'HTTP'} ${this.#route ?? ''}`.trimEnd(),
+      startMs,
+      endMs,
+      hasFailed,
+      attributes: {
+        'http.request.method': isKnown ? method : '_OTHER',
+        'http.route': this.#route,
+        'http.response.status_code': headersSent ? statusCode : undefined,
+        'url.scheme': this.#scheme,
+        'error.type': hasFailed ? (error?.code ?? (headersSent ? String(statusCode) : 'connection_closed')) : undefined,
+        'meridian.request.id': this.#requestId,
+        'meridian.error.code': error?.code,
+        'meridian.missing_regions': Array.isArray(missing) ? missing.map(String) : undefined,
+        ...this.trace.attributes,
+      },
+      waits: [{ name: 'queue', startMs, endMs: this.#turnMs ?? endMs }, ...this.trace.end(endMs)],
+    };
+  }
+}

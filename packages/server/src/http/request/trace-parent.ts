@@ -1,0 +1,22 @@
+import type { IncomingMessage } from 'node:http';
+import type { TraceParent } from '../../ports/spans.ts';
+
+/** Version, trace, parent and flags (W3C Trace Context, 3.2). A comma is what Node puts between repeated headers. */
+const TRACE_PARENT = /^(?!ff)([0-9a-f]{2})-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(-[^,]*)?$/;
+const SAMPLED = 1;
+
+type WithHeaders = Pick<IncomingMessage, 'headers'>;
+
+/** Reads the header `traceparent`. An invalid one counts as none, and never fails the request. */
+export function traceParentOf({ headers: { traceparent } }: WithHeaders): TraceParent | undefined {
+  const found = typeof traceparent === 'string' && TRACE_PARENT.exec(traceparent);
+  if (!found) return undefined;
+  const [, version, traceId = '', spanId = '', flags = '', more] = found;
+  // Only later versions may have further fields.
+  if (version === '00' && more !== undefined) return undefined;
+  return { traceId, spanId, isSampled: (Number.parseInt(flags, 16) & SAMPLED) !== 0 };
+}
+
+export function traceIdOf(request: WithHeaders): string | undefined {
+  return traceParentOf(request)?.traceId;
+}
