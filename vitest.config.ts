@@ -69,6 +69,7 @@ const projects = [
     name: 'long',
     include: LONG,
     globalSetup: 'test/support/system-packages.ts',
+    ...WITHOUT_VITE,
     ...within(GENEROUS, { TEST_RUN: 'long' }),
   },
 ];

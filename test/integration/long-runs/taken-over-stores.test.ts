@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { cp, open as openFile, readdir, readFile, rename, rm, truncate } from 'node:fs/promises';
+import files, { cp, open as openFile, readdir, readFile, rename, rm, truncate } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { Batch } from '@meridian/server/adapters/leveldb/batch';
@@ -19,16 +20,14 @@ import { systemRandom } from '../../support/system-random.ts';
 /** Whether the process is killed when it has removed one file of the next folder. */
 const removal = { isCutOff: false };
 
-vi.mock('node:fs/promises', async (original) => {
-  const fs = await original<typeof import('node:fs/promises')>();
-  const remove: typeof fs.rm = async (folder, options) => {
-    const file = join(String(folder), 'CURRENT');
-    if (!removal.isCutOff || !existsSync(file)) return fs.rm(folder, options);
-    await fs.unlink(file);
-    throw new Error('killed');
-  };
-  return { ...fs, default: fs, rm: remove };
-});
+const { rm: removeAll } = files;
+files.rm = async (folder, options) => {
+  const file = join(String(folder), 'CURRENT');
+  if (!removal.isCutOff || !existsSync(file)) return removeAll(folder, options);
+  await files.unlink(file);
+  throw new Error('killed');
+};
+syncBuiltinESMExports();
 
 const digestOf = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
 

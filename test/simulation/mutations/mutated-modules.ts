@@ -1,8 +1,10 @@
-import { registerHooks } from 'node:module';
+import { readFileSync } from 'node:fs';
+import { registerHooks, stripTypeScriptTypes } from 'node:module';
 import { applyEdit, ROOT, sourceOf } from './source-edits.ts';
 import { MUTATIONS } from './table.ts';
 
 const MARK = '?mutation=';
+const sources = new Map<string, string>();
 /** The modules that import each module. */
 const importers = new Map<string, Set<string>>();
 /** By mutation: the modules that it changes, and all that import these. */
@@ -28,6 +30,13 @@ function dependents(changed: readonly string[]): ReadonlySet<string> {
   return found;
 }
 
+/** Each mutation loads hundreds of unchanged modules anew, and taking the types out would be most of that work. */
+function withoutTypes(url: string): string {
+  const source = sources.get(url) ?? stripTypeScriptTypes(readFileSync(new URL(url), 'utf8'));
+  sources.set(url, source);
+  return source;
+}
+
 registerHooks({
   resolve(specifier, context, next) {
     const resolved = next(specifier, context);
@@ -46,7 +55,8 @@ registerHooks({
     const [file, mutation = ''] = url.split(MARK);
     const edits = MUTATIONS[mutation]?.edits.filter((edit) => ROOT + edit.file === file) ?? [];
     const [first] = edits;
-    if (!first) return next(url, context);
+    if (mutation === '') return next(url, context);
+    if (!first) return { format: 'module', source: withoutTypes(file as string), shortCircuit: true };
     return { format: 'module-typescript', source: edits.reduce(applyEdit, sourceOf(first)), shortCircuit: true };
   },
 });
