@@ -6,7 +6,7 @@ import type { MergeOptions, PutOptions, RequestOptions, UpdateOptions, WriteOpti
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
 import { randomHex } from './runtimes.ts';
-import { checked, checkedEntry } from './schema.ts';
+import { checkedEntry } from './schema.ts';
 import { TURN, type WithTurn } from './turn.ts';
 import type { Finding, ReadEntry, Updated, Written } from './types.ts';
 import { contextOfWinner } from './values.ts';
@@ -49,7 +49,7 @@ export async function update<Value>(
     for (let tries = 1; ; tries++) {
       const updated = await run.attempt();
       if (updated) return updated;
-      if (performance.now() > giveUpMs) throw alwaysOvertaken(key);
+      if (performance.now() > giveUpMs) throw alwaysOvertaken(key, run.lastRequestId);
       await pause(Math.random() * backoffMs(tries, PAUSE_MS_MIN, PAUSE_MS_MAX), signal);
     }
   };
@@ -63,6 +63,8 @@ export async function update<Value>(
 
 /** The tries of one call. */
 class Update<Value> {
+  /** That of the last write that was refused. */
+  lastRequestId: string | undefined;
   readonly #client: ReadsAndWrites;
   readonly #key: string;
   readonly #change: Change<Value>;
@@ -85,7 +87,6 @@ class Update<Value> {
     const values = entry?.siblings?.map((sibling) => sibling.value);
     const isMerged = merge !== undefined && values !== undefined;
     const value = await this.#change(isMerged ? merged(await merge(values), this.#key) : entry?.value);
-    if (schema) await checked(schema, value, this.#key, true);
     const whole = { ...formOf(entry, isMerged), context: isMerged ? context : (contextOfWinner(entry) ?? context) };
     try {
       const patch = patchTo(value);
@@ -169,9 +170,17 @@ class Update<Value> {
     // A condition of the caller's own would fail again and again.
     if (!(error instanceof MeridianRequestError) || 'ifMatch' in options || 'ifNoneMatch' in options) return false;
     // The end that the value had when it was read has passed. It has expired, or somebody has prolonged it.
-    const hasEnded = error.figures.reason === 'expired' && !('expiresAt' in options);
+    const hasEnded = hasExpired(error) && !('expiresAt' in options);
+    this.lastRequestId = error.requestId;
     return error.code === 'CONDITION_FAILED' || error.code === 'KEY_NOT_FOUND' || hasEnded;
   }
+}
+
+/** Nodes before 0.6.0 give no `reason`. */
+function hasExpired({ code, detail, figures: { reason } }: MeridianRequestError): boolean {
+  return (
+    code === 'INVALID_BODY' && (reason === undefined ? detail.includes('"expiresAt" has passed') : reason === 'expired')
+  );
 }
 
 /** Nodes before 0.6.0 refuse overlaps only for whole values. Any other wrong parameter is refused again by the next request. */
@@ -186,9 +195,9 @@ function merged<Value>(value: Value, key: string): Value {
   throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { key });
 }
 
-function alwaysOvertaken(key: string): MeridianRequestError {
+function alwaysOvertaken(key: string, requestId: string | undefined): MeridianRequestError {
   const detail = `Others have changed the key during each try of \`update\`, for ${COMPETE_MS_MAX / 1_000} seconds. Nothing was written. For a busy key, use \`increment\` or \`merge\`.`;
-  return new MeridianRequestError(412, 'CONDITION_FAILED', detail, { key });
+  return new MeridianRequestError(412, 'CONDITION_FAILED', detail, { key }, undefined, requestId);
 }
 
 /** The type and lifetime of the value, which the next one keeps. A merged value lives as long as the longest of them. */

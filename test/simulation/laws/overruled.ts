@@ -13,7 +13,7 @@ export function* complaintsOfOverruled(workload: Workload, writes: readonly Writ
     const mayRemove = (one: Write) => (field ? (one.isWhole && !one.deletes) || isRemoval(one) : one.deletes);
     const hasRival = (one: Write) => writes.some((other) => other !== one && !other.deletes && mayRace(one, other));
     if (!writes.some((one) => one.at === at && mayRemove(one) && hasRival(one)))
-      yield `no removal of [${path}] at ${at} has met another write`;
+      yield `no removal of [${path.join()}] at ${at} has met another write`;
     if (field && field !== 'inner' && winner.body[field] === undefined) yield `the removal of ${field} has not lost`;
   }
 

@@ -75,4 +75,3 @@ export async function lock(cluster: TestCluster, node: string, name: string, isW
 
 export const unlock = (cluster: TestCluster, node: string) =>
   cluster.node(node).service.keyValues.delete('bank', 'lock', undefined, optionsOf(STRONG));
-

@@ -14,17 +14,18 @@ import { createNamespace } from './staging.testing.ts';
 /** One region is down, another sends 90 requests a second, and for ten seconds the disks are slow. */
 function recoversFromHiccup(send: (cluster: TestCluster) => Promise<unknown>): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
-    const codesOf = async (seconds: number, slowness: number): Promise<readonly Promise<string>[]> => {
+    let codes: Promise<string>[] = [];
+    const sendFor = async (seconds: number, slowness: number): Promise<void> => {
       for (const { disk } of cluster.simulated.members) disk.slowness = slowness;
-      const codes: Promise<string>[] = [];
+      codes = [];
       while (codes.push(codeOf(send(cluster))) < 90 * seconds) await cluster.time.sleep(1_000 / 90);
-      return codes;
     };
     cluster.crash('us-1');
-    await codesOf(1, 25);
-    await codesOf(10, 700);
-    await codesOf(5, 25);
-    deepStrictEqual(new Set(await Promise.all(await codesOf(2, 25))), new Set(['no error']));
+    await sendFor(1, 25);
+    await sendFor(10, 700);
+    await sendFor(5, 25);
+    await sendFor(2, 25);
+    deepStrictEqual(new Set(await Promise.all(codes)), new Set(['no error']));
   };
   return inBank(play, {}, withDemoDelays);
 }

@@ -60,9 +60,11 @@ const OF_HEALTHY: typeof OF_ALL = {
   update: ({ cluster, node, name }) => update(cluster, node, name),
   lock: async ({ cluster, node, name }) => {
     // The lock has no lifetime, so a client that does not know whether it has it releases it too.
-    await lock(cluster, node, name).finally(async () => {
+    try {
+      await lock(cluster, node, name);
+    } finally {
       while ((await codeOf(unlock(cluster, node))) !== 'no error') await cluster.time.sleep(100);
-    });
+    }
   },
   'watched put': async ({ cluster, node, name, watcher }) => {
     const endMs = cluster.time.nowMs + timeoutMs;

@@ -1,11 +1,14 @@
 import type { Clock } from '../../ports/clock.ts';
 import type { Span, SpanAttributes } from '../../ports/spans.ts';
-import type { Hop } from './key-values.ts';
 
 /** A request that tries again and again must not fill the memory, or push the spans of others out. */
 const WAITS_MAX = 64;
 
-type AskedPeer = Pick<Hop, 'node' | 'region' | 'round'>;
+interface AskedPeer {
+  readonly node: string;
+  readonly region: string;
+  readonly round: number;
+}
 
 interface Wait {
   /** `undefined` for this node's own store. */
@@ -45,7 +48,7 @@ export class RequestTrace {
   }
 
   /** Adds the hops of a receipt that are not known yet. What was noted as it happened has the more exact times. */
-  addHops(hops: readonly Hop[], startedAtMs: number): void {
+  addHops(hops: readonly (AskedPeer & { readonly atMs: number; readonly ms: number })[], startedAtMs: number): void {
     for (const hop of hops.filter((one) => !this.#waits.some(({ peer }) => isSame(peer, one))))
       this.waited(hop, startedAtMs + hop.atMs, startedAtMs + hop.atMs + hop.ms);
   }
