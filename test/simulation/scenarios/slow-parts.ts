@@ -100,3 +100,18 @@ export function countsStayInTheirRegion(): Promise<void> {
     deepStrictEqual(new Set(numbers).size, numbers.length, 'a number was given twice');
   });
 }
+
+/** A limit on processor time has the period of the pings. */
+export function throttledNodeIsNamed(): Promise<void> {
+  return onCluster({ us: 3 }, async (cluster) => {
+    const { time, simulated } = cluster;
+    await time.sleep(550 - (time.nowMs % 500));
+    for (let pauses = 0; pauses < 30; pauses++) {
+      simulated.pause(cluster.member('us-1'));
+      await time.sleep(400);
+      simulated.resume(cluster.member('us-1'));
+      await time.sleep(100);
+    }
+    deepStrictEqual(cluster.node('us-1').metrics().slow, { disk: false, node: true, links: [] });
+  });
+}

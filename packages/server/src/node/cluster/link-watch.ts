@@ -1,7 +1,7 @@
 import { Grading } from './grade.ts';
 
 /** An answer that is this late has met a lost packet or a starved process. The queue of a full link is shorter. */
-const LATE_MS = 100;
+export const LATE_MS = 100;
 /** Between regions, the shortest of so many round trips counts as the distance. So a route that has become longer is soon no trouble. */
 const ROUND_TRIPS_KEPT = 12;
 

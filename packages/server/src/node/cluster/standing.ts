@@ -1,5 +1,6 @@
 import { UNANSWERED_MS } from '../runtime/limits.ts';
 import { type Grade, Grading, SLOW, VERY_SLOW, WELL, worse } from './grade.ts';
+import { LATE_MS } from './link-watch.ts';
 import type { Peer } from './peer.ts';
 
 /** A commit is late if it takes this much more than `USUAL_TIMES` the commits of the other stores. */
@@ -17,9 +18,10 @@ export function linkGradeOf({ link, told, isUp }: Peer): Grade {
  */
 export class Standing {
   readonly disk = new Grading(LATE_COMMIT_MS);
+  readonly processor = new Grading(LATE_MS);
   /** Whether the latest commits were late. Test writes then show whether that goes on. */
   isCommitLate = false;
-  /** The grade of most of its links. The cause is then this node's processor or network. */
+  /** The grade of most of its links, or of its processor, which makes all of them late. */
   links: Grade = WELL;
   /** Until when others may believe that this node answers late. It is infinite while they are right. */
   lateUntilMs = Number.NEGATIVE_INFINITY;
@@ -39,7 +41,7 @@ export class Standing {
   }
 
   /** Each region counts once. Otherwise a large region with a bad uplink would make the small ones blame themselves. */
-  gradeLinks(peers: readonly Peer[], nowMs: number): void {
+  gradeLinks(peers: readonly Peer[], nowMs: number, processor: Grade): void {
     const regions = [...Map.groupBy(peers, ({ region }) => region).values()];
     const isOfMost = (grade: Grade): boolean => {
       const shares = regions.map((all) => all.filter((peer) => linkGradeOf(peer) >= grade).length / all.length);
@@ -50,9 +52,10 @@ export class Standing {
       this.links !== WELL && peers.some((peer) => linkGradeOf(peer) !== WELL && peer.told.links === WELL);
     if (isOfMost(VERY_SLOW)) this.links = VERY_SLOW;
     else this.links = isOfMost(SLOW) || isRecovering ? SLOW : WELL;
+    this.links = worse(this.links, processor);
     const until = (isSo: boolean, ms: number): number =>
       isSo ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
-    const isDoubted = this.disk.grade !== WELL || peers.some((peer) => linkGradeOf(peer) !== WELL);
+    const isDoubted = this.grade !== WELL || peers.some((peer) => linkGradeOf(peer) !== WELL);
     this.lateUntilMs = until(this.links !== WELL, this.lateUntilMs);
     this.doubtedUntilMs = until(isDoubted, this.doubtedUntilMs);
   }

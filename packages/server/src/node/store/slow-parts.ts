@@ -26,7 +26,7 @@ export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | '
     .otherStores()
     .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.told.commitMs ?? []);
   peers.own.gradeDisk(isHeeded ? commitMs : undefined, othersMs);
-  peers.own.gradeLinks(all, clock.monotonicMs());
+  peers.own.gradeLinks(all, clock.monotonicMs(), isHeeded && all.length > 0 ? peers.own.processor.grade : WELL);
   if ((before === WELL) === (peers.own.grade === WELL)) return;
   if (before !== WELL) log.info({}, 'this node is no longer slow');
   else
@@ -51,7 +51,9 @@ export function slowParts({ peers }: Pick<Dependencies, 'peers'>): {
   node: boolean;
   links: readonly NodeName[];
 } {
-  const { disk, links } = peers.own;
+  const { disk, links, processor } = peers.own;
+  // A starved process also sees its commits end late.
+  if (links !== WELL && processor.isLasting) return { disk: false, node: true, links: [] };
   const [only] = peers.count === 1 ? peers.all() : [];
   // Two nodes cannot tell which of them is to blame.
   if (only) return { disk: disk.isLasting, node: false, links: only.link.grading.isLasting ? [only.node] : [] };

@@ -1,4 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
+import { PauseWatch } from '../cluster/pause-watch.ts';
 import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { inBackground, sleep } from '../runtime/timing.ts';
@@ -31,6 +32,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     context.peers,
     context.links,
     context.absence,
+    new PauseWatch(context.clock, context.peers.own.processor),
     { onTick: () => gradeParts(context) },
     parts.catalogWatch,
     parts.service.drops,

@@ -1,0 +1,37 @@
+import type { CancelTimer, Clock } from '../../ports/clock.ts';
+import { PING_MS } from '../runtime/limits.ts';
+import type { Grading } from './grade.ts';
+
+/** Each sample is taken this much later in its tick than the one before. */
+const STEP_MS = 191;
+
+/**
+ * Grades this node's processor by how late a timer fires. The ticks and pings themselves can miss a limit on processor time, because they
+ * fall into step with it.
+ */
+export class PauseWatch {
+  readonly #clock: Clock;
+  readonly #grading: Grading;
+  #offsetMs = 0;
+  #lateMs = 0;
+  #cancelTimer: CancelTimer | undefined;
+
+  constructor(clock: Clock, grading: Grading) {
+    this.#clock = clock;
+    this.#grading = grading;
+  }
+
+  onTick(): void {
+    this.#grading.onTick(this.#lateMs);
+    this.#lateMs = 0;
+    this.#offsetMs = (this.#offsetMs + STEP_MS) % PING_MS;
+    const dueMs = this.#clock.monotonicMs() + this.#offsetMs;
+    this.#cancelTimer = this.#clock.timer(this.#offsetMs, () => {
+      this.#lateMs = this.#clock.monotonicMs() - dueMs;
+    });
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+  }
+}
