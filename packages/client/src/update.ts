@@ -20,6 +20,8 @@ const PAUSE_MS_MAX = 500;
 
 /** In so many tries any newer write makes an update begin again. After them, other regions and increments no longer hold it up. */
 const STRICT_TRIES = 3;
+/** Whole writes spare what only a sibling has, but concurrent ones add siblings. Beyond so many values, that would never end. */
+const SPARED_SIBLINGS_MAX = 3;
 /** With one of these options, the value is written whole. */
 const OF_WHOLE_VALUES = ['merge', 'contentType', 'encoding', 'expiresAt', 'ifMatch', 'ifNoneMatch', 'idempotencyKey'];
 
@@ -126,7 +128,10 @@ class Update<Value> {
     if (isWhole || this.#isStrong) return () => undefined;
     const digits = this.#client.digits();
     const before = entry ? storedFields(entry.value, digits) : {};
-    const others = (entry?.siblings ?? []).slice(1).map(({ value }) => storedFields(value, digits) ?? value);
+    const { siblings = [] } = entry ?? {};
+    const others = (siblings.length > SPARED_SIBLINGS_MAX ? [] : siblings.slice(1)).map(
+      ({ value }) => storedFields(value, digits) ?? value,
+    );
     return (value) => {
       const after = before && storedFields(value, digits);
       const patch = after && patchBetween(before, after);
@@ -150,7 +155,7 @@ class Update<Value> {
     } catch (error) {
       if (!(error instanceof MeridianRequestError)) throw error;
       const isUnfit = ['WRONG_TYPE', 'VALUE_TOO_LARGE', 'INVALID_BODY'].includes(error.code);
-      if (isUnfit || error.figures.reason === 'counted' || isOfOlderCluster(error)) return undefined;
+      if (isUnfit || error.figures.reason === 'needs-put' || isOfOlderCluster(error)) return undefined;
       throw error;
     }
   }

@@ -103,6 +103,18 @@ describe('an update beside a concurrent write', () => {
     expect((await client().get('key'))?.siblings).toHaveLength(2);
   });
 
+  it('goes back to merging once whole values have piled up', async () => {
+    for (const count of [1, 2, 3, 4]) await client().put('key', { count }, { context: '' });
+    await setting({ count: 5 });
+    expect(node.requests.at(-1)?.method).toBe('PATCH');
+  });
+
+  it('is not overwritten by the update of an older client', async () => {
+    const { context } = await client().put('key', { count: 0 });
+    await setting({ count: 1 });
+    await expect(client().put('key', { count: 1 }, { context, overlap: 'refuse' })).rejects.toThrow('CONDITION_FAILED');
+  });
+
   it('leaves a sibling what only that one has', async () => {
     await concurrently(putting({ items: ['tea'] }), () => client().put('key', { items: ['milk'] }));
     await setting({ items: ['milk', 'bread'] });
@@ -124,6 +136,18 @@ describe('an update during which a write arrives', () => {
       return { ...old, note, seen: old?.password };
     });
     expect(await client().get('key')).toMatchObject({ value: { password: 'new', seen: 'new' }, conflict: false });
+  });
+
+  it.each([
+    ['merged', merging],
+    ['put', putting],
+  ])('shows a conflict with a field that was %s during its last try', async (_how, write) => {
+    await setting({ tag: 0 });
+    await client().update<Value>('key', async (old) => {
+      await abroad(write({ tag: Number(old?.tag) + 1 }));
+      return { tag: 'own' };
+    });
+    expect((await client().get('key'))?.siblings?.map(({ value }) => value)).toEqual([{ tag: 'own' }, { tag: 4 }]);
   });
 
   it('is held up by another region only a few times, and loses none of its increments', async () => {

@@ -3,7 +3,7 @@
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, hasSeen, vectorBeyond } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
-import type { VersionedRecord } from '../causality/record.ts';
+import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import { descends } from '../causality/version-vector.ts';
 import type { CrdtEntry } from './crdt-entry.ts';
 import { changesIn } from './crdt-table.ts';
@@ -33,8 +33,26 @@ export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, contex
   return unseenChanges(record, context).some(({ kind, dot }) => kind === 'field' && dot.store === store);
 }
 
-/** Whether an edit has replaced increments that its client had not seen. */
-export function replacesUnseenCount(before: VersionedRecord, after: VersionedRecord, context: Context): boolean {
+/**
+ * Makes a merge concurrent with the fields that other stores have set since its client's read, as if those had arrived a moment later. An
+ * edit by itself replaces all that its store has. Returns `undefined` if only a whole write can replace exactly what the client has read.
+ */
+export function besideUnseen(
+  before: VersionedRecord,
+  after: VersionedRecord,
+  context: Context,
+): VersionedRecord | undefined {
+  const isUnseenValue = ({ body, dot }: Sibling): boolean => body !== null && !hasSeen(context, dot);
+  if (after.siblings.some(isUnseenValue) || replacesUnseenCount(before, after, context)) return undefined;
+  const { changes } = after;
+  const dropped = unseenChanges(before, context).filter(
+    ({ kind, path, dot }) =>
+      kind === 'field' && !changes?.at(path).some((one) => one.kind === kind && sameDot(one.dot, dot)),
+  );
+  return changes && dropped.length > 0 ? { ...after, changes: changes.with(new Set(), dropped) } : after;
+}
+
+function replacesUnseenCount(before: VersionedRecord, after: VersionedRecord, context: Context): boolean {
   const isKept = (entries: readonly CrdtEntry[], dot: Dot): boolean =>
     entries.some((one) => one.kind === 'count' && sameDot(one.dot, dot)) &&
     !entries.some((one) => one.kind === 'mark' && one.of === dot.store && one.upTo >= dot.sequence);

@@ -131,7 +131,7 @@ export const OverwriteHeaders = Type.Object({
   'Meridian-Overlap': Type.Optional(
     oneOf(['keep', 'refuse', 'refuse-region', 'refuse-all'], {
       description:
-        'What happens in an eventual namespace if this region has put or deleted the key since the read that gave the context. `keep`, the default, keeps both values. `refuse` answers `412`, also if the region has shortened its TTL, or the key has expired and was created again. `refuse-region` also does so if the region has merged fields since, as does `refuse` on a `PATCH`. `refuse-all` does so for any write that has reached the replica.',
+        'What happens in an eventual namespace if this region has put or deleted the key since the read that gave the context. `keep`, the default, keeps both values. `refuse` answers `412`, also if the region has shortened its TTL, or the key has expired and was created again. `refuse-region` also does so if the region has merged fields since, as does `refuse` for a merge. `refuse-all` does so for any write that has reached the replica.',
     }),
   ),
 });

@@ -10,6 +10,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'writesBlocked'>;
 interface Turn {
   readonly unlock: () => void;
   readonly beganAtMs: number;
+  readonly keys: readonly RecordKey[];
   cancelTimer: CancelTimer;
 }
 
@@ -39,7 +40,8 @@ export class KeyTurns {
     const timer = (): CancelTimer => this.#context.clock.timer(TURN_MS, () => this.end(name));
     const known = this.#turns.get(name);
     // A client that only reads must not keep the writers out for ever.
-    if (known && deadline.startedAtMs - known.beganAtMs > TURN_MS_MAX) this.end(name);
+    if (known && (deadline.startedAtMs - known.beganAtMs > TURN_MS_MAX || !known.keys.includes(keys[0] as RecordKey)))
+      this.end(name);
     else if (known) {
       known.cancelTimer();
       known.cancelTimer = timer();
@@ -49,7 +51,7 @@ export class KeyTurns {
       const untilEnded = () =>
         new Promise<void>((unlock) => {
           this.end(name);
-          this.#turns.set(name, { unlock, beganAtMs: this.#context.clock.monotonicMs(), cancelTimer: timer() });
+          this.#turns.set(name, { unlock, keys, beganAtMs: this.#context.clock.monotonicMs(), cancelTimer: timer() });
           begin();
         });
       this.#locks.hold({ namespace: '', isExclusive: true, timeoutMs: deadline.leftMs }, keys, untilEnded).catch(fail);

@@ -2,6 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
 import type { WatchCall, WatchResult } from '@meridian/core/protocol/calls';
 import type { Commit } from '../../ports/store.ts';
+import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
@@ -56,6 +57,7 @@ type Dependencies = Pick<
 interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;
   readonly registerRequests: RegisterRequests;
+  readonly decidedReads: DecidedReads;
   readonly keyValues: KeyValues;
   readonly promptFlags: PromptFlags;
   readonly tokens: Tokens;
@@ -157,6 +159,8 @@ export class Watches implements WatchService {
   ): Promise<WaitedAnswer> {
     const { catalog, clock } = this.#context;
     const known = turn === undefined ? undefined : catalog.get(namespace);
+    if (turn !== undefined && known?.mode === 'eventual')
+      this.#parts.decidedReads.endTurn([recordKey(known.id, key)], turn, options);
     if (known?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
     const deadline = new Deadline(clock, waiting.waitMs);
     const inLine = (ms: number) =>

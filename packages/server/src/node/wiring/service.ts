@@ -113,6 +113,7 @@ export function connectService(
       namespaces,
       keyValues,
       registerRequests,
+      decidedReads,
       promptFlags,
       chosenFlags,
       unfinished,

@@ -110,9 +110,16 @@ async function patch(http: HttpContext, request: FastifyRequest, reply: FastifyR
   const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
   const edit = checked instanceof Promise ? await checked : checked;
   if (!options.refusesOverlap) refuseContext(request, edit);
-  const answer = await (options.refusesOverlap
+  // Programs may send `refuse` with every write, and releases up to 0.5.0 ignored it beside an increment or a lifetime.
+  const isChecked = options.refusesOverlap === true ? edit.kind === 'merge' : options.refusesOverlap;
+  const answer = await (isChecked
     ? editIfUnchanged(http, request, edit, options)
-    : serviceOf(http, request).keyValues.edit(namespaceOf(request), key, edit, options));
+    : serviceOf(http, request).keyValues.edit(
+        namespaceOf(request),
+        key,
+        edit,
+        options.refusesOverlap ? { ...options, refusesOverlap: false } : options,
+      ));
   sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
 }
 
