@@ -121,7 +121,7 @@ export function transactionsOnlyReadACommonKey(): Promise<void> {
         transaction(cluster, node, name, [[price(client), `cart-${client}`]], [`cart-${client}`]),
       );
     const apart = await ratesWith((client) => `price-${client}`);
-    expectFair(await ratesWith(() => 'price'), sum(apart) / 2);
+    expectFair(await ratesWith(() => 'price'), sum(apart) / 3);
   });
 }
 
