@@ -5,6 +5,7 @@ import { sameBytes } from '@meridian/core/base/bytes';
 import { FRAGMENT, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { Level } from '@meridian/server/node/service/request';
 import {
+  codeOf,
   onCluster,
   optionsOf,
   type Regions,
@@ -226,11 +227,14 @@ export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
     const putAll = () =>
       Promise.all(Array.from({ length: 12 }, (_none, at) => unlessRefused(cluster.put('us-1', `key-${at}`, 'value'))));
     const problems = async () => (await cluster.node('us-2').service.status.health()).problems.join();
+    await createNamespace(cluster, 'pair', { mode: 'strong', placement: { us: 2 } });
     cluster.disk('us-2').slowness = 8_000;
     await putAll();
     await cluster.time.sleep(2_000);
     ok((await putAll()).every(Boolean), 'writes at its neighbour fail');
     ok((await problems()).includes('its disk takes seconds'), 'the node does not report its disk');
+    // As beside a dead node, a write that needs it is refused before anything is written.
+    deepStrictEqual(await codeOf(cluster.put('us-1', 'key', 'value', { ...LOCKS, in: 'pair' })), 'QUORUM_UNAVAILABLE');
     cluster.disk('us-2').slowness = 1;
     await cluster.time.sleep(60_000);
     deepStrictEqual(await problems(), '');
