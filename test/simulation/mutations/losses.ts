@@ -23,6 +23,11 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/wiring/heartbeat.ts`, find: 'this.#learnLosses(ping);', replacement: '' }],
     foundBy: scenario('lost-majority', 'emptyStoresFillInTurn'),
   },
+  'lost-disk-let-in': {
+    rule: 'a disk whose loss was accepted is shut out',
+    edits: [{ file: `${NODE}/layout/accept-loss.ts`, find: 'replacedIds(context, loss.stores)', replacement: '[]' }],
+    foundBy: scenario('lost-majority', 'lostDiskTurnsUpAfterAcceptance'),
+  },
   'returning-store-awaited': {
     rule: 'a bootstrap does not wait until a majority has taken a retired store back',
     edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'peers.returning(name)', replacement: 'undefined' }],

@@ -3,7 +3,11 @@
 import { deepStrictEqual, match, ok, rejects } from 'node:assert';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { codeOf, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
-import { matching, onStrongCluster } from '@meridian/server/node/strong/registers/strong-cluster.testing';
+import {
+  matching,
+  onStrongCluster,
+  type StrongClients,
+} from '@meridian/server/node/strong/registers/strong-cluster.testing';
 import { isolate, until } from './staging.testing.ts';
 
 const LARGER = ['us-1', 'us-2'];
@@ -138,5 +142,54 @@ export function lostNamespaceIsCreatedAgain(): Promise<void> {
     await startEmpty(cluster, LARGER);
     await acceptLoss(cluster, 'us-1');
     ok((await firstVersion()) > lost, 'a fencing token has come twice');
+  });
+}
+
+/** Starts the nodes of the larger region empty, after they have written alone. Returns what starts one of them with its old disk again. */
+async function loseLargerRegion(
+  clients: StrongClients,
+  cluster: TestCluster,
+): Promise<(node: string) => Promise<void>> {
+  isolate(cluster, 'eu-1');
+  await cluster.settle();
+  await clients.create('us-1', 'lock', 'lost');
+  await cluster.put('us-1', 'cart', 'lost');
+  const disks = new Map(LARGER.map((node) => [node, cluster.disk(node)]));
+  await startEmpty(cluster, LARGER);
+  return async (node) => {
+    cluster.crash(node);
+    cluster.member(node).disk = disks.get(node)!;
+    await cluster.start(node);
+    await cluster.time.sleep(30_000);
+  };
+}
+
+/** Clients have gone on without the lost writes, so these must not come back. */
+export function lostDiskTurnsUpAfterAcceptance(): Promise<void> {
+  return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (clients, cluster) => {
+    const startOld = await loseLargerRegion(clients, cluster);
+    await acceptLoss(cluster, 'eu-1');
+    await cluster.settle();
+    await startOld('us-1');
+    for (const node of ['us-2', 'eu-1']) {
+      deepStrictEqual(await clients.get(node, 'lock'), undefined);
+      deepStrictEqual(await cluster.get(node, 'cart'), []);
+    }
+    await rejects(clients.get('us-1', 'lock'), { code: 'REPLICA_UNAVAILABLE', message: /given up as lost/ });
+    await startEmpty(cluster, ['us-1']);
+    await clients.create('us-1', 'lock', 'new');
+    await expectHealth(cluster, 'ok');
+  });
+}
+
+/** The nodes were only started without their volumes. Until the loss is accepted, their disks can still bring everything back. */
+export function lostDisksTurnUpInTime(): Promise<void> {
+  return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (clients, cluster) => {
+    const startOld = await loseLargerRegion(clients, cluster);
+    for (const node of LARGER) await startOld(node);
+    await acceptLoss(cluster, 'eu-1');
+    await cluster.settle();
+    for (const node of NODES) deepStrictEqual(await clients.get(node, 'lock'), 'lost');
+    await expectHealth(cluster, 'ok');
   });
 }

@@ -1,7 +1,7 @@
 import type { NamespaceId, NodeName } from '../base/ids.ts';
 import { bytes, flag, list, nullable, type Shape, text, tuple, type ValueOf, whole } from '../base/shape.ts';
 import { detailedEdit } from '../record/edits/edit-fields.ts';
-import { type extraFields, recordKey, storeName } from './message-fields.ts';
+import { type extraFields, recordKey, storeId, storeName } from './message-fields.ts';
 import { hasExtras, type Message } from './messages.ts';
 
 /**
@@ -273,9 +273,9 @@ export type SentPermit = ValueOf<typeof sentPermit>;
 /** Fields: the monotonic time in the ping, and the id up to which the sender has given up its calls because of a silence. */
 export const permitRenewal = tuple(whole, whole);
 export type PermitRenewal = ValueOf<typeof permitRenewal>;
-/** The fields of each `Loss`: its stores, its namespaces, `mark` and `placedBy`. */
+/** The fields of each `Loss`: its stores, its namespaces, `mark`, `placedBy` and `shutOut`. */
 export const toldLosses = list(
-  tuple(list(storeName, 4096), list(text<NamespaceId>(200), 100_000), whole, whole),
+  tuple(list(storeName, 4096), list(text<NamespaceId>(200), 100_000), whole, whole, list(storeId, 100_000)),
   10_000,
 );
 export const OTHER_IDS_MAX = 16;

@@ -1,4 +1,4 @@
-import type { NamespaceId, StoreName } from '../../base/ids.ts';
+import type { NamespaceId, StoreId, StoreName } from '../../base/ids.ts';
 import { quorumOf, type Replica } from '../placement/by-distance.ts';
 
 /**
@@ -15,6 +15,8 @@ export interface Loss {
   readonly mark: number;
   /** Identifies the placement of that time. Under another one, nobody can tell which keys the stores had. */
   readonly placedBy: number;
+  /** The ids of the lost disks, from the acceptance on. Should one turn up later, its values must not replace newer ones. */
+  readonly shutOut?: readonly StoreId[];
 }
 
 export function areMajorityOf(stores: readonly StoreName[], replicas: readonly Replica[]): boolean {
@@ -31,6 +33,7 @@ export function withLosses(known: readonly Loss[], more: readonly Loss[]): reado
 
 function covers(one: Loss, other: Loss): boolean {
   if (one.mark < other.mark || one.placedBy !== other.placedBy) return false;
+  if (other.shutOut?.some((id) => !one.shutOut?.includes(id))) return false;
   const namespaces = new Set(one.namespaces);
   return (
     other.stores.every((store) => one.stores.includes(store)) && other.namespaces.every((id) => namespaces.has(id))

@@ -184,7 +184,9 @@ export class Status implements StatusService {
     const { isFinished, waitingFor } = upgrade.status();
     const figures = await this.storeMetrics();
     const peers = this.peersHealth();
-    const needsOperator = bootstrap.isFileDisputed || isDamaged(this.#context) || this.#context.losses.open.length > 0;
+    const { losses } = this.#context;
+    const hasLoss = losses.open.length > 0 || losses.isOwnDiskShutOut;
+    const needsOperator = bootstrap.isFileDisputed || isDamaged(this.#context) || hasLoss;
     const isWell = figures && isWritable && bootstrap.isBootstrapped() && peers.every(({ reachable }) => reachable);
     return {
       status: isLeaving

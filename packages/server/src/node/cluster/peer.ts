@@ -101,6 +101,8 @@ export class Peer {
    * they would count different replicas as a majority, and leave the wrong keys out of their streams.
    */
   placesOtherwise = false;
+  /** Whether its disk, or this node's, was given up as lost. The two then exchange nothing but pings. */
+  isShutOut = false;
   /** How far the peer's store has got in an online change of the layout. */
   progress: LayoutProgress = NO_PROGRESS;
   /** How many keys and bytes the peer's store has received in the current change of the layout. */

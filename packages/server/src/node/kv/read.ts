@@ -32,6 +32,7 @@ type Dependencies = Pick<
   | 'localStore'
   | 'lostKeys'
   | 'valueCompressor'
+  | 'losses'
   | 'peers'
   | 'placement'
   | 'refusals'

@@ -12,7 +12,7 @@ import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
-type Dependencies = StepContext & Pick<NodeContext, 'lostKeys' | 'refusals' | 'writesBlocked'>;
+type Dependencies = StepContext & Pick<NodeContext, 'losses' | 'lostKeys' | 'refusals' | 'writesBlocked'>;
 
 interface Parts {
   readonly namespaces: Namespaces;

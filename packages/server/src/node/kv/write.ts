@@ -33,6 +33,7 @@ type Dependencies = Pick<
   | 'clock'
   | 'bootstrap'
   | 'lostKeys'
+  | 'losses'
   | 'peers'
   | 'placement'
   | 'refusals'

@@ -1,3 +1,4 @@
+import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { versionByClock, withVersionsAbove } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   CATALOG_NAMESPACE,
@@ -11,7 +12,7 @@ import type { NodeContext } from '../store/context.ts';
 import { storesIn } from '../store/losses.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'log' | 'losses'>;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'coverage' | 'log' | 'losses' | 'peers' | 'store'>;
 
 /**
  * Accepts the losses that this node knows of, so that their strong keys are served again, with versions above the lost ones. When this
@@ -19,12 +20,14 @@ type Dependencies = Pick<NodeContext, 'clusterClock' | 'log' | 'losses'>;
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, LAYOUT_CONFLICT
  */
 export async function acceptLoss(
-  { losses, clusterClock, log }: Dependencies,
+  context: Dependencies,
   agreement: LayoutAgreement,
   definitions: DefinitionRegisters,
   options: RequestOptions,
 ): Promise<AcceptedLoss> {
+  const { losses, clusterClock, log } = context;
   const { open } = losses;
+  await losses.learn(open.map((loss) => ({ ...loss, shutOut: replacedIds(context, loss.stores) })));
   const ids = new Set(open.flatMap((loss) => loss.namespaces));
   const mark = Math.max(...open.map((loss) => loss.mark));
   const hasDefinitions = ids.delete(CATALOG_NAMESPACE);
@@ -47,4 +50,15 @@ export async function acceptLoss(
   const accepted = { stores: storesIn(open), namespaces };
   if (open.length > 0) log.warn(accepted, 'an operator has accepted that acknowledged writes may be lost');
   return accepted;
+}
+
+/** The earlier ids of these stores. A store that is down is left out, because it may have got its old disk back. */
+function replacedIds({ coverage, peers, store }: Dependencies, stores: readonly StoreName[]): readonly StoreId[] {
+  const live = [...peers.all()].filter((peer) => peers.isLive(peer));
+  const present = [store.id, ...live.flatMap(({ storeId }) => storeId ?? [])];
+  const names = present.map(storeNameOf).filter((name) => stores.includes(name));
+  const known = new Set(
+    [coverage.allClaims(), ...live.map(({ applied }) => applied)].flatMap((claims) => [...claims.keys()]),
+  );
+  return [...known].filter((id) => names.includes(storeNameOf(id)) && !present.includes(id));
 }

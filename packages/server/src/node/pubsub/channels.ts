@@ -36,6 +36,7 @@ type Dependencies = Pick<
   | 'coverage'
   | 'bootstrap'
   | 'lostKeys'
+  | 'losses'
   | 'peers'
   | 'placement'
   | 'refusals'

@@ -9,7 +9,10 @@ import { forgetHeldAtStart, heldAtStart, mayBeCopy, noteFile, noteHeldAtStart } 
 import { changePositions } from './positions.ts';
 import type { WriteGate } from './write-gate.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'bootstrap' | 'log' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'clock' | 'coverage' | 'bootstrap' | 'log' | 'losses' | 'peers' | 'self' | 'store'
+>;
 
 /** The delay before a retry, after the disk failed to store a new id or the database did not answer. */
 const RENEW_AGAIN_MS = 500;
@@ -353,7 +356,9 @@ export class StoreIdentity {
     again: () => void,
     { seen, note }: { readonly seen?: Sequence; readonly note?: () => Promise<void> } = {},
   ): void {
-    const { store, log } = this.#context;
+    const { store, log, losses } = this.#context;
+    // Under a new id, the peers would let a lost disk in again.
+    if (losses.isOwnDiskShutOut) return;
     this.#isRenewing = true;
     this.#mustRenew = true;
     this.#gate.hold();

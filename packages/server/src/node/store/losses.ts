@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { areMajorityOf, type Loss, withLosses } from '@meridian/core/cluster/definitions/loss';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -9,6 +9,8 @@ import type { Store } from '../../ports/store.ts';
 import type { Catalog } from './catalog.ts';
 
 const NOTE = 'losses';
+/** So many pings name all losses after one has changed. */
+const NEWS_PINGS = 10;
 
 interface Parts {
   readonly store: Store;
@@ -31,6 +33,7 @@ export class Losses {
   #open: readonly Loss[] = [];
   /** What `#open` was computed from. Every strong request needs it. */
   #openFor: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
+  #told = { known: this.#known, pings: 0 };
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -58,6 +61,13 @@ export class Losses {
     return this.#open;
   }
 
+  /** What the next pings tell: the open losses, and for a while the accepted ones too. Call it once in each tick. */
+  news(): readonly Loss[] {
+    const { known } = this;
+    if (this.#told.known !== known) this.#told = { known, pings: 0 };
+    return this.#told.pings++ < NEWS_PINGS ? known : this.open;
+  }
+
   #acceptedBelow(id: NamespaceId): number {
     const { catalog } = this.#parts;
     if (id === CATALOG_NAMESPACE) return catalog.layout.latest?.lossesAcceptedBelow ?? 0;
@@ -67,6 +77,15 @@ export class Losses {
 
   get #placedBy(): number {
     return this.#parts.catalog.layout.epoch || this.#parts.layoutFingerprint;
+  }
+
+  /** Whether this id belongs to a disk whose loss has been accepted. */
+  shutsOut(id: StoreId | undefined): boolean {
+    return id !== undefined && this.known.some(({ shutOut }) => shutOut?.includes(id));
+  }
+
+  get isOwnDiskShutOut(): boolean {
+    return this.shutsOut(this.#parts.store.id);
   }
 
   /** The loss for which a register is refused. Definitions never are, because accepting a loss changes them. */

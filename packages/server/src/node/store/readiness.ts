@@ -9,7 +9,7 @@ type Dependencies = Pick<
   'bootstrap' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'
 >;
 
-export type Membership = Pick<NodeContext, 'bootstrap' | 'peers' | 'placement' | 'refusals' | 'self'>;
+export type Membership = Pick<NodeContext, 'bootstrap' | 'losses' | 'peers' | 'placement' | 'refusals' | 'self'>;
 
 /**
  * Whether this store counts toward a quorum: it has finished its bootstrap, and is known to have lost no writes. Keep `writesBlocked` last:
@@ -34,8 +34,9 @@ export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'boot
 }
 
 /** Says why this node is outside the cluster and so lacks its data, as a phrase to follow "it". `undefined` if it belongs to the cluster. */
-export function whyOutside({ placement, self, peers, refusals, bootstrap }: Membership): string | undefined {
+export function whyOutside({ placement, self, peers, refusals, bootstrap, losses }: Membership): string | undefined {
   if (placement.node(self.node) === undefined) return 'has left the cluster';
+  if (losses.isOwnDiskShutOut) return 'has a disk that was given up as lost, and must be started with an empty one';
   if (bootstrap.isFileDisputed)
     return 'has a cluster file whose stores, capacities, zones or order of regions the cluster has not agreed on';
   if (bootstrap.isBootstrapped()) return undefined;

@@ -19,6 +19,7 @@ type Dependencies = Pick<
   | 'layoutFingerprint'
   | 'localStore'
   | 'lostKeys'
+  | 'losses'
   | 'peers'
   | 'placement'
   | 'refusals'

@@ -43,6 +43,7 @@ type Dependencies = Pick<
   | 'log'
   | 'lostKeys'
   | 'valueCompressor'
+  | 'losses'
   | 'peers'
   | 'placement'
   | 'refusals'

@@ -140,12 +140,19 @@ export class Heartbeat {
     }
     const isFirst = !peers.isAnyGreeted;
     const formerId = peers.greeted(peer, greeting) ?? this.#formerIdOf(peer);
+    if (this.#shutOutIfLost(peer)) return;
     this.#identity.compareWith(peer);
     if (!peers.sharesStore(peer)) {
       this.#events.onGreeted(peer);
       if (formerId !== undefined) this.#events.onStoreReplaced(peer, formerId);
     }
     this.#identity.onMet(isFirst);
+  }
+
+  #shutOutIfLost(peer: Peer): boolean {
+    const { losses } = this.#context;
+    peer.isShutOut = losses.isOwnDiskShutOut || losses.shutsOut(peer.storeId);
+    return peer.isShutOut;
   }
 
   #reportMisplaced({ node, storeName }: Peer, greeting: Greeting): void {
@@ -190,7 +197,7 @@ export class Heartbeat {
       ...(namespaces.length === 0 ? [] : [[EXTRA.namespaceBytes, namespaces] as const]),
       ...(alerts ? [[EXTRA.alerts, alerts] as const] : []),
     ];
-    const state = this.#state();
+    const state = this.#state(this.#context.losses.news());
     for (const peer of peers.all()) {
       if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node);
       if (!peer.isUp || !this.#mayTell(peer)) continue;
@@ -242,7 +249,13 @@ export class Heartbeat {
       .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
     const { records, registers } = this.#context.unstreamed();
     const troubled = troubledLinks(this.#context);
-    const lost = losses.map(({ stores, namespaces, mark, placedBy }) => [stores, namespaces, mark, placedBy]);
+    const lost = losses.map(({ stores, namespaces, mark, placedBy, shutOut = [] }) => [
+      stores,
+      namespaces,
+      mark,
+      placedBy,
+      shutOut,
+    ]);
     const always: Extras = [
       [EXTRA.monotonic, Math.floor(this.#context.clock.monotonicMs())],
       [EXTRA.versions, upgrade.announced()],
@@ -307,6 +320,7 @@ export class Heartbeat {
     }
     peers.pinged(peer, ping, claims);
     peer.placesOtherwise = this.#placesOtherwise(peer);
+    if (this.#shutOutIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
     this.#identity.compareWith(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
@@ -319,7 +333,13 @@ export class Heartbeat {
     const { losses, log } = this.#context;
     const told = extraOf(ping, EXTRA.losses, toldLosses);
     if (!told) return;
-    const lost = told.map(([stores, namespaces, mark, placedBy]) => ({ stores, namespaces, mark, placedBy }));
+    const lost = told.map(([stores, namespaces, mark, placedBy, shutOut]) => ({
+      stores,
+      namespaces,
+      mark,
+      placedBy,
+      shutOut,
+    }));
     inBackground(log, 'noting a loss', losses.learn(lost));
   }
 

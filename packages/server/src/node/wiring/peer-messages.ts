@@ -132,6 +132,7 @@ export class PeerMessages implements TransportHandler {
       if (message[0] === wire.ANSWER) calls.onAnswer(from, message);
       return;
     }
+    if (peer.isShutOut && !isHeartbeat(message[0])) return;
     if (isReply(message[0])) peers.replied(peer);
     switch (message[0]) {
       case wire.GREETING:
@@ -182,6 +183,10 @@ export class PeerMessages implements TransportHandler {
         break;
     }
   }
+}
+
+function isHeartbeat(kind: wire.Message[0]): boolean {
+  return kind === wire.GREETING || kind === wire.PING || kind === wire.PONG;
 }
 
 /** Whether a peer sends this kind of message only as a reply, which proves that it receives this node's messages. */

@@ -64,7 +64,8 @@ export class KnownStores {
       if (learned.id !== undefined) learned.former.add(learned.id);
       learned.id = id;
     }
-    const told = this.#peers.ofStore(name)?.storeId;
+    const peer = this.#peers.ofStore(name);
+    const told = peer?.isShutOut ? undefined : peer?.storeId;
     return told === undefined || learned.former.has(told) ? id : told;
   };
 
