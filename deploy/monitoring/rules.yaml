@@ -138,6 +138,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "deleted data stays on the disks until {{ $labels.store }} is back"
+      - alert: MeridianRemovalBehind
+        expr: meridian_removal_lag_seconds > 300
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.node }} falls behind in removing deleted and expired keys"
       - alert: MeridianStoreNotFilled
         expr: meridian_store_filled == 0
         for: 2h

@@ -65,7 +65,7 @@ const nodeFigures = {
   backups: [{ target: 'nightly', ageSeconds: null, problem: 'Cannot reach it.' }],
   version: '1.2.3',
   ofStore: async () => undefined,
-  removal: { removed: 0, waitingKeys: 0, waitingBytes: 0, waitingFor: [] },
+  removal: { removed: 0, lagMs: 0, waitingKeys: 0, waitingBytes: 0, waitingFor: [] },
   namespaces: [
     { name: 'carts', keys: 3, bytes: 400 },
     { name: 'new', keys: null, bytes: null },

@@ -108,6 +108,11 @@ export class Metrics {
     );
     add('records_removed_total', 'Deleted and expired records removed from this store', (now) => now.removal.removed);
     add(
+      'removal_lag_seconds',
+      'How far the removal of deleted and expired keys has fallen behind',
+      (now) => now.removal.lagMs / 1_000,
+    );
+    add(
       'removal_waiting_keys',
       'Deleted and expired keys that stay for watchers, or until other stores have seen that they are gone',
       (now) => now.removal.waitingKeys,

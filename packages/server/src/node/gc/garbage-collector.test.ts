@@ -27,6 +27,18 @@ function putShortLived(cluster: TestCluster, key: string, ttlSeconds: number): P
   return cluster.node('us-1').service.keyValues.put('default', key, value, undefined, optionsOf());
 }
 
+function countReadRows(cluster: TestCluster): { rows: number } {
+  const { store } = cluster.member('us-1').process!;
+  const deadRows = store.deadRows.bind(store);
+  const read = { rows: 0 };
+  store.deadRows = async (...asked) => {
+    const page = await deadRows(...asked);
+    read.rows += page.rows.length;
+    return page;
+  };
+  return read;
+}
+
 describe('deleted and expired records', () => {
   it('are gone from every replica within a minute', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -71,21 +83,48 @@ describe('deleted and expired records', () => {
       const { removal } = cluster.node('us-1').metrics();
       expect(removal).toMatchObject({ removed: 1, waitingKeys: 700, waitingFor: [{ store: 'ap-1', keys: 700 }] });
       expect(removal.waitingFor[0]?.sinceMs).toBeGreaterThan(0);
-      const { store } = cluster.member('us-1').process ?? {};
-      const deadRows = store?.deadRows.bind(store);
-      let rows = 0;
-      if (store && deadRows)
-        store.deadRows = async (...asked) => {
-          const page = await deadRows(...asked);
-          rows += page.rows.length;
-          return page;
-        };
+      const read = countReadRows(cluster);
       await cluster.time.sleep(5 * MINUTE_MS);
       // Each pass reads only the end of the list.
-      expect(rows / 30).toBeLessThan(2 * 256);
+      expect(read.rows / 30).toBeLessThan(2 * 256);
       await cluster.start('ap-1');
       await cluster.time.sleep(MINUTE_MS);
       expect(held(cluster)).toEqual([[], [], []]);
+    }));
+
+  it('are not read again and again while their namespace keeps them, and hold up no others', () =>
+    onCluster({ us: 1 }, async (cluster) => {
+      const { namespaces } = cluster.node('us-1').service;
+      await namespaces.put('long', { keepDeletedSeconds: 86_400 }, optionsOf());
+      const many = Array.from({ length: 3_000 }, (_none, at) => `key-${at}`);
+      await Promise.all(many.map((key) => cluster.put('us-1', key, 'x', { in: 'long' })));
+      await cluster.put('us-1', 'between', 'x');
+      await removeAll(cluster, 'us-1', many.slice(0, 1_000), 'long');
+      await removeAll(cluster, 'us-1', ['between']);
+      await removeAll(cluster, 'us-1', many.slice(1_000), 'long');
+      await cluster.time.sleep(MINUTE_MS);
+      expect(cluster.node('us-1').metrics().removal).toMatchObject({ removed: 1, waitingKeys: 3_000 });
+      const read = countReadRows(cluster);
+      await cluster.time.sleep(5 * MINUTE_MS);
+      expect(read.rows / 30).toBeLessThan(2 * 256);
+      await namespaces.put('long', { keepDeletedSeconds: 60 }, optionsOf());
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster, ['us-1'])).toEqual([[]]);
+    }));
+
+  it('leave as fast as they come, also where each commit takes long', () =>
+    onCluster({ us: 1 }, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('default', { keepDeletedSeconds: 0 }, optionsOf());
+      cluster.disk('us-1').slowness = 400;
+      let lagMs = 0;
+      for (let second = 0; second < 45; second++) {
+        const written = keys.slice(0, 500).map((key) => putShortLived(cluster, `${key}/${second}`, 1));
+        await Promise.all([...written, cluster.time.sleep(1_000)]);
+        lagMs = Math.max(lagMs, cluster.node('us-1').metrics().removal.lagMs);
+      }
+      expect(held(cluster, ['us-1'])[0]?.length).toBeLessThan(20 * 500);
+      expect(lagMs).toBeGreaterThan(1_000);
+      expect(lagMs).toBeLessThan(15_000);
     }));
 
   it('do not come back with a disk that is restored from a copy', () =>

@@ -7,16 +7,17 @@ import type { CancelTimer } from '../../ports/clock.ts';
 import type { DeadPage, DeadPlace, RecordWrite, StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
 import { inBackground, restAfter } from '../runtime/timing.ts';
-import type { GcHealth } from '../service/status.ts';
+import type { RemovalMetrics } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 import { removedOf } from '../store/removed-notes.ts';
 import type { ClaimReports } from './claim-reports.ts';
 import { type RemovableRow, sortDeadRows, type WaitingRow } from './dead-rows.ts';
 import type { ExpiryPromises } from './expiry-promises.ts';
-import type { KeptRows } from './kept-rows.ts';
+import type { KeptRows, KeptWait } from './kept-rows.ts';
 import { confirmOverdue } from './overdue-rows.ts';
 import type { RegisterGc } from './register-gc.ts';
 import type { RemovedKeys } from './removed-keys.ts';
+import { WaitingPages } from './waiting-pages.ts';
 import { WaitingRows } from './waiting-rows.ts';
 
 type Dependencies = Pick<
@@ -41,26 +42,33 @@ type Dependencies = Pick<
  */
 const REMOVE_EVERY_MS_MAX = 50_000;
 const PASS_SHARE = 0.1;
-/**
- * Garbage collection skips rows whose removal has to wait for a store that is down. After this time it checks them again, even if that
- * store is still down.
- */
+/** Passes skip the pages whose rows all wait. After this time they read them again, because a row may have arrived there late. */
 const LOOK_AGAIN_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
+/**
+ * A pass that has fallen behind takes pages of this size, without pauses. Each page waits for a few turns of the event loop and one commit,
+ * in which clients cannot write as many keys. So under any load it is the writers that slow down.
+ */
+const ROWS_WHEN_BEHIND = 2_048;
+/** A pass counts as behind once it has run for this long. */
+const BEHIND_MS = 2_000;
 const REGISTERS_AT_ONCE = 4_096;
-/** About the processor time for one register. The rest of a page's time is spent waiting for other stores, and needs no pause. */
-const REGISTER_WORK_MS = 0.1;
+/**
+ * About the processor time for one row, by which a pass pauses after a page. Most of the page's time is spent waiting for requests and for
+ * other stores. Pausing for that too would make the pass slower the more there is to remove.
+ */
+const WORK_MS = { record: 0.01, register: 0.1 };
 /** The name of the task of removing records. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'removal';
 
-/** The progress of the scan over one of the two sections of `Store.deadRows`: the deleted rows, or the expired rows. */
-interface Section {
-  /**
-   * Where the next pass of garbage collection resumes. Every row before this place waits for a store that is down or lost, so reading those
-   * rows again is useless until that store is back.
-   */
-  after: DeadPlace | undefined;
-  skipped: WaitingRows;
+/** What one pass has found and done. */
+interface Pass {
+  readonly startedAtMs: number;
+  readonly waiting: WaitingRows;
+  /** The rows that it has removed, or that will be ready in seconds. */
+  useful: number;
+  /** The rows that it has read, and that the next pass must read again. */
+  futile: number;
 }
 
 interface GcParts {
@@ -87,26 +95,24 @@ interface GcParts {
  * - A row stays for its namespace's `keepDeletedSeconds` (`KeptRows`).
  * - Nothing is removed while this store is being bootstrapped or the layout is changing.
  *
- * Rows that wait for an absent store are skipped by later passes, until that store is back or `LOOK_AGAIN_MS` has passed.
+ * Later passes skip the rows that must wait for long: for their time, for a backup, or for a store that is down (`WaitingPages`).
  */
 export class GarbageCollector {
   readonly #context: Dependencies;
   readonly #parts: GcParts;
-  #deleted = newSection();
-  #expired = newSection();
-  /** The stores that are down and keep skipped rows from being removed. When one of them is back, the scan starts from the beginning. */
-  readonly #absent = new Set<StoreName>();
-  #startedOverAtMs = Number.NEGATIVE_INFINITY;
+  readonly #deleted = new WaitingPages();
+  readonly #expired = new WaitingPages();
   #waiting = new WaitingRows();
   #removed = 0;
-  /** Counts the registers that passes have found nearly ready for removal. Those are no reason for a long pause. */
-  #onTheirWay = 0;
+  /** When the last complete pass began. Whatever was due before has been dealt with. */
+  #doneUpToMs: number;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
 
   constructor(context: Dependencies, parts: GcParts) {
     this.#context = context;
     this.#parts = parts;
+    this.#doneUpToMs = context.clock.monotonicMs();
   }
 
   start(): void {
@@ -118,28 +124,28 @@ export class GarbageCollector {
     this.#cancelTimer();
   }
 
-  /** Figures for the status and the metrics. `removed` counts the records that this process has removed since it started. */
-  metrics(): GcHealth & { readonly removed: number } {
+  metrics(): RemovalMetrics {
+    const { clock, clusterClock } = this.#context;
     const { keys, bytes } = this.#waiting;
     return {
       removed: this.#removed,
+      lagMs: Math.max(0, clock.monotonicMs() - this.#doneUpToMs - this.#parts.everyMs),
       waitingKeys: keys,
       waitingBytes: bytes,
-      waitingFor: this.#waiting.byStore(Math.floor(this.#context.clusterClock.wallMs())),
+      waitingFor: this.#waiting.byStore(Math.floor(clusterClock.wallMs())),
     };
   }
 
   #passAfter(delayMs: number): void {
     const { clock, log } = this.#context;
+    const { everyMs } = this.#parts;
     if (this.#isStopped) return;
     this.#cancelTimer = clock.timer(delayMs, () => {
-      const startedAtMs = clock.monotonicMs();
-      const doneBefore = this.#removed + this.#onTheirWay;
-      const passed = this.#pass().finally(() => {
-        const tookMs = clock.monotonicMs() - startedAtMs;
-        const isWorthIt = this.#removed + this.#onTheirWay - doneBefore >= this.#waiting.keys;
-        const pauseMs = Math.min(Math.max(this.#parts.everyMs, tookMs / PASS_SHARE), REMOVE_EVERY_MS_MAX);
-        this.#passAfter(isWorthIt ? this.#parts.everyMs : pauseMs);
+      const pass = { startedAtMs: clock.monotonicMs(), waiting: new WaitingRows(), useful: 0, futile: 0 };
+      const passed = this.#pass(pass).finally(() => {
+        const tookMs = clock.monotonicMs() - pass.startedAtMs;
+        const pauseMs = Math.min(Math.max(everyMs, tookMs / PASS_SHARE), REMOVE_EVERY_MS_MAX);
+        this.#passAfter(isWorthwhile(pass) ? Math.max(0, everyMs - tookMs) : pauseMs);
       });
       inBackground(log, 'removing deleted and expired records', passed);
     });
@@ -152,30 +158,15 @@ export class GarbageCollector {
     return bootstrap.isBootstrapped() && this.#parts.isUpToDate();
   }
 
-  async #pass(): Promise<void> {
-    if (!this.#mayRemove() || !this.#parts.linkOwner.isDoneHere(TASK)) {
-      this.#waiting = new WaitingRows();
-      return;
+  async #pass(pass: Pass): Promise<void> {
+    if (this.#mayRemove() && this.#parts.linkOwner.isDoneHere(TASK)) {
+      this.#parts.keptRows.sample();
+      const end = await this.#passSection(this.#deleted, 0, undefined, pass);
+      const { dueMs } = this.#parts.promises;
+      if (dueMs > 0) await this.#passSection(this.#expired, dueMs, end, pass);
     }
-    this.#parts.keptRows.sample();
-    this.#startOverIfDue();
-    const found = new WaitingRows();
-    const end = await this.#passSection(this.#deleted, 0, this.#deleted.after, found);
-    const { dueMs } = this.#parts.promises;
-    if (dueMs > 0) await this.#passSection(this.#expired, dueMs, this.#expired.after ?? end, found);
-    for (const { skipped } of [this.#deleted, this.#expired]) found.join(skipped);
-    this.#waiting = found;
-  }
-
-  #startOverIfDue(): void {
-    const { clock } = this.#context;
-    const nowMs = clock.monotonicMs();
-    const isAnyBack = [...this.#absent].some((store) => !this.#isAbsent(store));
-    if (nowMs - this.#startedOverAtMs < LOOK_AGAIN_MS && !isAnyBack) return;
-    this.#absent.clear();
-    this.#startedOverAtMs = nowMs;
-    this.#deleted = newSection();
-    this.#expired = newSection();
+    this.#waiting = pass.waiting;
+    this.#doneUpToMs = pass.startedAtMs;
   }
 
   /** Whether `store` is another store that is down and not retired. Removal has to wait for it, and it cannot report any progress. */
@@ -187,64 +178,92 @@ export class GarbageCollector {
   /**
    * Scans one kind of rows, and removes those that may be removed. If `atMs` is 0 it scans the deleted rows, otherwise the rows that had
    * expired by `atMs`. Returns the place at which the last page began.
-   *
-   * Rows that must stay are counted in `waiting`. Those that later passes will skip are counted in `section.skipped` instead.
    */
   async #passSection(
-    section: Section,
+    skipped: WaitingPages,
     atMs: number,
     from: DeadPlace | undefined,
-    waiting: WaitingRows,
+    pass: Pass,
   ): Promise<DeadPlace | undefined> {
     const { clock } = this.#context;
-    const promisedMs = this.#parts.promises.pastMs;
+    skipped.beginPass();
     let place = from;
-    for (let canSkip = true; this.#mayRemove(); ) {
+    while (this.#mayRemove()) {
       const startedAtMs = clock.monotonicMs();
-      const page = await this.#pageFrom(atMs, place);
+      const isBehind = startedAtMs - pass.startedAtMs > BEHIND_MS && isWorthwhile(pass);
+      place = skipped.skip(place, pass.waiting);
+      const page = skipped.trim(await this.#pageFrom(atMs, place, isBehind ? ROWS_WHEN_BEHIND : PAGE.rowsMax));
       // The scan of expired rows starts at the last page of deleted rows. Filter out the deleted rows, because this pass has already
       // handled them.
       const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => deadFromMs(record) !== 0);
-      const upTo = this.#parts.mayRemoveUpTo();
-      const byAge = Map.groupBy(rows, (row) => this.#parts.keptRows.has(row));
-      const [kept, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
-      waiting.add(kept.map((row) => ({ ...row, waitsFor: [] })));
-      const copied = old.filter(({ sequence }) => sequence <= upTo);
-      // An expired row may be removed only after every replica, this store included, has promised not to prolong it. So handle only the
-      // rows that this store's promise covers already. For the rest, raise the promise now. The other replicas follow suit, and a later
-      // pass removes those rows.
-      const promised = copied.filter(
-        ({ record }) => isRegisterBytes(record) || (deadFromMs(record) ?? 0) <= promisedMs,
-      );
-      if (promised.length < copied.length) await this.#parts.promises.raiseTo(atMs);
-      const { left, isDone } = await this.#removeFrom(promised, atMs);
-      const isStuck = left.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isAbsent(name)));
-      canSkip &&= page.next !== undefined && isDone && isStuck && promised.length === rows.length;
-      if (canSkip) {
-        section.after = page.next;
-        section.skipped.add(left);
-        for (const { waitsFor } of left) for (const name of waitsFor) if (this.#isAbsent(name)) this.#absent.add(name);
-      } else waiting.add(left);
+      const { waiting, mayBeDue } = await this.#removePage(rows, atMs, pass);
+      pass.waiting.join(waiting);
       if (page.next === undefined) break;
+      if (mayBeDue) skipped.add({ after: place, next: page.next, rows: waiting, mayBeDue });
       place = page.next;
-      const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
-      const workFromMs = hasRegisters ? clock.monotonicMs() - rows.length * REGISTER_WORK_MS : startedAtMs;
-      await restAfter(clock, Math.max(startedAtMs, workFromMs));
+      if (isBehind) continue;
+      const workMs =
+        rows.length * (rows.some(({ record }) => isRegisterBytes(record)) ? WORK_MS.register : WORK_MS.record);
+      await restAfter(clock, Math.max(startedAtMs, clock.monotonicMs() - workMs));
     }
     return place;
+  }
+
+  /** Removes what may be removed of a page, and counts the rest. With `mayBeDue`, later passes need not read the page until it says so. */
+  async #removePage(
+    rows: readonly StoredRow[],
+    atMs: number,
+    pass: Pass,
+  ): Promise<{ readonly waiting: WaitingRows; readonly mayBeDue?: () => boolean }> {
+    const { keptRows, promises } = this.#parts;
+    const upTo = this.#parts.mayRemoveUpTo();
+    const byAge = Map.groupBy(rows, (row) => keptRows.has(row));
+    const [kept, old] = [byAge.get(true) ?? [], byAge.get(false) ?? []];
+    const copied = old.filter(({ sequence }) => sequence <= upTo);
+    // An expired row may be removed only after every replica, this store included, has promised not to prolong it. The other replicas
+    // follow suit, and a later pass removes the rows that have to wait for them.
+    const { pastMs } = promises;
+    if (copied.some(({ record }) => !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > pastMs))
+      await promises.raiseTo(atMs);
+    const { left, isDone } = await this.#removeFrom(copied, atMs, pass);
+    const uncopied = old.filter(({ sequence }) => sequence > upTo);
+    const waiting = new WaitingRows();
+    waiting.add([...kept, ...uncopied].map((row) => ({ ...row, waitsFor: [] })));
+    waiting.add(left);
+    const isStuck = left.every((row) => row.hasLostWrite || row.waitsFor.some((name) => this.#isAbsent(name)));
+    if (!isDone || !isStuck) {
+      pass.futile += left.length;
+      return { waiting };
+    }
+    const absent = [...new Set(left.flatMap(({ waitsFor }) => waitsFor))].filter((name) => this.#isAbsent(name));
+    const firstUncopied = Math.min(...uncopied.map(({ sequence }) => sequence));
+    return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(kept), absent, firstUncopied) };
+  }
+
+  /** This is a method of its own, so that the function that it returns does not keep the rows of its page in memory. */
+  #endOfWait(kept: KeptWait, absent: readonly StoreName[], firstUncopied: number): () => boolean {
+    const { catalog, clock } = this.#context;
+    const { fingerprint } = catalog;
+    const againAtMs = clock.monotonicMs() + Math.max(LOOK_AGAIN_MS, kept.slackMs);
+    return () =>
+      clock.monotonicMs() >= againAtMs ||
+      catalog.fingerprint !== fingerprint ||
+      kept.isOver() ||
+      absent.some((store) => !this.#isAbsent(store)) ||
+      firstUncopied <= this.#parts.mayRemoveUpTo();
   }
 
   /**
    * Reads the next page of deleted or expired rows. Pages that contain Paxos registers are joined into a larger page, because removing the
    * registers of a page costs a round trip to all replicas.
    */
-  async #pageFrom(atMs: number, place: DeadPlace | undefined): Promise<DeadPage> {
+  async #pageFrom(atMs: number, place: DeadPlace | undefined, rowsMax: number): Promise<DeadPage> {
     const { store } = this.#context;
     const rows: StoredRow[] = [];
     let bytes = 0;
     let next = place;
     do {
-      const page = await store.deadRows(atMs, next, PAGE);
+      const page = await store.deadRows(atMs, next, { ...PAGE, rowsMax });
       rows.push(...page.rows);
       for (const { record } of page.rows) bytes += record.length;
       next = page.next;
@@ -257,20 +276,18 @@ export class GarbageCollector {
   async #removeFrom(
     rows: readonly StoredRow[],
     atMs: number,
+    pass: Pass,
   ): Promise<{ readonly left: readonly WaitingRow[]; readonly isDone: boolean }> {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
     const ofRegisters = await this.#parts.registerGc.removeFrom(registers, () => this.#mayRemove());
     this.#removed += ofRegisters.removed;
-    this.#onTheirWay += ofRegisters.onTheirWay;
     const sorted = sortDeadRows(this.#context, this.#parts.reports, rows);
     const confirmed = await confirmOverdue(this.#context, this.#parts.reports, sorted.waiting, atMs);
     const removable = [...sorted.removable, ...confirmed];
     const confirmedKeys = new Set(confirmed.map(({ key }) => key));
     const left = [...sorted.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...ofRegisters.left];
-    let isDone = true;
-    for (let at = 0; at < removable.length; at += PAGE.rowsMax)
-      if (!(await this.#removeRecords(removable.slice(at, at + PAGE.rowsMax), atMs))) isDone = false;
-    return { left, isDone };
+    pass.useful += ofRegisters.removed + ofRegisters.onTheirWay + removable.length;
+    return { left, isDone: removable.length === 0 || (await this.#removeRecords(removable, atMs)) };
   }
 
   /** Removes records in one transaction. Returns false if some were kept, for example because they had changed meanwhile. */
@@ -305,6 +322,6 @@ export class GarbageCollector {
   }
 }
 
-function newSection(): Section {
-  return { after: undefined, skipped: new WaitingRows() };
+function isWorthwhile({ useful, futile }: Pass): boolean {
+  return useful >= futile / 4;
 }

@@ -1,4 +1,4 @@
-import { NO_SEQUENCE, namespaceIdOf, type Sequence } from '@meridian/core/base/ids';
+import { type NamespaceId, NO_SEQUENCE, namespaceIdOf, type Sequence } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
@@ -16,6 +16,20 @@ const NOTE = 'sequences-by-time';
 const STORED_EVERY_MS = 60_000;
 /** Samples are thinned out as they age, so a row may stay longer by this fraction of its time. */
 const PRECISION = 1 / 8;
+
+/** What decides how long a row is kept. An expired register is first replaced by a tombstone, which is kept in its turn. */
+interface Age {
+  readonly id: NamespaceId;
+  readonly sequence: Sequence;
+  readonly expiredAtMs: number;
+}
+
+/** How long some kept rows go on waiting. */
+export interface KeptWait {
+  /** How much longer than asked they may stay. */
+  readonly slackMs: number;
+  isOver(): boolean;
+}
 
 /**
  * Keeps deleted and expired rows for their namespace's `keepDeletedSeconds`, so that watchers that were away can learn of them. The time
@@ -49,21 +63,40 @@ export class KeptRows {
     inBackground(log, 'noting the age of deleted records', store.setNote(NOTE, JSON.stringify(this.#samples)));
   }
 
-  has({ key, sequence, record }: StoredRow): boolean {
-    const namespace = this.#context.catalog.byId(namespaceIdOf(key));
-    const keepMs = namespace && namespace !== 'dropped' ? this.#keepMs(namespace) : 0;
+  has(row: StoredRow): boolean {
+    return this.#isYoung(ageOf(row));
+  }
+
+  /** The wait ends with that of the first row of any namespace. `rows` must be in the order of `Store.deadRows`. */
+  waitOf(rows: readonly StoredRow[]): KeptWait {
+    const byNamespace = Map.groupBy(rows, ({ key }) => namespaceIdOf(key));
+    const firsts = [...byNamespace.values()].map(([first]) => ageOf(first as StoredRow));
+    const keepMs = firsts.length === 0 ? 0 : Math.min(...firsts.map(({ id }) => this.#keepMsOf(id)));
+    return { slackMs: PRECISION * keepMs, isOver: () => !firsts.every((age) => this.#isYoung(age)) };
+  }
+
+  #isYoung({ id, sequence, expiredAtMs }: Age): boolean {
+    const keepMs = this.#keepMsOf(id);
     if (keepMs === 0) return false;
     // Space matters more than a reset of watchers.
     if (this.#context.localStore.isFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[1] ?? NO_SEQUENCE)) return true;
-    // An expired register is first replaced by a tombstone, which is kept in its turn.
-    return !isRegisterBytes(record) && (deadFromMs(record) ?? 0) > sinceMs;
+    return expiredAtMs > sinceMs;
+  }
+
+  #keepMsOf(id: NamespaceId): number {
+    const namespace = this.#context.catalog.byId(id);
+    return namespace && namespace !== 'dropped' ? this.#keepMs(namespace) : 0;
   }
 
   #keepMs({ keepDeletedSeconds }: Namespace): number {
     return keepDeletedSeconds === undefined ? this.#defaultMs : keepDeletedSeconds * 1_000;
   }
+}
+
+function ageOf({ key, sequence, record }: StoredRow): Age {
+  return { id: namespaceIdOf(key), sequence, expiredAtMs: isRegisterBytes(record) ? 0 : (deadFromMs(record) ?? 0) };
 }
 
 function thinned(samples: readonly Sample[], nowMs: number): readonly Sample[] {

@@ -231,6 +231,13 @@ export interface GcHealth {
   }[];
 }
 
+export interface RemovalMetrics extends GcHealth {
+  /** The records that this process has removed since it started. */
+  readonly removed: number;
+  /** For how long a key that is due may have been waiting for its removal, beyond the usual pause between two passes. */
+  readonly lagMs: number;
+}
+
 /** The size of a namespace in one store. */
 export interface NamespaceUsage {
   readonly name: string;

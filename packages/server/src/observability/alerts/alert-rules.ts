@@ -205,6 +205,14 @@ export const ALERT_RULES: readonly AlertRule[] = [
       removal.waitingFor.filter(({ sinceMs }) => wallMs - sinceMs > 6 * HOUR).map(({ store }) => store),
   },
   {
+    name: 'MeridianRemovalBehind',
+    severity: 'ticket',
+    forMs: 15 * MINUTE,
+    label: 'node',
+    summary: '{} falls behind in removing deleted and expired keys',
+    find: ofNode(({ node }) => node.removal.lagMs > 5 * MINUTE),
+  },
+  {
     name: 'MeridianStoreNotFilled',
     severity: 'ticket',
     forMs: 2 * HOUR,
