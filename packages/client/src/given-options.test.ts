@@ -220,6 +220,7 @@ describe('what would change the outcome if it were ignored', () => {
     ['`deletePrefix`', 'delete', 'k', { dryRun: true }],
     ['`dryRun`', 'deletePrefix', 'k', { dry_run: true }],
     ['`list`', 'deletePrefix', 'k', { limit: 10 }],
+    ['`list`', 'deletePrefix', 'k', { conflicts: true }],
     ['must be a string', 'deletePrefix', null],
     ['`prefix`', 'list', { match: 'user:*' }],
     ['`prefix`', 'list', { prefx: 'user:' }],

@@ -18,6 +18,7 @@ it('warns once of each kind of value that JSON changes, and writes it as JSON do
   const values = {
     "{ user: { photos: [Buffer.from('x')] } }": '"user.photos[0]" in the value is a Buffer',
     'new Date(0)': 'The value is a Date',
+    "new URL('http://a')": 'The value is a URL',
     '{ price: new Money() }': '"price" in the value is an object with getters or hidden content',
     '{ total: () => 1 }': '"total" in the value is a function, which is left out',
     "{ state: Symbol('open') }": '"state" in the value is a symbol, which is left out',

@@ -84,6 +84,8 @@ function changeOf(value: object): string | undefined {
     return "a Buffer, which is read back as an object with a list of numbers. Store `toString('base64')` of it, or give the bytes a key of their own.";
   const kind = kindOf(value);
   if (kind === 'Date') return 'a Date, which is read back as a string. If you mean that, store `toISOString()` of it.';
+  if (kind === 'URL' || kind.startsWith('Temporal.'))
+    return `a ${kind}, which is read back as a string. If you mean that, store \`toString()\` of it.`;
   if (BOXES.has(kind) || typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
   if (kind === 'Object' && Object.keys(value).length > 0) return undefined;
   return 'an object with getters or hidden content, of which only the public fields are stored. Give its class a `toJSON` method.';

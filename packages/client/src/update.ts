@@ -2,6 +2,7 @@ import { backoffMs } from '../../core/src/base/backoff.ts';
 import { type Fields, overwritesSibling, patchBetween, storedFields } from './changed-fields.ts';
 import { MeridianRequestError } from './errors.ts';
 import type { Digits } from './exact-json.ts';
+import { warnOnce } from './given-options.ts';
 import type { MergeOptions, PutOptions, RequestOptions, UpdateOptions, WriteOptions } from './options.ts';
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
@@ -24,6 +25,8 @@ const STRICT_TRIES = 3;
 const SPARED_SIBLINGS_MAX = 3;
 /** With one of these options, the value is written whole. */
 const OF_WHOLE_VALUES = ['merge', 'contentType', 'encoding', 'expiresAt', 'ifMatch', 'ifNoneMatch', 'idempotencyKey'];
+const WHOLE_WITH_EXPIRY =
+  'With `expiresAt`, `update` writes the whole value, which can undo the change or delete of another region. With `ttlSeconds` it sends only the changed fields.';
 
 interface ReadsAndWrites {
   read<Value>(key: string, options: RequestOptions): Promise<Finding<Value>>;
@@ -122,10 +125,11 @@ class Update<Value> {
 
   /** Returns a function that finds the merge from this entry to a new value, if there is one. It copies the entry, which `change` may alter. */
   #differ(entry: ReadEntry<Value> | undefined): (value: Value) => Fields | undefined {
-    const isWhole = Object.entries(this.#options).some(
-      ([name, given]) => given !== undefined && OF_WHOLE_VALUES.includes(name),
+    const reasons = Object.entries(this.#options).flatMap(([name, given]) =>
+      given !== undefined && OF_WHOLE_VALUES.includes(name) ? name : [],
     );
-    if (isWhole || this.#isStrong) return () => undefined;
+    if (entry && !this.#isStrong && reasons.join() === 'expiresAt') warnOnce(WHOLE_WITH_EXPIRY, WHOLE_WITH_EXPIRY);
+    if (reasons.length > 0 || this.#isStrong) return () => undefined;
     const digits = this.#client.digits();
     const before = entry ? storedFields(entry.value, digits) : {};
     const { siblings = [] } = entry ?? {};

@@ -15,6 +15,8 @@ async function warningsOf(call: Call): Promise<unknown[]> {
     const isStrong = (url as string).includes('/exact/');
     if ((url as string).endsWith('/new') && init?.method === 'GET')
       return Response.json({ code: 'KEY_NOT_FOUND' }, { status: 404 });
+    if ((url as string).endsWith('/small'))
+      return Response.json({ key: 'small', value: {} }, { headers: { 'meridian-region': 'us-east' } });
     const results = JSON.stringify([{ status: 200, etag: 'v1.1', ...(isStrong && { version: 1 }) }]);
     const headers = { 'meridian-region': 'us-east', etag: isStrong ? '"v1.1"' : '"abc"' };
     return new Response(`{"key":"k","value":1234567890123456789,"results":${results}}`, { headers });
@@ -36,6 +38,7 @@ it.each<[string, Call]>([
   ['is a bigint', (client) => client.merge('k', { id: 1n })],
   ['is a bigint', (client) => client.batch([{ op: 'merge', key: 'k', merge: { id: 1n } }])],
   ['is a bigint', (client) => client.update('new', () => ({ id: 1n }))],
+  ['writes the whole value', (client) => client.update('small', () => ({ a: 1 }), { pxat: 4e12 } as object)],
   ['rounded', (client) => client.get('k')],
   ['base64', (client) => client.create<Uint8Array>('k', bytes)],
   ['base64', (client) => client.batch([{ op: 'put', key: 'k', value: bytes }])],
