@@ -122,6 +122,55 @@ describe('a node that gets three times the requests that it can answer', () => {
   });
 });
 
+describe('a node whose requests each cause much work later on', () => {
+  const WORK_MS = 5;
+  const ACCEPT_MS = 0.05;
+
+  /** Clients send at a fixed rate, and open a connection whenever none is free. Each turn accepts one, as libuv does. */
+  function run(forMs: number, perSecond: number) {
+    let [nowMs, dueAtMs, free, begun, answered, longestBacklogMs] = [0, 0, 0, 0, 0, 0];
+    const backlog: number[] = [];
+    const ends: (() => void)[] = [];
+    const actions = {
+      handle: () => {
+        nowMs += HANDLE_MS;
+        begun += 1;
+      },
+      refuse: () => {
+        nowMs += REFUSE_MS;
+        free += 1;
+      },
+      finishTurn: () => {},
+    };
+    const queue = new RequestQueue<0>(HTTP_LIMITS.queueMsMax, { now: () => nowMs }, (end) => ends.push(end), actions);
+    const read = () => (queue.hasTime() ? actions.handle() : queue.isFull ? queue.refuse(0) : queue.add(0));
+    for (; nowMs < forMs; nowMs += READ_MS) {
+      [nowMs, free, answered, begun] = [nowMs + begun * WORK_MS, free + begun, answered + begun, 0];
+      for (; dueAtMs <= nowMs; dueAtMs += 1_000 / perSecond) {
+        if (free === 0) backlog.push(dueAtMs);
+        else {
+          free -= 1;
+          read();
+        }
+      }
+      if (backlog.length > 0) {
+        longestBacklogMs = Math.max(longestBacklogMs, nowMs - backlog.shift()!);
+        nowMs += ACCEPT_MS;
+        queue.onConnection();
+        read();
+      }
+      for (const end of ends.splice(0)) end();
+    }
+    return { answered, longestBacklogMs };
+  }
+
+  it('still accepts a new connection within a second, such as that of a health check', () => {
+    const { answered, longestBacklogMs } = run(10_000, (3 * 1_000) / WORK_MS);
+    expect(longestBacklogMs).toBeLessThan(1_000);
+    expect(answered).toBeGreaterThan((0.7 * 10_000) / WORK_MS);
+  });
+});
+
 describe('a node refuses nothing', () => {
   it('while it can answer all requests', () => {
     expect(new SimulatedNode(1_000).run(10_000, CAPACITY * 0.95).refused).toBe(0);

@@ -7,7 +7,14 @@ import { MeridianError } from '@meridian/core/base/errors';
 const TURN_MS = 2;
 /** The same for a turn that has accepted a connection. Each turn accepts only one, and more may wait. */
 const CONNECTION_TURN_MS = 0.25;
-/** The share of this time for which it also answers refused requests. The accepted ones wait for this. */
+/**
+ * If so many turns in a row have accepted a connection, more probably wait in the kernel, where nobody can refuse their requests. Requests
+ * then wait until all are accepted, because the work that follows from a request, such as the messages of a transaction, makes turns long.
+ */
+const BACKLOG_TURNS = 3;
+/** They wait for at most `waitMs` in each `everyMs`, because some clients open a connection for each request. */
+const ACCEPTING = { waitMs: 100, everyMs: 300 };
+/** The share of a turn for which it also answers refused requests. The accepted ones wait for this. */
 const REFUSE_SHARE = 0.25;
 /** How long all requests must have waited too long before some are refused. Programs send thousands at once, and then none. */
 const PATIENCE_MS = 1_000;
@@ -45,6 +52,9 @@ export class RequestQueue<Request> {
   readonly #refused: Request[] = [];
   #isInTurn = false;
   #turnMs = TURN_MS;
+  /** How many turns in a row have accepted a connection. */
+  #connectionTurns = 0;
+  #acceptingSinceMs = Number.NEGATIVE_INFINITY;
   #startedAtMs = 0;
   /** Since when requests wait longer than `waitMsMax`. */
   #lateSinceMs: number | undefined;
@@ -71,7 +81,7 @@ export class RequestQueue<Request> {
   hasTime(): boolean {
     const nowMs = this.#clock.now();
     if (!this.#isInTurn) this.#startTurn(nowMs);
-    return this.#waiting.length === 0 && nowMs - this.#startedAtMs < this.#turnMs;
+    return this.#waiting.length === 0 && nowMs - this.#startedAtMs < this.#turnMs && !this.#isAccepting(nowMs);
   }
 
   /** Whether the next request must be refused. */
@@ -90,7 +100,15 @@ export class RequestQueue<Request> {
 
   /** Must be called for each new connection. */
   onConnection(): void {
+    const nowMs = this.#clock.now();
+    if (!this.#isInTurn) this.#startTurn(nowMs);
     this.#turnMs = CONNECTION_TURN_MS;
+    if (++this.#connectionTurns >= BACKLOG_TURNS && nowMs - this.#acceptingSinceMs >= ACCEPTING.everyMs)
+      this.#acceptingSinceMs = nowMs;
+  }
+
+  #isAccepting(nowMs: number): boolean {
+    return this.#connectionTurns >= BACKLOG_TURNS && nowMs - this.#acceptingSinceMs < ACCEPTING.waitMs;
   }
 
   #startTurn(nowMs: number): void {
@@ -102,20 +120,20 @@ export class RequestQueue<Request> {
   }
 
   readonly #endTurn = (): void => {
-    let nowMs = this.#clock.now();
+    const nowMs = this.#clock.now();
     this.#watch(nowMs);
     const turnMs = this.#turnMs;
+    const hasAccepted = turnMs === CONNECTION_TURN_MS;
     this.#turnMs = TURN_MS;
-    const untilMs = nowMs + turnMs;
-    for (let next = this.#waiting.shift(); next; next = nowMs < untilMs ? this.#waiting.shift() : undefined) {
-      this.#actions.handle(next.request);
-      nowMs = this.#clock.now();
-    }
-    if (this.#refused.length > 0) this.#refuseFor(turnMs * REFUSE_SHARE);
+    if (!hasAccepted) this.#connectionTurns = 0;
+    // The rest of the turn went into work that earlier requests have caused.
+    const tookMs = Math.max(turnMs, nowMs - this.#startedAtMs);
+    if (!this.#isAccepting(nowMs)) this.#handleFor(turnMs);
+    if (this.#refused.length > 0) this.#refuseFor(tookMs * REFUSE_SHARE);
     this.#actions.finishTurn();
     this.#isInTurn = false;
     this.#endedAtMs = this.#clock.now();
-    if (this.#waiting.length + this.#refused.length > 0) this.#startTurn(this.#endedAtMs);
+    if (this.#waiting.length + this.#refused.length > 0 || hasAccepted) this.#startTurn(this.#endedAtMs);
   };
 
   #checkIdle(nowMs: number): void {
@@ -138,6 +156,12 @@ export class RequestQueue<Request> {
     this.#checkedAtMs = nowMs;
     this.#idleMs = 0;
     this.#refused.push(...this.#waiting.splice(WAITING_MAX).map(({ request }) => request));
+  }
+
+  #handleFor(ms: number): void {
+    const untilMs = this.#clock.now() + ms;
+    for (let next = this.#waiting.shift(); next; next = this.#clock.now() < untilMs ? this.#waiting.shift() : undefined)
+      this.#actions.handle(next.request);
   }
 
   #refuseFor(ms: number): void {
