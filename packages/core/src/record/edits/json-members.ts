@@ -79,14 +79,16 @@ export function readObject(scanner: JsonScanner, readMember: () => void): void {
   scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
 }
 
+export function nameOfQuoted(quoted: QuotedName): Name {
+  const bytes = utf8BytesOf(quoted);
+  const inner = { bytes, from: 1, to: bytes.length - 1 };
+  return bytes.includes(BACKSLASH) ? unescaped(inner) : inner;
+}
+
 /** Finds some members of an object in one pass. Of a name that occurs twice, the last counts, as in `JSON.parse`. @throws JsonError */
 export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): ReadonlyMap<QuotedName, Uint8Array> {
   const wanted = new MemberTable<QuotedName>();
-  for (const name of names) {
-    const bytes = utf8BytesOf(name);
-    const inner = { bytes, from: 1, to: bytes.length - 1 };
-    wanted.set(bytes.includes(BACKSLASH) ? unescaped(inner) : inner, name);
-  }
+  for (const name of names) wanted.set(nameOfQuoted(name), name);
   const found = new Map<QuotedName, Uint8Array>();
   const scanner = new JsonScanner(object);
   readObject(scanner, () => {

@@ -20,6 +20,10 @@ export class MemberTable<Member> {
   readonly #byHash = new Map<number, Entry<Member>>();
   readonly #entries: Entry<Member>[] = [];
 
+  get size(): number {
+    return this.#entries.length;
+  }
+
   get(name: Name): Member | undefined {
     return this.#find(name, hashOf(name))?.member;
   }

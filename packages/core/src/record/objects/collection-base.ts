@@ -1,6 +1,7 @@
 // Parses the hashes and sets that are stored as whole values: in strong namespaces, after a restore or a rename, and by release 0.3.0.
 
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
+import { textIfUtf8 } from '../../base/texts.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
 import {
   type Decompress,
@@ -9,11 +10,12 @@ import {
   type TypedBytes,
   typeOfValue,
 } from '../codec/compressed-value.ts';
-import { readObject, readQuotedName, readValue } from '../edits/json-members.ts';
+import { nameOfQuoted, readName, readObject, readQuotedName, readValue, skipValue } from '../edits/json-members.ts';
+import { MemberTable } from '../edits/member-table.ts';
 import { fieldMapOf, membersOfFieldMap } from '../legacy/collections.ts';
 import { FIELD_ENTRIES_MAX } from '../legacy/field-map.ts';
 import { Memo } from './memo.ts';
-import { type Members, MembersBase } from './object-base.ts';
+import { JsonBase, type MemberChanges, type Members, MembersBase } from './object-base.ts';
 import { releasedCollectionOf } from './object-types.ts';
 import type { QuotedName } from './paths.ts';
 
@@ -30,6 +32,7 @@ const REMEMBERED_FROM_BYTES = 4 * 1024;
 /** What an entry of a parsed collection takes in memory besides its bytes, about. */
 const MEMBER_BYTES = 160;
 const remembered = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) => {
+  if (base instanceof IndexedBase) return 2 * (base.size * MEMBER_BYTES + base.json.length);
   let bytes = 0;
   for (const [name, value] of typeof base === 'string' ? [] : base.members)
     bytes += MEMBER_BYTES + 2 * name.length + value.length;
@@ -58,7 +61,9 @@ function parsed(versions: readonly StoredCollection[], decompress: Decompress): 
   const released = releasedCollectionOf(typeOfValue(first));
   try {
     if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, decompress)));
-    return new MembersBase(membersOfCollection(decompressed(first, decompress).body));
+    const { body } = decompressed(first, decompress);
+    const isLarge = body.length >= REMEMBERED_FROM_BYTES && textIfUtf8(body) !== undefined;
+    return isLarge ? new IndexedBase(body) : new MembersBase(membersOfCollection(body));
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';
     if (error instanceof JsonError || error instanceof SyntaxError || error instanceof TypeError) return 'damaged';
@@ -66,15 +71,64 @@ function parsed(versions: readonly StoredCollection[], decompress: Decompress): 
   }
 }
 
+/**
+ * A large collection that is searched and changed as bytes. In a strong namespace each change makes a new one, and a string for each of its
+ * names would cost several times as much as the change. So only a reader of all members pays for those.
+ */
+class IndexedBase extends MembersBase {
+  readonly json: Uint8Array;
+  /** Where the value of each member begins. */
+  readonly #places = new MemberTable<number>();
+  #members: Members | undefined;
+
+  /** @throws like `membersOfCollection` */
+  constructor(json: Uint8Array) {
+    super(new Map());
+    this.json = json;
+    readEntries(json, (scanner) => {
+      this.#places.set(readName(scanner), scanner.at);
+      skipValue(scanner);
+    });
+  }
+
+  override get members(): Members {
+    this.#members ??= membersOfCollection(this.json);
+    return this.#members;
+  }
+
+  override get size(): number {
+    return this.#places.size;
+  }
+
+  override find(names: Iterable<QuotedName>): Members {
+    if (this.#members) return this.#members;
+    const found = new Map<QuotedName, Uint8Array>();
+    for (const name of names) {
+      const at = this.#places.get(nameOfQuoted(name));
+      if (at !== undefined) found.set(name, readValue(new JsonScanner(this.json.subarray(at))));
+    }
+    return found;
+  }
+
+  override with(changes: MemberChanges): Uint8Array {
+    // Callers recognize an empty collection by its bytes, which only the map gives for sure.
+    return changes.size < this.size ? new JsonBase(this.json).with(changes) : super.with(changes);
+  }
+}
+
 /** @throws JsonError, or RangeError for too many entries */
 export function membersOfCollection(json: Uint8Array): Members {
   const members = new Map<QuotedName, Uint8Array>();
+  readEntries(json, (scanner) => members.set(readQuotedName(scanner), readValue(scanner)));
+  return members;
+}
+
+function readEntries(json: Uint8Array, readEntry: (scanner: JsonScanner) => void): void {
   const scanner = new JsonScanner(json);
   let count = 0;
   readObject(scanner, () => {
     if (++count > FIELD_ENTRIES_MAX) throw new RangeError('a collection has too many entries');
-    members.set(readQuotedName(scanner), readValue(scanner));
+    readEntry(scanner);
   });
   scanner.end();
-  return members;
 }

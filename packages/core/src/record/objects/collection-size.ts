@@ -6,12 +6,11 @@ import type { ShownObject } from './shown-object.ts';
 
 export function sizeOf(collection: ShownObject): number {
   const { path, base } = collection.root;
-  const { members } = base as MembersBase;
-  if (members.size === 0 && !collection.mayHaveSeenChanges)
-    return totalOf(collection.changes.pagesOfFields(path), 'names');
-  let { size } = members;
-  for (const [name, value] of collection.changedMembers(collection.root))
-    size += Number(!!value) - Number(members.has(name));
+  let { size } = base as MembersBase;
+  if (size === 0 && !collection.mayHaveSeenChanges) return totalOf(collection.changes.pagesOfFields(path), 'names');
+  const changed = collection.changedMembers(collection.root);
+  const held = base.find(changed.keys());
+  for (const [name, value] of changed) size += Number(!!value) - Number(held.has(name));
   return size;
 }
 
@@ -19,7 +18,7 @@ export function sizeOf(collection: ShownObject): number {
 export function hasMoreThan(collection: ShownObject, count: number): boolean {
   if (collection.mayHaveSeenChanges) return sizeOf(collection) > count;
   const { path, base } = collection.root;
-  const held = (base as MembersBase).members.size;
+  const held = (base as MembersBase).size;
   const pages = collection.changes.pagesOfFields(path);
   if (count === 0 && pages.some(({ summary }) => summary.names > 0)) return true;
   const names = totalOf(pages, 'names');

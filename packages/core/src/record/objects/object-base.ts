@@ -43,13 +43,21 @@ export class JsonBase implements ObjectBase {
 export class MembersBase implements ObjectBase {
   static readonly EMPTY = new MembersBase(new Map());
 
-  readonly members: Members;
+  readonly #members: Members;
 
   constructor(members: Members) {
-    this.members = members;
+    this.#members = members;
   }
 
-  find(): Members {
+  get members(): Members {
+    return this.#members;
+  }
+
+  get size(): number {
+    return this.#members.size;
+  }
+
+  find(_names: Iterable<QuotedName>): Members {
     return this.members;
   }
 
