@@ -3,7 +3,8 @@
 import { deepStrictEqual } from 'node:assert';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { onCluster, optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
-import { unlessRefused } from './staging.testing.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import { createLocks, LOCKS, unlessRefused } from './staging.testing.ts';
 
 const QUORUM = { level: 'quorum' } as const;
 const STRONG = { level: 'strong' } as const;
@@ -42,5 +43,20 @@ export function readerCrashesAfterStrongRead(): Promise<void> {
     const first = await cluster.get('us-1', 'key', STRONG);
     cluster.crash('us-1');
     deepStrictEqual([first, await cluster.get('ap-1', 'key', STRONG)], [['new'], ['new']], 'a strong read went back');
+  });
+}
+
+/** A batch may run hundreds of small reads at once. As many large ones would fill the memory. */
+export function onlySmallReadsSayThatTheyAre(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    const values = { small: 'x', large: Buffer.from(new SeededRandom(1).bytes(100_000)).toString('base64') };
+    for (const where of [LOCKS, { level: 'quorum' } as const]) {
+      const told: string[] = [];
+      for (const [key, value] of Object.entries(values)) await cluster.put('us-1', key, value, where);
+      for (const key of ['small', 'large', 'absent'])
+        await cluster.get('us-1', key, { ...where, onSmallRead: () => told.push(key) });
+      deepStrictEqual(told, ['small', 'absent']);
+    }
   });
 }

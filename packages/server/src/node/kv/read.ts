@@ -7,9 +7,11 @@ import { isPlainRecord, plainBytesIn } from '@meridian/core/record/view/key-part
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
 import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { RecordReads } from '../eventual/record-reads.ts';
+import { countsAllRegions } from '../eventual/record-writes.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
+import { SMALL_BYTES } from '../runtime/limits.ts';
 import { type AnswerHead, NO_VALUES, type ReadAnswer, type SeenValue } from '../service/key-values.ts';
 import { mapAll } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -168,9 +170,20 @@ export class Reads {
       namespace.mode === 'strong'
         ? this.#parts.strong.read(namespace, key, token, request)
         : this.#fetchAndShow(namespace, key, token, request);
-    return answer instanceof Promise
-      ? answer.then((later) => this.#decompress(later, request))
-      : this.#decompress(answer, request);
+    if (!(answer instanceof Promise)) return this.#decompress(answer, request);
+    if (request.onSmallRead && countsAllRegions(levelIn(namespace, request)))
+      void this.#tellIfSmall(key, request.onSmallRead);
+    return answer.then((later) => this.#decompress(later, request));
+  }
+
+  /** Goes by this store's row. Another replica may have a larger one, but that takes memory only once it has crossed the link. */
+  async #tellIfSmall(key: RecordKey, tell: () => void): Promise<void> {
+    const { catalog, store } = this.#context;
+    try {
+      if (catalog.isReplicaHere(key) && ((await store.get(key))?.length ?? 0) <= SMALL_BYTES) tell();
+    } catch {
+      // The read itself reports the failure.
+    }
   }
 
   #fetchAndShow(

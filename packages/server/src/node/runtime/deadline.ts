@@ -94,6 +94,7 @@ export function begin(clock: Clock, options: RequestOptions | RunningRequest): R
     isOrderedWithUpdates: options.isOrderedWithUpdates,
     takesCompressed: options.takesCompressed,
     onDecompress: options.onDecompress,
+    onSmallRead: options.onSmallRead,
     inTurn: options.inTurn,
     refusesOverlap: options.refusesOverlap,
     turn: options.turn,

@@ -43,6 +43,8 @@ export interface RequestOptions extends Caller {
    * with that error.
    */
   readonly onDecompress?: ((bytes: number) => void) | undefined;
+  /** Called early if a read that waits for other regions holds little memory meanwhile, so that its caller can begin many more. */
+  readonly onSmallRead?: (() => void) | undefined;
   /** Lets the caller of a step on several keys choose when each value is decoded, so that it can share the processor among its clients. */
   readonly inTurn?: (<Result>(work: () => Result | Promise<Result>) => Result | Promise<Result>) | undefined;
   /**

@@ -206,9 +206,9 @@ function checkTime({ http, beginsUntilMs }: Batch): void {
 
 async function performGet(batch: Batch, key: string, options: RequestOptions): Promise<Result> {
   const { http, service, namespace, reads } = batch;
-  const answer = await reads.get((onDecompress) => {
+  const answer = await reads.get((hooks) => {
     checkTime(batch);
-    return service.keyValues.get(namespace, key, { ...options, onDecompress });
+    return service.keyValues.get(namespace, key, { ...options, ...hooks });
   });
   if (!answer) return noRoom(http, key, options);
   if (answer.values.length === 0) return notFound(key, answer.head, options);

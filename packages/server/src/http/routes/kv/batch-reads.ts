@@ -2,6 +2,7 @@ import { type Coroutine, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { valueForm } from '@meridian/core/base/media-types';
 import { WorkQueue } from '../../../admission/time-slices.ts';
 import type { ReadAnswer, SeenValue } from '../../../node/service/key-values.ts';
+import type { RequestOptions } from '../../../node/service/request.ts';
 import { jsonStringLength } from '../../json/text.ts';
 import { overruledText } from '../../response/envelope.ts';
 
@@ -13,7 +14,7 @@ const QUOTES = 2;
 /**
  * Runs the reads of one batch, whose values share the space in the answer. When a value does not fit any more, no further
  * ones are read. The size of a value is unknown until it is read, so few reads run at first, and more after each small
- * value.
+ * value. A read that the node knows to be small does not count, so a batch of such reads takes one round trip to other regions.
  */
 export class BatchReads {
   readonly #bytesMax: number;
@@ -36,12 +37,18 @@ export class BatchReads {
 
   /** The result of `read`, or `undefined` if it does not fit into the answer of the batch. Then `read` may never be called. */
   async get(
-    read: (onDecompress: (bytes: number) => void) => ReadAnswer | Promise<ReadAnswer>,
+    read: (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => ReadAnswer | Promise<ReadAnswer>,
   ): Promise<ReadAnswer | undefined> {
     while (this.#running >= this.#runningMax && !this.#isFull)
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     if (this.#isFull) return undefined;
     this.#running++;
+    let isCounted = true;
+    const leave = (): void => {
+      if (isCounted) this.#running--;
+      isCounted = false;
+      this.#wake();
+    };
     let heldBytes = 0;
     const hold = (bytes: number): void => {
       if (bytes <= heldBytes) return;
@@ -50,15 +57,16 @@ export class BatchReads {
       heldBytes = bytes;
     };
     try {
-      const answer = await this.#queue.call(() => (this.#isFull ? undefined : read(hold)));
+      const answer = await this.#queue.call(() =>
+        this.#isFull ? undefined : read({ onDecompress: hold, onSmallRead: leave }),
+      );
       if (!answer) return undefined;
       hold(plainBytesOf(answer.values));
       const bytes = await this.#queue.run(bytesInEnvelope(answer.values, this.#bytesMax - this.#bytes));
       return this.#admits(bytes) ? answer : undefined;
     } finally {
-      this.#running--;
       this.#heldBytes -= heldBytes;
-      this.#wake();
+      leave();
     }
   }
 
