@@ -297,3 +297,27 @@ export function lagOutlastsRestarts(): Promise<void> {
     }
   });
 }
+
+/** Users pay for the traffic between regions, also while nobody sends a request. */
+export function unusedNamespacesCostNoTraffic(): Promise<void> {
+  return onLinks(1_000, THREE_REGIONS, async (cluster) => {
+    const { wires } = cluster.simulated.network;
+    const bytesInMinute = async (): Promise<number> => {
+      const before = wires.bytes;
+      await cluster.time.sleep(60_000);
+      return wires.bytes - before;
+    };
+    const settings = { mode: 'strong', localReads: 'all', quotaBytes: MB } as const;
+    const without = await bytesInMinute();
+    for (let at = 0; at < 10; at++) await cluster.node('us-1').service.namespaces.put(`n${at}`, settings, optionsOf());
+    await cluster.put('us-1', 'key', 'x', { ...LOCKS, in: 'n0' });
+    await cluster.time.sleep(3_600_000);
+    const withThem = await bytesInMinute();
+    ok(withThem < 1.2 * without, `${withThem} bytes cross in a minute, and ${without} without the namespaces`);
+    for (let reads = 0; reads < 3; reads++) {
+      await cluster.get('eu-1', 'key', { ...LOCKS, in: 'n0' });
+      await cluster.time.sleep(2_000);
+    }
+    deepStrictEqual(cluster.node('eu-1').metrics().readsByLease, 1);
+  });
+}

@@ -98,6 +98,7 @@ export class Heartbeat {
   onUp(peer: Peer, protocol: number): void {
     this.#context.peers.cameUp(peer, protocol);
     this.#claims.onUp(peer);
+    this.#context.quotas.reportAllAgain();
     this.#context.log.info({ peer: peer.node, peerRegion: peer.region }, 'peer connected');
     this.greet(peer);
   }

@@ -25,24 +25,33 @@ export class NamespaceQuotas {
   readonly #options: NamespaceQuotasOptions;
   /** For each peer, the bytes of namespaces in its store. */
   readonly #reported = new Map<NodeName, Map<NamespaceId, number>>();
-  /** The index of the namespace with which the next ping's report begins. */
-  #reportedCount = 0;
+  /** What this node has last reported of its own store. */
+  #told = new Map<NamespaceId, number>();
+  #reportCount = 0;
 
   constructor(options: NamespaceQuotasOptions) {
     this.#options = options;
   }
 
   /**
-   * The bytes that namespaces with a quota use in this store, for the next ping. If there are many, successive pings report them in
-   * batches.
+   * The bytes that namespaces with a quota use in this store, for the next ping. It has only those that have changed, so that idle
+   * namespaces cost no traffic, and one more in turn, in case a ping was lost.
    */
   report(): ReportedNamespaces {
     const { catalog, storeChunks } = this.#options;
     const limited = catalog.held().filter(({ quotaBytes }) => quotaBytes !== undefined);
-    if (this.#reportedCount >= limited.length) this.#reportedCount = 0;
-    const next = limited.slice(this.#reportedCount, this.#reportedCount + REPORTED_NAMESPACES_MAX);
-    this.#reportedCount += next.length;
-    return next.map(({ id }) => [id, storeChunks.usage(id).bytes]);
+    const first = this.#reportCount++ % Math.max(1, limited.length);
+    const due = [...limited.slice(first), ...limited.slice(0, first)]
+      .map(({ id }) => [id, storeChunks.usage(id).bytes] as const)
+      .filter(([id, bytes], at) => at === 0 || bytes !== this.#told.get(id))
+      .slice(0, REPORTED_NAMESPACES_MAX);
+    for (const [id, bytes] of due) this.#told.set(id, bytes);
+    return due;
+  }
+
+  /** Has the next pings report all namespaces, because a peer has connected. */
+  reportAllAgain(): void {
+    this.#told = new Map();
   }
 
   onReport(node: NodeName, reported: ReportedNamespaces): void {

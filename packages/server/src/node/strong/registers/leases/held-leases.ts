@@ -1,4 +1,4 @@
-import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { type Namespace, readsLocallyIn } from '@meridian/core/cluster/placement/namespace';
 import { LEASE, type LeaseCall, leaseResult } from '@meridian/core/protocol/calls';
 import type { Random } from '../../../../ports/random.ts';
@@ -14,6 +14,9 @@ type Dependencies = Pick<
   NodeContext,
   'calls' | 'catalog' | 'clock' | 'localStore' | 'log' | 'peers' | 'self' | 'store'
 >;
+
+/** A namespace that nobody has read here for this long needs no leases, whose renewals would cost traffic for ever. */
+const UNREAD_MS_MAX = 60 * 60_000;
 
 /**
  * A read lease that another store has granted to this one for one namespace. A renewal updates this object in place, while a lease that
@@ -33,7 +36,7 @@ interface Term {
 
 /**
  * The read leases that this store holds. On each heartbeat it renews them with the other replicas, for every namespace whose
- * `localReads` setting includes this store's region. All leases are dropped when the layout or the id of any store changes.
+ * `localReads` setting includes this store's region, and that is in use. All leases are dropped when the layout or the id of any store changes.
  */
 export class HeldLeases {
   readonly #context: Dependencies;
@@ -42,6 +45,8 @@ export class HeldLeases {
   #run: string | undefined;
   #term: Term | undefined;
   #isStopped = false;
+  /** When each namespace with local reads was last read here, or first seen. */
+  #readAtMs = new Map<NamespaceId, number>();
 
   constructor(context: Dependencies, view: LeaseView, random: Random) {
     this.#context = context;
@@ -50,10 +55,8 @@ export class HeldLeases {
   }
 
   onTick(): void {
-    const { catalog, self, peers, localStore, store, log } = this.#context;
-    const wanted = catalog
-      .all()
-      .filter((namespace) => readsLocallyIn(namespace, self.region) && replicasPerRegion(namespace, self.region) > 0);
+    const { peers, localStore, store, log } = this.#context;
+    const wanted = this.#wanted();
     // Ask for no leases while this store's writes fail or are slow, because every write in the namespace waits for all lease holders.
     const view =
       wanted.length === 0 ||
@@ -75,6 +78,21 @@ export class HeldLeases {
       const there = wanted.filter((namespace) => replicasPerRegion(namespace, peer.region) > 0);
       if (there.length > 0 && !peers.sharesStore(peer)) void this.#ask(peer, there, this.#term);
     }
+  }
+
+  #wanted(): readonly Namespace[] {
+    const { catalog, clock, self } = this.#context;
+    const nowMs = clock.monotonicMs();
+    const local = catalog
+      .all()
+      .filter((namespace) => readsLocallyIn(namespace, self.region) && replicasPerRegion(namespace, self.region) > 0);
+    this.#readAtMs = new Map(local.map(({ id }) => [id, this.#readAtMs.get(id) ?? nowMs]));
+    return local.filter(({ id }) => nowMs - (this.#readAtMs.get(id) as number) < UNREAD_MS_MAX);
+  }
+
+  /** Must be called for each strong read. */
+  onRead(key: RecordKey): void {
+    if (this.#readAtMs.size > 0) this.#readAtMs.set(namespaceIdOf(key), this.#context.clock.monotonicMs());
   }
 
   async #ask({ node, storeName: grantor }: Peer, namespaces: readonly Namespace[], term: Term): Promise<void> {

@@ -47,6 +47,7 @@ export class LeasedReads {
    * @throws QUORUM_UNAVAILABLE
    */
   read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
+    this.#held.onRead(key);
     return this.#held.isReader
       ? this.#readLeased(key, requestId, deadline)
       : this.#registers.read(key, requestId, deadline);
