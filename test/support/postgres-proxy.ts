@@ -155,7 +155,7 @@ class Link {
   #toServer(message: Buffer): void {
     if (this.#isFrozen || this.#server.destroyed) return;
     if (this.stopsReadingAtBegin && isBind(message, BEGIN.name)) this.#stopReading();
-    if (isBind(message, COMMIT.name)) {
+    if (isBind(message, COMMIT.name) || message.equals(unnamedParse(COMMIT.text))) {
       this.#fault = this.#nextFault();
       if (this.#fault === 'request lost') this.cut();
       if (this.#fault === 'frozen') this.#isFrozen = true;
@@ -201,7 +201,11 @@ function isBind(message: Buffer, statement: string): boolean {
 
 /** A command to send instead of a prepared statement without parameters. */
 function unnamed(text: string): Buffer {
-  return Buffer.concat([typed('P', Buffer.from(`\0${text}\0\0\0`)), typed('B', Buffer.alloc(8))]);
+  return Buffer.concat([unnamedParse(text), typed('B', Buffer.alloc(8))]);
+}
+
+function unnamedParse(text: string): Buffer {
+  return typed('P', Buffer.from(`\0${text}\0\0\0`));
 }
 
 function errorResponse(sqlState: string): Buffer {

@@ -24,6 +24,7 @@ const PROGRAMS = {
   go: { debian: ['golang-go'] },
   nginx: { debian: ['nginx'] },
   openssl: { debian: ['openssl'] },
+  pgbouncer: { debian: ['pgbouncer'] },
   'prometheus-redis-exporter': { debian: ['prometheus-redis-exporter'] },
   promtool: { debian: ['prometheus'] },
   python3: { debian: ['python3'], conda: 'python' },

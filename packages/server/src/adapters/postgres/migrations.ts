@@ -2,7 +2,7 @@ import { Client } from 'pg';
 import { StoreOpenError } from '../../ports/store.ts';
 import { clientConfig } from './client-config.ts';
 import { failureOf, PostgresFailure } from './failures.ts';
-import { setUpSession } from './session.ts';
+import { setUpSession } from './session-settings.ts';
 import { type PostgresSettings, placeOf } from './settings.ts';
 
 /** The statements of a migration. */
@@ -95,9 +95,10 @@ export async function migrate(settings: PostgresSettings, version = 0): Promise<
   client.on('error', () => undefined);
   try {
     await client.connect();
-    await setUpSession(client, settings);
-    await client.query(`SET search_path = "${settings.schema}"`);
+    const local = await setUpSession(client, settings);
     await client.query('BEGIN');
+    if (local) await client.query(local.statement.text);
+    await client.query(`SET LOCAL search_path = "${settings.schema}"`);
     await migrateOn(client, settings, version);
     await client.query('COMMIT');
   } catch (error) {

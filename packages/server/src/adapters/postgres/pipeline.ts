@@ -1,4 +1,4 @@
-import { type Connection, Query } from 'pg';
+import { type Client, type ClientBase, type Connection, Query } from 'pg';
 import type { Cells } from './rows.ts';
 import type { Statement } from './statement.ts';
 
@@ -20,8 +20,13 @@ export function bind(statement: Statement, ...values: readonly Parameter[]): Bou
   return { statement, values };
 }
 
-/** Names of the statements that each connection has prepared. */
-const preparedOn = new WeakMap<Connection, Set<string>>();
+/** Names of the statements that each connection has prepared. `null` if it must prepare none. */
+const preparedOn = new WeakMap<Connection, Set<string> | null>();
+
+/** Has this client send each statement anew, because its next one may reach another session. */
+export function prepareNothingOn(client: ClientBase): void {
+  preparedOn.set((client as Client).connection, null);
+}
 
 /**
  * Sends several statements with a single `Sync` after the last. The server runs them in order, stops at the first that
@@ -39,7 +44,7 @@ export class Pipeline extends Query {
   #rows: Cells[] = [];
   /** The first row that could not be read. The rest is still read, because the next query must not receive it. */
   #fault: unknown;
-  /** Set by the caller, or by the driver's pool. */
+  /** Set by the caller. */
   callback: ((error: unknown, answers?: readonly Answer[]) => void) | undefined;
 
   constructor(...statements: readonly BoundStatement[]) {
@@ -49,8 +54,8 @@ export class Pipeline extends Query {
 
   override submit = (connection: Connection): void => {
     const { stream } = connection;
-    const prepared = preparedOn.get(connection) ?? new Set();
-    preparedOn.set(connection, prepared);
+    if (!preparedOn.has(connection)) preparedOn.set(connection, new Set());
+    const prepared = preparedOn.get(connection) ?? undefined;
     this.#prepared = prepared;
     stream.cork();
     try {
@@ -88,14 +93,15 @@ export class Pipeline extends Query {
 function send(
   connection: Connection,
   { statement: { name, text }, values }: BoundStatement,
-  prepared: ReadonlySet<string>,
+  prepared: ReadonlySet<string> | undefined,
 ): void {
-  if (!prepared.has(name)) {
+  if (!prepared) connection.parse({ name: '', text, types: [] }, true);
+  else if (!prepared.has(name)) {
     // Closed first: if the statement failed earlier, the server may still have it under this name.
     connection.close({ type: 'S', name }, true);
     connection.parse({ name, text, types: [] }, true);
   }
-  connection.bind({ statement: name, values: values.map(textOf) }, true);
+  connection.bind({ statement: prepared ? name : '', values: values.map(textOf) }, true);
   connection.execute(null, true);
 }
 

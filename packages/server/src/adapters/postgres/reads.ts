@@ -15,10 +15,10 @@ import { byteaArray } from './binary-array.ts';
 import { clientConfig } from './client-config.ts';
 import { failureOf, storeError } from './failures.ts';
 import type { PostgresCounters } from './metrics.ts';
-import { type Answer, bind, type Parameter, Pipeline } from './pipeline.ts';
+import { type Answer, type BoundStatement, bind, type Parameter, Pipeline } from './pipeline.ts';
 import type { Retries } from './retries.ts';
 import { type Cells, keyBytes, rowOf } from './rows.ts';
-import { setUpSession } from './session.ts';
+import { refuseStandby, setUpSession } from './session-settings.ts';
 import { CONNECT_TIMEOUT_MS, GOODBYE_MS, POOL_IDLE_MS, type PostgresSettings } from './settings.ts';
 import { includesTransaction, NO_STORE, StateRow } from './state-row.ts';
 import type { Statement } from './statement.ts';
@@ -47,6 +47,8 @@ export class Reads {
   readonly #pool: Pool;
   readonly #clients = new Set<PoolClient>();
   readonly #stateRow = new StateRow();
+  /** For each connection that leads to a pooler, the statement that applies the settings. */
+  readonly #localSettings = new WeakMap<PoolClient, BoundStatement | undefined>();
 
   constructor(options: ReadsOptions) {
     this.#options = options;
@@ -58,7 +60,10 @@ export class Reads {
       // Also limits the wait for a free connection of the pool.
       connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
       verify: (client, proceed) => {
-        setUpSession(client, settings).then(() => proceed(), proceed);
+        setUpSession(client, settings).then((local) => {
+          this.#localSettings.set(client, local);
+          proceed();
+        }, proceed);
       },
     });
     this.#pool.on('error', () => counters.readsDisconnected++);
@@ -141,8 +146,7 @@ export class Reads {
     const attempt = async () => {
       if (this.#pool.idleCount === 0 && this.#pool.totalCount >= settings.poolSize) counters.poolWaits++;
       try {
-        const [answer] = await this.#ask(new Pipeline(bind(statement, ...values)));
-        return answer?.rows ?? [];
+        return (await this.#ask(bind(statement, ...values))).rows;
       } catch (error) {
         throw failureOf(error);
       }
@@ -154,9 +158,23 @@ export class Reads {
     }
   }
 
-  /** The pool sets a callback on the query and returns a promise, which the driver's types do not say. */
-  #ask(pipeline: Pipeline): Promise<readonly Answer[]> {
-    return this.#pool.query(pipeline) as unknown as Promise<readonly Answer[]>;
+  async #ask(statement: BoundStatement): Promise<Answer> {
+    const client = await this.#pool.connect();
+    const local = this.#localSettings.get(client);
+    let hasFailed = true;
+    try {
+      const answers = await new Promise<readonly Answer[]>((resolve, reject) => {
+        // The statements of a pipeline are one transaction, so the settings hold for the read.
+        const pipeline = local ? new Pipeline(local, statement) : new Pipeline(statement);
+        pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
+        client.query(pipeline);
+      });
+      if (local) refuseStandby(answers[0] as Answer);
+      hasFailed = false;
+      return answers.at(-1) as Answer;
+    } finally {
+      client.release(hasFailed);
+    }
   }
 }
 

@@ -1,15 +1,10 @@
-import { Client, type ClientBase } from 'pg';
+import { Client } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
 import { clientConfig } from './client-config.ts';
-import { failureOf, standbyFailure } from './failures.ts';
+import { failureOf } from './failures.ts';
 import { type Answer, type BoundStatement, bind, Pipeline } from './pipeline.ts';
-import {
-  GOODBYE_MS,
-  IDLE_IN_TRANSACTION_MS,
-  LOCK_TIMEOUT_MS,
-  type PostgresSettings,
-  UNSENT_BYTES_MS,
-} from './settings.ts';
+import { setUpSession, unlessUnknown } from './session-settings.ts';
+import { GOODBYE_MS, type PostgresSettings } from './settings.ts';
 import type { Statement } from './statement.ts';
 import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
 
@@ -45,13 +40,13 @@ export class Session {
     const session = new Session(client);
     try {
       await client.connect();
-      const [, safeguards, elsewhere] = await Promise.all([
-        setUpSession(client, settings),
+      const local = await setUpSession(client, settings);
+      const [safeguards, elsewhere] = await Promise.all([
         // Outside a transaction these statements change nothing, so this only tests whether the engine has them.
         session.#runIfKnown(SAFEGUARDS),
         session.#runIfKnown(STORES_ELSEWHERE),
       ]);
-      if (safeguards) session.#begin = [bind(BEGIN), bind(SAFEGUARDS)];
+      session.#begin = [bind(BEGIN), ...(safeguards ? [bind(SAFEGUARDS)] : []), ...(local ? [local] : [])];
       session.#safeguards = safeguards;
       session.#storesElsewhere = (elsewhere?.rows.length ?? 0) > 0;
       return session;
@@ -142,48 +137,3 @@ export class Session {
     cancel();
   }
 }
-
-/**
- * Applies the settings that every session needs. An engine that does not know one of them refuses it, and is used
- * without it (docs/operations/postgres.md).
- * @throws PostgresFailure if the connection is lost, or the server is a standby
- */
-export async function setUpSession(client: ClientBase, settings: PostgresSettings): Promise<void> {
-  const set = sessionSettings(settings).map((text) => client.query(text).then(() => undefined, unlessUnknown));
-  const recovery = client
-    .query('SELECT pg_is_in_recovery() AS is_standby')
-    .then(({ rows }) => rows[0] as { is_standby?: unknown } | undefined, unlessUnknown);
-  const [found] = await Promise.all([recovery, ...set]);
-  if (found?.is_standby === 't' || found?.is_standby === true) throw standbyFailure();
-}
-
-function sessionSettings({ statementTimeoutMs }: PostgresSettings): string[] {
-  return [
-    // First, because the timeout of the database role may be too short for the statements that follow.
-    `SET statement_timeout = ${statementTimeoutMs}`,
-    `SET lock_timeout = ${LOCK_TIMEOUT_MS}`,
-    `SET idle_in_transaction_session_timeout = ${IDLE_IN_TRANSACTION_MS}`,
-    `SET tcp_user_timeout = ${UNSENT_BYTES_MS}`,
-    // A role may have these timeouts against forgotten sessions and transactions. This program ends its own.
-    'SET idle_session_timeout = 0',
-    'SET transaction_timeout = 0',
-    // All statements name their schema, so nobody can replace the engine's functions with their own.
-    'SET search_path = pg_catalog',
-    'SET bytea_output = hex',
-    // Every statement here can use an index. Without these settings, a plan made while the tables were small would scan
-    // whole tables until they are next analysed, and a bitmap scan would read a whole range before its first row.
-    'SET enable_seqscan = off',
-    'SET enable_bitmapscan = off',
-    'SET jit = off',
-  ];
-}
-
-/** Ignores the error of an engine that does not know the statement. @throws PostgresFailure for every other error */
-function unlessUnknown(error: unknown): undefined {
-  const failure = failureOf(error);
-  if (failure.kind !== 'refused' && failure.code !== FEATURE_NOT_SUPPORTED) throw failure;
-  return undefined;
-}
-
-/** Some engines report an unknown setting this way. */
-const FEATURE_NOT_SUPPORTED = '0A000';

@@ -184,7 +184,7 @@ export class Transactions {
         session.run(...readRows, readState),
       ]),
     );
-    if (begun && begun.length > 2 && !session.storesElsewhere) this.#options.crashSafety.check(begun[1] as Answer);
+    if (begun && session.safeguards && !session.storesElsewhere) this.#options.crashSafety.check(begun[1] as Answer);
     const [last, read] = answers?.toReversed() ?? [];
     const found = this.#stateRow.parse(last as Answer, known, seen);
     const rows = new Map<RecordKey, StoredRow>();

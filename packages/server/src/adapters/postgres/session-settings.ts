@@ -1,0 +1,84 @@
+// A connection of its own gets Meridian's settings once. A pooler may lend each transaction another session, which other programs use too.
+// There the settings hold only within each transaction, and no statement stays prepared.
+
+import type { ClientBase, QueryResult } from 'pg';
+import { failureOf, standbyFailure } from './failures.ts';
+import { type Answer, type BoundStatement, bind, prepareNothingOn } from './pipeline.ts';
+import { IDLE_IN_TRANSACTION_MS, LOCK_TIMEOUT_MS, type PostgresSettings, UNSENT_BYTES_MS } from './settings.ts';
+
+type Setting = readonly [name: string, value: string | number];
+
+/** Some engines report an unknown setting this way. */
+const FEATURE_NOT_SUPPORTED = '0A000';
+const IS_STANDBY = 'pg_catalog.pg_is_in_recovery()';
+
+/**
+ * Applies the settings that every session needs. Behind a pooler it changes nothing, and returns the statement that has to apply them in
+ * each transaction. An engine that does not know a setting is used without it (docs/operations/postgres.md).
+ * @throws PostgresFailure if the connection is lost, or the server is a standby
+ */
+export async function setUpSession(
+  client: ClientBase,
+  settings: PostgresSettings,
+): Promise<BoundStatement | undefined> {
+  const isPooled = await isBehindPooler(client, settings);
+  const wanted = sessionSettings(settings);
+  const ask = (text: string) => client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, unlessUnknown);
+  // Outside a transaction, a local setting ends at once. So behind a pooler this only tests whether the engine has it.
+  const [recovery, ...answers] = await Promise.all([
+    ask(`SELECT ${IS_STANDBY}`),
+    ...wanted.map((one) => ask(isPooled ? `SELECT ${locally(one)}` : `SET ${one[0]} = ${one[1]}`)),
+  ]);
+  refuseStandby({ rows: recovery ?? [] });
+  if (!isPooled) return undefined;
+  prepareNothingOn(client);
+  const known = wanted.filter((_setting, at) => answers[at] !== undefined);
+  return bind({
+    name: 'local_settings',
+    text: `SELECT ${[recovery ? IS_STANDBY : 'false', ...known.map(locally)].join()}`,
+  });
+}
+
+/** Checks the answer to the statement of `setUpSession`, because a pooler can change its server at any time. @throws PostgresFailure */
+export function refuseStandby({ rows }: Pick<Answer, 'rows'>): void {
+  if (rows[0]?.[0] === 't' || rows[0]?.[0] === true) throw standbyFailure();
+}
+
+/** A pooler makes up the process id that a connection is told when it opens, because its sessions change. */
+async function isBehindPooler(client: ClientBase, { statementTimeoutMs }: PostgresSettings): Promise<boolean> {
+  // The timeout of the database role may be too short even for this.
+  const text = `SET LOCAL statement_timeout = ${statementTimeoutMs}; SELECT pg_catalog.pg_backend_pid() AS pid`;
+  const answers = (await client.query(text).catch(unlessUnknown)) as QueryResult<{ pid: unknown }>[] | undefined;
+  return Number(answers?.[1]?.rows[0]?.pid) !== (client as ClientBase & { processID?: number }).processID;
+}
+
+function locally([name, value]: Setting): string {
+  return `pg_catalog.set_config('${name}', '${value}', true)`;
+}
+
+function sessionSettings({ statementTimeoutMs }: PostgresSettings): readonly Setting[] {
+  return [
+    ['statement_timeout', statementTimeoutMs],
+    ['lock_timeout', LOCK_TIMEOUT_MS],
+    ['idle_in_transaction_session_timeout', IDLE_IN_TRANSACTION_MS],
+    ['tcp_user_timeout', UNSENT_BYTES_MS],
+    // A role may have these timeouts against forgotten sessions and transactions. This program ends its own.
+    ['idle_session_timeout', 0],
+    ['transaction_timeout', 0],
+    // All statements name their schema, so nobody can replace the engine's functions with their own.
+    ['search_path', 'pg_catalog'],
+    ['bytea_output', 'hex'],
+    // Every statement here can use an index. Without these settings, a plan made while the tables were small would scan
+    // whole tables until they are next analysed, and a bitmap scan would read a whole range before its first row.
+    ['enable_seqscan', 'off'],
+    ['enable_bitmapscan', 'off'],
+    ['jit', 'off'],
+  ];
+}
+
+/** Ignores the error of an engine that does not know the statement. @throws PostgresFailure for every other error */
+export function unlessUnknown(error: unknown): undefined {
+  const failure = failureOf(error);
+  if (failure.kind !== 'refused' && failure.code !== FEATURE_NOT_SUPPORTED) throw failure;
+  return undefined;
+}
