@@ -39,6 +39,20 @@ export function describeSharedNodes(
       for (const key of keys) expect(await countOf(store(0), key)).toBe(20 * NODES);
     });
 
+    it('reads several keys as they were at one moment', async () => {
+      const keys = Array.from({ length: 300 }, (_none, at) => keyOf(`key-${at}`));
+      const writeAll = (round: number) =>
+        store(0).update(keys, () => ({
+          writes: keys.map((key) => ({ key, record: Uint8Array.of(round) })),
+          result: 0,
+        }));
+      for (let round = 1; round <= 10; round++) {
+        const [, read] = await Promise.all([writeAll(round), store(1).getTogether?.(keys)]);
+        const rounds = [...new Set(read?.map((record) => record?.[0] ?? 0))];
+        expect([[round - 1], [round]]).toContainEqual(rounds);
+      }
+    });
+
     it('gives each sequence to one write only', async () => {
       const given = await Promise.all(
         stores.flatMap((one, node) => Array.from({ length: 40 }, (_, at) => put(one, keyOf(`${node}-${at}`), 'x'))),

@@ -282,6 +282,8 @@ export interface Store {
   get(key: RecordKey): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Like `get`, but also returns the sequence of the key's last write. */
   getRow(key: RecordKey): Promise<StoredRow | undefined>;
+  /** Reads records as they were at one moment. A store has this if an update without writes would cost more, as by taking a lock. */
+  getTogether?(keys: readonly RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> | undefined;
   /**
    * Like `get`, but may return a cached record. `isEnough` decides whether that is fresh enough, from how far this store had merged each
    * store's writes when the record was cached. Without it, any cached record will do. It returns synchronously if it need not wait, because

@@ -330,6 +330,10 @@ export class CachedStore implements Store {
     return this.#store.getRow(key);
   }
 
+  getTogether(keys: readonly RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> | undefined {
+    return this.#store.getTogether?.(keys);
+  }
+
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
     return this.#store.scan(from, to, limits);
   }

@@ -41,7 +41,10 @@ export class ReadBatches {
     this.#options = options;
     this.#batcher = new Batcher({
       clock: options.clock,
-      send: (keys) => this.#send(keys),
+      send: (keys) => {
+        if (this.#waiting.size > 0) this.#waiting = new Map();
+        return this.readTogether(keys);
+      },
       itemsMax: () => this.#keysMax,
     });
   }
@@ -54,8 +57,8 @@ export class ReadBatches {
     return row;
   }
 
-  async #send(keys: readonly RecordKey[]): Promise<readonly (StoredRow | undefined)[]> {
-    if (this.#waiting.size > 0) this.#waiting = new Map();
+  /** Sends one statement at once, so the rows are of one moment. */
+  async readTogether(keys: readonly RecordKey[]): Promise<readonly (StoredRow | undefined)[]> {
     const { database, seen, isRecent } = this.#options;
     let view: SharedRows;
     try {

@@ -91,6 +91,10 @@ export class SharedStore implements Store {
     return this.shared.ask(() => this.#reads.read(key));
   }
 
+  async getTogether(keys: readonly RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return (await this.shared.ask(() => this.#reads.readTogether(keys))).map((row) => row?.record);
+  }
+
   async getRecent(key: RecordKey): Promise<RecentRecord> {
     return { record: (await this.getRow(key))?.record, ageMs: 0 };
   }
