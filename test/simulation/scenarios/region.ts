@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok } from 'node:assert';
-import { MERGE, WRITE } from '@meridian/core/protocol/calls';
+import { FETCH, MERGE, WRITE } from '@meridian/core/protocol/calls';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import {
   codeOf,
@@ -303,6 +303,23 @@ export function aNeighbourDecidesOnce(): Promise<void> {
       to !== decider || !(message[0] === REPLICATION_BATCH || isCall(message, MERGE));
     deepStrictEqual(await redis(cluster, one, 'three', ['INCR', 'n']), 2);
     deepStrictEqual(await redis(cluster, decider, 'three', ['INCR', 'n']), 3);
+  });
+}
+
+/** A neighbour decides in place of a running decider, which does not hear what it announces. Another region would count from an older copy. */
+export function aContendedIncrementStaysInItsRegion(): Promise<void> {
+  return onCluster({ us: 2, eu: 1 }, async (cluster) => {
+    await cluster.node('us-1').service.namespaces.put('two', { placement: { us: 2, eu: 1 } }, optionsOf());
+    await cluster.settle();
+    const { head } = await cluster.put('us-1', 'n', '1', { in: 'two', isOrderedWithUpdates: true });
+    const [decider, neighbour] = head.receipt.node === 'us-1' ? ['us-1', 'us-2'] : ['us-2', 'us-1'];
+    const { network } = cluster.simulated;
+    const send = network.send.bind(network);
+    network.send = (from, to, message) => !(to === decider && isCall(message, WRITE)) && send(from, to, message);
+    cluster.passes = (_from, _to, message) => !isCall(message, FETCH);
+    deepStrictEqual(await redis(cluster, neighbour, 'two', ['INCR', 'n']), '-RATE_LIMITED');
+    await cluster.settle();
+    deepStrictEqual(await cluster.get('eu-1', 'n', { in: 'two' }), ['1']);
   });
 }
 
