@@ -6,6 +6,7 @@ import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { DeadPage, DeadPlace, RecordWrite, StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
+import { WRITES_PENDING_MAX } from '../runtime/limits.ts';
 import { inBackground, restAfter } from '../runtime/timing.ts';
 import type { RemovalMetrics } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -46,10 +47,12 @@ const PASS_SHARE = 0.1;
 const LOOK_AGAIN_MS = 600_000;
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 /**
- * A pass that has fallen behind takes pages of this size, without pauses. Each page waits for a few turns of the event loop and one commit,
- * in which clients cannot write as many keys. So under any load it is the writers that slow down.
+ * A pass that has fallen behind makes no pauses, and each of its pages has twice as many rows as the store has written during the one
+ * before, within these bounds. The removals wait in the same queue as the writes, so under any load it is the writers that slow down.
  */
-const ROWS_WHEN_BEHIND = 2_048;
+const ROWS_WHEN_BEHIND = { min: 1_024, max: 2 * WRITES_PENDING_MAX };
+/** The rows of one update. */
+const REMOVED_AT_ONCE = 1_024;
 /** A pass counts as behind once it has run for this long. */
 const BEHIND_MS = 2_000;
 const REGISTERS_AT_ONCE = 4_096;
@@ -185,14 +188,13 @@ export class GarbageCollector {
     from: DeadPlace | undefined,
     pass: Pass,
   ): Promise<DeadPlace | undefined> {
-    const { clock } = this.#context;
+    const { clock, store } = this.#context;
     skipped.beginPass();
-    let place = from;
+    let [place, rowsMax] = [from, PAGE.rowsMax];
     while (this.#mayRemove()) {
-      const startedAtMs = clock.monotonicMs();
-      const isBehind = startedAtMs - pass.startedAtMs > BEHIND_MS && isWorthwhile(pass);
+      const [startedAtMs, sequence, useful] = [clock.monotonicMs(), store.sequence, pass.useful];
       place = skipped.skip(place, pass.waiting);
-      const page = skipped.trim(await this.#pageFrom(atMs, place, isBehind ? ROWS_WHEN_BEHIND : PAGE.rowsMax));
+      const page = skipped.trim(await this.#pageFrom(atMs, place, rowsMax));
       // The scan of expired rows starts at the last page of deleted rows. Filter out the deleted rows, because this pass has already
       // handled them.
       const rows = atMs === 0 ? page.rows : page.rows.filter(({ record }) => deadFromMs(record) !== 0);
@@ -201,6 +203,9 @@ export class GarbageCollector {
       if (page.next === undefined) break;
       if (mayBeDue) skipped.add({ after: place, next: page.next, rows: waiting, mayBeDue });
       place = page.next;
+      const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && pass.useful > useful;
+      const { min, max } = ROWS_WHEN_BEHIND;
+      rowsMax = isBehind ? Math.min(Math.max(min, 2 * (store.sequence - sequence)), max) : PAGE.rowsMax;
       if (isBehind) continue;
       const workMs =
         rows.length * (rows.some(({ record }) => isRegisterBytes(record)) ? WORK_MS.register : WORK_MS.record);
@@ -236,7 +241,7 @@ export class GarbageCollector {
       return { waiting };
     }
     const absent = [...new Set(left.flatMap(({ waitsFor }) => waitsFor))].filter((name) => this.#isAbsent(name));
-    const firstUncopied = Math.min(...uncopied.map(({ sequence }) => sequence));
+    const firstUncopied = uncopied.reduce((first, { sequence }) => Math.min(first, sequence), Number.POSITIVE_INFINITY);
     return { waiting, mayBeDue: this.#endOfWait(keptRows.waitOf(kept), absent, firstUncopied) };
   }
 
@@ -262,13 +267,14 @@ export class GarbageCollector {
     const rows: StoredRow[] = [];
     let bytes = 0;
     let next = place;
+    let wanted = rowsMax > PAGE.rowsMax ? rowsMax : 0;
     do {
       const page = await store.deadRows(atMs, next, { ...PAGE, rowsMax });
       rows.push(...page.rows);
       for (const { record } of page.rows) bytes += record.length;
       next = page.next;
-      if (!page.rows.some(({ record }) => isRegisterBytes(record))) break;
-    } while (next !== undefined && rows.length < REGISTERS_AT_ONCE && bytes < PAGE.bytesMax);
+      if (page.rows.some(({ record }) => isRegisterBytes(record))) wanted = Math.max(wanted, REGISTERS_AT_ONCE);
+    } while (next !== undefined && rows.length < wanted && bytes < PAGE.bytesMax);
     return { rows, next };
   }
 
@@ -287,7 +293,10 @@ export class GarbageCollector {
     const confirmedKeys = new Set(confirmed.map(({ key }) => key));
     const left = [...sorted.waiting.filter(({ key }) => !confirmedKeys.has(key)), ...ofRegisters.left];
     pass.useful += ofRegisters.removed + ofRegisters.onTheirWay + removable.length;
-    return { left, isDone: removable.length === 0 || (await this.#removeRecords(removable, atMs)) };
+    const removals: Promise<boolean>[] = [];
+    for (let at = 0; at < removable.length; at += REMOVED_AT_ONCE)
+      removals.push(this.#removeRecords(removable.slice(at, at + REMOVED_AT_ONCE), atMs));
+    return { left, isDone: (await Promise.all(removals)).every(Boolean) };
   }
 
   /** Removes records in one transaction. Returns false if some were kept, for example because they had changed meanwhile. */
