@@ -196,7 +196,7 @@ export const INCREMENT = writing([
 export const DELETE_PREFIX = writing(
   namesOf<Options.DeletePrefixOptions>({ ...request, dryRun: true, onProgress: true }),
   [
-    /^(?:limit|maxitems|count|start|end|conflicts?|cursor|pagesize)$/,
+    /^(?:limit|maxitems|count|start|end|conflicts?|cursor)$/,
     'It deletes all keys with the prefix. To choose some, use `list` and `batch`.',
   ],
   FILTER,
