@@ -9,6 +9,7 @@ import { bytesPart } from './parts/bytes.ts';
 import { catchUpPart } from './parts/catch-up.ts';
 import { comparePart } from './parts/compare.ts';
 import { compressionPart } from './parts/compression.ts';
+import { farPart } from './parts/far.ts';
 import { getPart } from './parts/get.ts';
 import { growthPart } from './parts/growth.ts';
 import { joinPart } from './parts/join.ts';
@@ -34,6 +35,7 @@ import { strongPart } from './parts/strong.ts';
 import { tlsPart } from './parts/tls.ts';
 import { transactionsPart } from './parts/transactions.ts';
 import { watchPart } from './parts/watch.ts';
+import { ycsbPart } from './parts/ycsb.ts';
 import { reportLines } from './report.ts';
 import { Session } from './session.ts';
 
@@ -55,6 +57,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   strong: strongPart,
   latency: latencyPart,
   rounds: roundsPart,
+  far: farPart,
   transactions: transactionsPart,
   lag: lagPart,
   watch: watchPart,
@@ -65,6 +68,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   join: joinPart,
   compare: comparePart,
   memory: memoryPart,
+  ycsb: ycsbPart,
   postgres: postgresPart,
   growth: growthPart,
   size: sizePart,

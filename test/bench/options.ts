@@ -16,6 +16,7 @@ export const PARTS = [
   'strong',
   'latency',
   'rounds',
+  'far',
   'transactions',
   'lag',
   'watch',
@@ -26,6 +27,7 @@ export const PARTS = [
   'join',
   'compare',
   'memory',
+  'ycsb',
   'postgres',
   'growth',
   'size',
@@ -63,6 +65,8 @@ export interface Options {
   /** The sizes of two stores whose upkeep is compared. */
   readonly sizesGiB: readonly [small: number, large: number];
   readonly backupKeys: number;
+  readonly ycsbKeys: number;
+  readonly ycsbSeconds: number;
   readonly isJson: boolean;
 }
 
@@ -74,7 +78,7 @@ export const HELP = `Compares Meridian with a bare Fastify route, with Garage an
                                    (${PARTS.join(', ')})
   npm run bench -- --rounds 9      run more rounds (choose an odd number)
   npm run bench -- --only growth --keys 10000000
-                                   load more keys, in the parts growth and backup
+                                   load more keys, in the parts growth, backup and ycsb
   npm run bench -- --json          print the figures as JSON
 
 docs/reference/benchmarks.md explains how each figure is measured.`;
@@ -96,6 +100,8 @@ const FULL = {
   growthKeys: [100_000, 1_000_000],
   sizesGiB: [2, 20] as const,
   backupKeys: 1_000_000,
+  ycsbKeys: 1_000_000,
+  ycsbSeconds: 60,
 };
 const QUICK = {
   rounds: 2,
@@ -113,6 +119,8 @@ const QUICK = {
   growthKeys: [100_000],
   sizesGiB: [0.1, 1] as const,
   backupKeys: 100_000,
+  ycsbKeys: 100_000,
+  ycsbSeconds: 5,
 };
 
 /**
@@ -150,5 +158,5 @@ function sizesOf(given: string | undefined): Partial<Options> {
   if (given === undefined) return {};
   const keys = Number(given);
   if (!Number.isInteger(keys / 10) || keys < 10_000) throw new Error('--keys: expected tens, from 10000');
-  return { growthKeys: [keys], backupKeys: keys };
+  return { growthKeys: [keys], backupKeys: keys, ycsbKeys: keys };
 }

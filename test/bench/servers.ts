@@ -32,6 +32,8 @@ export interface Demo {
   readonly url: Readonly<Record<Region, string>>;
   /** The process id of a region's node. */
   pid(region: Region): number;
+  /** The process that starts the nodes. */
+  readonly supervisorPid: number;
   stop(): Promise<void>;
 }
 
@@ -191,6 +193,7 @@ export async function startDemo(session: Session, hasWan: boolean): Promise<Demo
   return {
     url: url as Record<Region, string>,
     redisPort: port + 3_000,
+    supervisorPid: child.pid as number,
     pid: (region) => Number(readFileSync(join(folder, `${region}-1.pid`), 'utf8')),
     stop: () => session.stop(child),
   };

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Etcd, etcdVersion, startEtcd } from '../etcd.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
 import { type Demo, REGIONS, type Region, startDemo } from '../servers.ts';
@@ -16,29 +15,23 @@ const SETTLE_MS = 1_000;
 
 /**
  * Measures strong operations in each region with the demo's delays. The reference is what the protocol needs: one round
- * trip to the nearest majority. A new key is also written to etcd, if it is installed, behind the same delays and with its leader in the best place.
+ * trip to the nearest majority.
  */
 export const roundsPart: Part = async (context) => {
   const demo = await startDemo(context.session, true);
   const http = new HttpClient(1);
-  let etcd: Etcd | undefined;
   try {
     const wan = await Wan.of(http, demo);
-    if (etcdVersion())
-      etcd = await startEtcd(context.session, REGIONS.length, (from, to) =>
-        wan.oneWayMs(REGIONS[from] as Region, REGIONS[to] as Region),
-      );
-    else context.say('etcd is not installed, so it is left out');
     await http.json('PUT', `${demo.url[REGIONS[0]]}/namespaces/${STRONG_NAMESPACE}`, { mode: 'strong' });
     const figures: Figure[] = [];
     for (const region of REGIONS) {
       context.say(`strong operations in ${region}`);
-      figures.push(...(await regionFigures(context, http, demo, wan, region, etcd)));
+      figures.push(...(await regionFigures(context, http, demo, wan, region)));
     }
     return figures;
   } finally {
     http.close();
-    await Promise.all([demo.stop(), etcd?.stop()]);
+    await demo.stop();
   }
 };
 
@@ -48,7 +41,6 @@ async function regionFigures(
   demo: Demo,
   wan: Wan,
   region: Region,
-  etcd: Etcd | undefined,
 ): Promise<readonly Figure[]> {
   const samples = options.rounds * SAMPLES_PER_ROUND;
   const other = REGIONS.find((one) => one !== region) as Region;
@@ -67,20 +59,13 @@ async function regionFigures(
       beside: { what: 'one round trip', value: nearestMs(wan, region) },
       target: TARGET,
     });
-  const first = await line('a new key', (at) => put(`first-${at}`));
-  const figures = [
-    first,
+  return [
+    await line('a new key', (at) => put(`first-${at}`)),
     await line('a key of another region', (at) => put(`theirs-${at}`)),
     await line('the same key again', () => put('own')),
     await line('a new lifetime', () => http.json('PATCH', keyUrl('own'), { ttl: 600 })),
     await line('strong read', () => http.json('GET', keyUrl('own'))),
   ];
-  const member = etcd?.members[REGIONS.indexOf(region)];
-  if (!member) return figures;
-  const putThere = (at: number) =>
-    http.json('POST', `${member.url}/v3/kv/put`, { key: btoa(`${region}-${at}`), value: btoa(VALUE) });
-  const beside = { what: etcdVersion() as string, value: median(await timesMs(samples, putThere)) };
-  return [...figures, figure({ ...first, beside, target: undefined })];
 }
 
 /** With three regions, the nearest other region completes the majority. */

@@ -1,0 +1,67 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
+import type { Report } from '@meridian/server/cli/bench/report';
+import { type Figure, figure } from '../figure.ts';
+import { peakMemory } from '../resident-memory.ts';
+import { MERIDIAN, type Server, startNode } from '../servers.ts';
+import type { Part, PartContext } from './part.ts';
+
+const RECORD_BYTES = 1_000;
+/** Operations a second. A listing of workload E has 50 records on average. */
+const RATES = { a: 2_000, b: 4_000, c: 4_000, e: 200 } as const;
+const MEMORY_MIB_MAX = 700;
+
+/** YCSB's workloads at fixed rates, each on a new node whose store is larger than its caches. */
+export const ycsbPart: Part = async (context) => {
+  const figures: Figure[] = [];
+  for (const [workload, rate] of Object.entries(RATES)) {
+    context.say(`workload ${workload.toUpperCase()} on ${context.options.ycsbKeys} records`);
+    const node = await startNode(context.session);
+    try {
+      figures.push(...(await measure(context, node, workload, rate)));
+    } finally {
+      await node.stop();
+    }
+  }
+  return figures;
+};
+
+async function measure(
+  { session, options }: PartContext,
+  node: Server,
+  workload: string,
+  rate: number,
+): Promise<Figure[]> {
+  const flags = { workload, rate, records: options.ycsbKeys, endpoint: node.url, duration: `${options.ycsbSeconds}s` };
+  const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+  const bench = session.start(MERIDIAN, ['bench', '--json', `--warm-up=${options.warmUpSeconds}s`, ...args], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  let output = '';
+  const { ownMiB } = await peakMemory(node.pid, async () => {
+    [output] = await Promise.all([text(bench.stdout!), once(bench, 'close')]);
+  });
+  if (bench.exitCode !== 0) throw new Error(`meridian bench has ended with ${bench.exitCode}: ${output.slice(0, 500)}`);
+  const { latencyMs } = (JSON.parse(output) as Report).regions[0]!;
+  const line = (
+    what: string,
+    unit: Figure['unit'],
+    measured: number,
+    beside: Figure['beside'],
+    target?: Figure['target'],
+  ) =>
+    figure({ part: 'ycsb', what: `${workload.toUpperCase()} at ${rate}/s: ${what}`, unit, measured, beside, target });
+  const middle = { what: 'the median', value: latencyMs.p50! };
+  const loaded = { what: 'the loaded records', value: (options.ycsbKeys * RECORD_BYTES) / 2 ** 20 };
+  return [
+    line('99th percentile', 'ms', latencyMs.p99!, middle),
+    line('99.9th percentile', 'ms', latencyMs.p999!, middle),
+    line('peak memory', 'MiB', ownMiB, { what: 'wanted at most', value: MEMORY_MIB_MAX }, { atMost: 1 }),
+    line('written to the disk, with the loading', 'MiB', writtenBytes(node.pid) / 2 ** 20, loaded),
+  ];
+}
+
+function writtenBytes(pid: number): number {
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
+}
