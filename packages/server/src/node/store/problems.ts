@@ -83,8 +83,9 @@ function lostKeysProblem({ lostKeys }: Dependencies): readonly string[] {
   return [`damaged files${files} held keys that no other store has, so it refuses requests for them`];
 }
 
-function lossProblem({ losses: { open } }: Dependencies): readonly string[] {
-  if (open.length === 0) return [];
+function lossProblem({ losses: { open, isOwnDiskShutOut } }: Dependencies): readonly string[] {
+  // A node that is shut out never learns that the loss has been accepted.
+  if (open.length === 0 || isOwnDiskShutOut) return [];
   return [
     `acknowledged writes may be lost with most or all of their replicas${named(storesIn(open))}, and such strong keys are refused; to go on: meridian layout accept-loss`,
   ];
