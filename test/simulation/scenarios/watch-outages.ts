@@ -37,3 +37,22 @@ export function watchersNodeIsInMinority(): Promise<void> {
     ok((watcher.stalenessMs ?? Infinity) > 10_000, 'a watcher claims a write that it lacks');
   });
 }
+
+/** A replica whose disk fails soon after its start goes on answering pings, but its stream cannot bring what it has last proposed. */
+export function replicaCannotWrite(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    cluster.crash('us-1');
+    await cluster.start('us-1');
+    await cluster.time.sleep(2_000);
+    const watcher = new Watcher(cluster, LOCKS.in);
+    await watcher.connect('eu-1');
+    await cluster.put('us-1', 'last', 'on', LOCKS);
+    cluster.disk('us-1').failureShare = 1;
+    for (let second = 0; second < 30; second++) {
+      await Promise.all([cluster.put('eu-1', 'busy', 'on', LOCKS), cluster.time.sleep(1_000)]);
+      if (second > 10)
+        ok((watcher.stalenessMs ?? Infinity) < 12_000, `a watcher may be ${watcher.stalenessMs} ms behind`);
+    }
+  });
+}

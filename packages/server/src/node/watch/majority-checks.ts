@@ -24,7 +24,7 @@ interface Checked {
 }
 
 /**
- * Keeps a watched strong namespace fresh while one of its stores is away. It would be wrong just to leave that store out of the staleness:
+ * Keeps a watched strong namespace fresh while one of its stores is away or cannot write. It would be wrong just to leave that store out of the staleness:
  * only its own stream carries what it has proposed. But every majority has each acknowledged value, so this store compares itself with one.
  */
 export class MajorityChecks {
@@ -50,7 +50,7 @@ export class MajorityChecks {
     this.#checked.set(id, checked);
     const namespace = catalog.byId(id);
     const isDue = checked.dueAtMs <= clock.monotonicMs() && this.#running < RUNNING_MAX && !catalog.layout.isChanging;
-    if (isDue && namespace && namespace !== 'dropped' && !this.#holders(namespace).every(this.#isServing))
+    if (isDue && namespace && namespace !== 'dropped' && !this.#holders(namespace).every(this.#vouches))
       inBackground(log, 'comparing a watched namespace', this.#check(namespace, checked));
     return checked.freshAtMs;
   }
@@ -90,6 +90,10 @@ export class MajorityChecks {
     const stores = new Set([this.#context.self.store, ...others.map(({ storeName }) => storeName)]);
     return quorumProblem(this.#context, namespace, stores) === undefined;
   }
+
+  /** A store whose disk fails still serves reads, but its stream no longer brings what it has proposed. */
+  readonly #vouches = (peer: Peer): boolean =>
+    this.#isServing(peer) && !(peer.mayLackNotices && peer.unstreamed.registers);
 
   readonly #isServing = ({ isFilled, storeName }: Peer): boolean =>
     isFilled && this.#context.peers.isStoreServing(storeName);
