@@ -60,6 +60,7 @@ describe('the way to a peer', () => {
   });
 
   it.each([
+    [1, 2],
     [2, 1],
     [2, 2],
     [3, 5],
@@ -70,7 +71,7 @@ describe('the way to a peer', () => {
     expect(moves.at(-1)?.second).toBeLessThan(40);
   });
 
-  it.each([2, 3, 10])('stays as it is if the peer pauses for %i s again and again', (pause) => {
+  it.each([1, 2, 3, 10])('stays as it is if the peer pauses for %i s again and again', (pause) => {
     expect(movesIf((_way, second) => second % (pause + 3) >= pause)).toEqual([]);
   });
 });

@@ -4,6 +4,8 @@ import type { Trial } from './trial.ts';
 
 /** A connection that answers nothing for so many looks puts its way in doubt. */
 const STUCK_LOOKS = 3;
+/** So does one that answers nothing for so many looks again and again, as on a link that flaps quickly. */
+const GAP_LOOKS = 2;
 /** The doubt lasts for so many looks after the last reason for it. Two connections that break within that time are a reason too. */
 const DOUBT_LOOKS = 20;
 /** A relay takes over once it has delivered in so many looks in which the present way has not. A slow peer is slow on both. */
@@ -38,6 +40,7 @@ export class WayChoice {
   #bulkStuckLooks = 0;
   #doubtUntil = 0;
   #brokeAt = Number.NEGATIVE_INFINITY;
+  #gapAt = Number.NEGATIVE_INFINITY;
   #returnedAt = Number.NEGATIVE_INFINITY;
   #stableLooks = STABLE_LOOKS.min;
   #relaysTried = 0;
@@ -100,7 +103,10 @@ export class WayChoice {
     this.#bulkStuckLooks = bulk && bulk.echoes === this.#echoes ? this.#bulkStuckLooks + 1 : 0;
     this.#echoes = bulk?.echoes;
     bulk?.askForEcho();
-    if (Math.max(mainStuckLooks, this.#bulkStuckLooks) >= STUCK_LOOKS) this.#doubtUntil = this.#looks + DOUBT_LOOKS;
+    const stuckLooks = Math.max(mainStuckLooks, this.#bulkStuckLooks);
+    const isGapAgain = stuckLooks === GAP_LOOKS && this.#looks - this.#gapAt < DOUBT_LOOKS;
+    if (stuckLooks === GAP_LOOKS) this.#gapAt = this.#looks;
+    if (stuckLooks >= STUCK_LOOKS || isGapAgain) this.#doubtUntil = this.#looks + DOUBT_LOOKS;
   }
 
   #runTrials(ways: readonly Via[]): void {
