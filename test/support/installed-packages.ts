@@ -6,7 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const INSTALL_MS_MAX = 300_000;
+/** Only ends a program that hangs. Beside other long tests, an install from a git URL can take over five minutes. */
+const INSTALL_MS_MAX = 570_000;
 
 const execute = promisify(execFile);
 
