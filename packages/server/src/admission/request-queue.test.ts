@@ -171,6 +171,17 @@ describe('a node whose requests each cause much work later on', () => {
   });
 });
 
+it('handles the first request of a new connection at once, however late it comes', () => {
+  let nowMs = 0;
+  const ends: (() => void)[] = [];
+  const actions = { handle: () => {}, refuse: () => {}, finishTurn: () => {} };
+  const queue = new RequestQueue(HTTP_LIMITS.queueMsMax, { now: () => nowMs }, (end) => ends.push(end), actions);
+  queue.onConnection();
+  for (const end of ends.splice(0)) end();
+  nowMs += 50;
+  expect(queue.hasTime()).toBe(true);
+});
+
 describe('a node refuses nothing', () => {
   it('while it can answer all requests', () => {
     expect(new SimulatedNode(1_000).run(10_000, CAPACITY * 0.95).refused).toBe(0);

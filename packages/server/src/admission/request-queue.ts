@@ -55,7 +55,8 @@ export class RequestQueue<Request> {
   /** How many turns in a row have accepted a connection. */
   #connectionTurns = 0;
   #acceptingSinceMs = Number.NEGATIVE_INFINITY;
-  #startedAtMs = 0;
+  /** When the turn got its first request. It has none yet if it was begun only to count connections. */
+  #startedAtMs: number | undefined;
   /** Since when requests wait longer than `waitMsMax`. */
   #lateSinceMs: number | undefined;
   #isShort = false;
@@ -81,6 +82,7 @@ export class RequestQueue<Request> {
   hasTime(): boolean {
     const nowMs = this.#clock.now();
     if (!this.#isInTurn) this.#startTurn(nowMs);
+    this.#startedAtMs ??= nowMs;
     return this.#waiting.length === 0 && nowMs - this.#startedAtMs < this.#turnMs && !this.#isAccepting(nowMs);
   }
 
@@ -111,9 +113,13 @@ export class RequestQueue<Request> {
     return this.#connectionTurns >= BACKLOG_TURNS && nowMs - this.#acceptingSinceMs < ACCEPTING.waitMs;
   }
 
+  get #hasWork(): boolean {
+    return this.#waiting.length + this.#refused.length > 0;
+  }
+
   #startTurn(nowMs: number): void {
     this.#isInTurn = true;
-    this.#startedAtMs = nowMs;
+    this.#startedAtMs = this.#hasWork ? nowMs : undefined;
     this.#idleMs += nowMs - this.#endedAtMs;
     if (this.#isShort && nowMs - this.#checkedAtMs >= CHECK_MS) this.#checkIdle(nowMs);
     this.#atEndOfTurn(this.#endTurn);
@@ -127,13 +133,13 @@ export class RequestQueue<Request> {
     this.#turnMs = TURN_MS;
     if (!hasAccepted) this.#connectionTurns = 0;
     // The rest of the turn went into work that earlier requests have caused.
-    const tookMs = Math.max(turnMs, nowMs - this.#startedAtMs);
+    const tookMs = Math.max(turnMs, nowMs - (this.#startedAtMs ?? nowMs));
     if (!this.#isAccepting(nowMs)) this.#handleFor(turnMs);
     if (this.#refused.length > 0) this.#refuseFor(tookMs * REFUSE_SHARE);
     this.#actions.finishTurn();
     this.#isInTurn = false;
     this.#endedAtMs = this.#clock.now();
-    if (this.#waiting.length + this.#refused.length > 0 || hasAccepted) this.#startTurn(this.#endedAtMs);
+    if (this.#hasWork || hasAccepted) this.#startTurn(this.#endedAtMs);
   };
 
   #checkIdle(nowMs: number): void {
