@@ -24,6 +24,17 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('slow-parts', 'busyTransactionsRecoverFromHiccup'),
   },
+  'busy-keys-cool-down': {
+    rule: 'a key stays hot while its transactions overlap',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/transactions/transaction-routing.ts',
+        find: 'if (this.#forwarded.has(key)) this.#hotKeys.onTold(key, false);',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('slow-parts', 'busyKeysCoolDownWithoutConflict'),
+  },
   'rounds-ignore-slow-disks': {
     rule: 'a round waits for a slow replica that it needs',
     edits: [

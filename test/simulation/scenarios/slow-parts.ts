@@ -38,6 +38,25 @@ export function busyKeyRecoversFromHiccup(): Promise<void> {
   return recoversFromHiccup((cluster) => cluster.put('ap-1', 'key', 'value', STRONG));
 }
 
+/** One conflict sends a region's transactions to the meeting node. When that is forgotten, some of them are still under way there. */
+export function busyKeysCoolDownWithoutConflict(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { time } = cluster;
+    const transfer = async (node: string): Promise<number> => {
+      const atMs = time.nowMs;
+      await transact(cluster, node, [add('a', 1), add('b', 1)]);
+      return time.nowMs - atMs;
+    };
+    cluster.crash('us-1');
+    await Promise.allSettled(['eu-1', 'ap-1'].map(transfer));
+    const times: Promise<number>[] = [];
+    while (times.push(transfer('ap-1').catch(() => Number.POSITIVE_INFINITY)) < 400) await time.sleep(50);
+    const slowestMs = Math.max(...(await Promise.all(times)).slice(60));
+    ok(slowestMs < 1_200, `a transaction has taken ${slowestMs} ms`);
+  };
+  return inBank(play, {}, withDemoDelays);
+}
+
 /** A slow replica is only passed over while there is a better one. */
 export function slowReplicaCompletesMajority(): Promise<void> {
   return inBank(async (cluster) => {

@@ -23,6 +23,11 @@ export class Trial {
     this.#connect = connect;
   }
 
+  /** Whether an echo was missing at the last look. */
+  get isWaiting(): boolean {
+    return this.#waitedLooks > 0;
+  }
+
   look(): void {
     const connection = this.#connection;
     if (connection?.isClosed) this.#fail();

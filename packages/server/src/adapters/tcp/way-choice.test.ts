@@ -61,6 +61,7 @@ describe('the way to a peer', () => {
 
   it.each([
     [1, 2],
+    [1.5, 1.5],
     [2, 1],
     [2, 2],
     [3, 5],
@@ -69,6 +70,10 @@ describe('the way to a peer', () => {
     const moves = movesIf((way, second) => way !== 'direct' || second % (down + up) >= down);
     expect(moves.at(-1)?.way).toBe('first');
     expect(moves.at(-1)?.second).toBeLessThan(40);
+  });
+
+  it('leaves a link that flaps quickly within ten seconds', () => {
+    expect(movesIf((way, second) => way !== 'direct' || second % 3 >= 1.5)[0]?.second).toBeLessThan(8);
   });
 
   it.each([1, 2, 3, 10])('stays as it is if the peer pauses for %i s again and again', (pause) => {

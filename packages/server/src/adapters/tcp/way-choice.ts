@@ -3,9 +3,7 @@ import type { PeerLink } from './peer-link.ts';
 import type { Trial } from './trial.ts';
 
 /** A connection that answers nothing for so many looks puts its way in doubt. */
-const STUCK_LOOKS = 3;
-/** So does one that answers nothing for so many looks again and again, as on a link that flaps quickly. */
-const GAP_LOOKS = 2;
+const STUCK_LOOKS = 2;
 /** The doubt lasts for so many looks after the last reason for it. Two connections that break within that time are a reason too. */
 const DOUBT_LOOKS = 20;
 /** A relay takes over once it has delivered in so many looks in which the present way has not. A slow peer is slow on both. */
@@ -40,7 +38,6 @@ export class WayChoice {
   #bulkStuckLooks = 0;
   #doubtUntil = 0;
   #brokeAt = Number.NEGATIVE_INFINITY;
-  #gapAt = Number.NEGATIVE_INFINITY;
   #returnedAt = Number.NEGATIVE_INFINITY;
   #stableLooks = STABLE_LOOKS.min;
   #relaysTried = 0;
@@ -103,10 +100,7 @@ export class WayChoice {
     this.#bulkStuckLooks = bulk && bulk.echoes === this.#echoes ? this.#bulkStuckLooks + 1 : 0;
     this.#echoes = bulk?.echoes;
     bulk?.askForEcho();
-    const stuckLooks = Math.max(mainStuckLooks, this.#bulkStuckLooks);
-    const isGapAgain = stuckLooks === GAP_LOOKS && this.#looks - this.#gapAt < DOUBT_LOOKS;
-    if (stuckLooks === GAP_LOOKS) this.#gapAt = this.#looks;
-    if (stuckLooks >= STUCK_LOOKS || isGapAgain) this.#doubtUntil = this.#looks + DOUBT_LOOKS;
+    if (Math.max(mainStuckLooks, this.#bulkStuckLooks) >= STUCK_LOOKS) this.#doubtUntil = this.#looks + DOUBT_LOOKS;
   }
 
   #runTrials(ways: readonly Via[]): void {
@@ -123,7 +117,7 @@ export class WayChoice {
   #isAhead(relayed: Trial | undefined, present: Trial | undefined): boolean {
     if (relayed?.failures) this.#relaysTried += 1;
     if (!relayed?.goodLooks) this.#lead = 0;
-    else if (present?.goodLooks === 0) this.#lead += 1;
+    else if (present?.goodLooks === 0 || (present?.isWaiting && !relayed.isWaiting)) this.#lead += 1;
     return this.#lead >= LEAD_LOOKS;
   }
 }

@@ -1,3 +1,4 @@
+import type { NodeName } from '@meridian/core/base/ids';
 import { Grading } from './grade.ts';
 
 /** An answer that is this late has met a lost packet or a starved process. The queue of a full link is shorter. */
@@ -7,12 +8,13 @@ const ROUND_TRIPS_KEPT = 12;
 
 /** Grades the way to a peer and back: by late answers to pings, by outages, and by bulk data that stands still. */
 export class LinkWatch {
-  readonly grading = new Grading(LATE_MS);
+  grading = new Grading(LATE_MS);
   readonly #isFar: boolean;
   #roundTripsMs: number[] = [];
   #lateMs = 0;
   #wasWorking = false;
   #isNewConnection = false;
+  #via: NodeName | null = null;
 
   constructor(isFar: boolean) {
     this.#isFar = isFar;
@@ -31,6 +33,14 @@ export class LinkWatch {
   /** Forgets what has happened since the last tick, as for a peer that has announced its stop. */
   excuse(): void {
     [this.#wasWorking, this.#lateMs] = [false, 0];
+  }
+
+  /** A way that the transport has just tried and chosen does not inherit the strikes of the former one. */
+  onWay(via: NodeName | null): void {
+    if (via === this.#via) return;
+    this.#via = via;
+    this.grading = new Grading(LATE_MS);
+    this.excuse();
   }
 
   onRoundTrip(ms: number): void {

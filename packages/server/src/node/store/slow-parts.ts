@@ -20,6 +20,7 @@ export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | '
   for (const peer of all) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
     if (peer.isLeaving || !isHeeded) peer.link.excuse();
+    if (peer.isUp) peer.link.onWay(links.troubleOf(peer.node).via);
     peer.link.onTick(isWorking, isHeeded && isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
   }
   const othersMs = peers

@@ -136,7 +136,8 @@ export class HotKeys {
   /** Two meeting nodes compete, which is worse than one that is a little slow. So this leaves out most of what only this node sees. */
   #gradeOf(peer: Peer): Grade {
     const { peers } = this.#context;
-    const isOnlyUnheard = peers.own.links !== WELL && peer.isUp && peer.isServing && peers.isQuiet(peer);
+    const isUnheard = peer.isUp ? peers.isQuiet(peer) : this.#isRecent(peer.lastMessageAtMs);
+    const isOnlyUnheard = peers.own.links !== WELL && peer.isServing && isUnheard;
     const grade = peers.gradeOf(peer);
     return isOnlyUnheard || grade === SLOW ? worse(peer.told.disk, peer.told.links) : grade;
   }

@@ -18,7 +18,7 @@ import type { NamespaceCall } from './parts.ts';
 
 /** How many transactions may wait for their keys at one node. */
 export const TRANSACTIONS_WAITING_MAX = 2_000;
-const TOGETHER_MAX = 32;
+const TOGETHER_MAX = 128;
 
 export interface Queued {
   readonly transaction: Transaction;

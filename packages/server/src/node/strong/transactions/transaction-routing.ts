@@ -16,6 +16,7 @@ import type { Peer } from '../../cluster/peer.ts';
 import { forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { noReplicaHere, outcomeUnknown } from '../../runtime/errors.ts';
+import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import { type Turns, type ValuesAfter, waitMsOf } from '../busy-keys/turns.ts';
@@ -33,6 +34,8 @@ import { type Answered, type Queued, TransactionQueue } from './transaction-queu
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
 
+const RECONNECT_MS = 100;
+
 /**
  * Chooses the node that runs a transaction. If one of the keys is hot, that is the meeting node. Otherwise it is this node, unless this
  * node's store holds none of the keys, in which case the transaction is forwarded to a replica.
@@ -46,6 +49,8 @@ export class TransactionRouting {
   readonly #hotKeys: HotKeys;
   readonly #turns: Turns;
   readonly #queue: TransactionQueue;
+  /** For each hot key, the latest transaction that is under way at another node. */
+  readonly #forwarded = new Map<RecordKey, Transaction>();
 
   constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys, turns: Turns) {
     this.#turns = turns;
@@ -155,14 +160,28 @@ export class TransactionRouting {
    */
   async #atMeeting(transaction: Transaction, call: NamespaceCall): Promise<Routed | undefined> {
     const peer = this.#hotKeys.meetingPeer(call.namespace);
+    // Only this node has lost the meeting node. Running the transaction anywhere else would disturb those of all others.
+    if (peer && !peer.isUp && call.deadline.leftMs > RECONNECT_MS) {
+      await sleep(this.#context.clock, RECONNECT_MS);
+      return this.#atMeeting(transaction, call);
+    }
+    const keys = this.#hotOf(transaction, call).map((key) => recordKey(call.namespace, key));
     try {
-      return peer && (await this.#at(peer, transaction, call));
+      if (!peer) return undefined;
+      for (const key of keys) {
+        // A key stays hot while its transactions overlap. Otherwise the first one that runs here would compete with the last ones there.
+        if (this.#forwarded.has(key)) this.#hotKeys.onTold(key, false);
+        this.#forwarded.set(key, transaction);
+      }
+      return await this.#at(peer, transaction, call);
     } catch (error) {
       if (error instanceof MeridianError && NOTHING_DONE.has(error.code))
         return this.#hotKeys.meetingPeer(call.namespace) === peer ? undefined : this.#atMeeting(transaction, call);
       if (!(error instanceof CallFailed)) throw error;
       if (!error.wasSent || isReadOnly(transaction)) return undefined;
       throw outcomeUnknown(`The transaction was forwarded to ${peer?.region}, which did not answer in time.`, {});
+    } finally {
+      for (const key of keys) if (this.#forwarded.get(key) === transaction) this.#forwarded.delete(key);
     }
   }
 
