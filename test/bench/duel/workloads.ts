@@ -107,6 +107,12 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   'quorum-get': { nodes: 3, waves: 8, ...gets(QUORUM) },
   'quorum-put': { nodes: 3, waves: 4, ...puts('', KEYS, QUORUM) },
+  'strong-get': {
+    nodes: 3,
+    waves: 8,
+    fill: { waves: Math.ceil(ACCOUNTS / CONNECTIONS), ...puts(STRONG, ACCOUNTS) },
+    request: (index) => http('GET', `${STRONG}/kv/${keyOf(index, ACCOUNTS)}`),
+  },
   'strong-put-alone': { waves: 6, ...puts(STRONG, ACCOUNTS) },
   'strong-put': { nodes: 3, waves: 4, ...puts(STRONG, ACCOUNTS) },
   'strong-first-put': { nodes: 3, waves: 4, ...puts(STRONG, Number.MAX_SAFE_INTEGER) },

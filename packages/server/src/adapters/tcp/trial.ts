@@ -18,6 +18,7 @@ export class Trial {
   goodLooks = 0;
   /** How many of its connections have failed, or could not be made. */
   failures = 0;
+  hasDelivered = false;
 
   constructor(connect: (onEnd: (connection?: PeerConnection) => void) => void) {
     this.#connect = connect;
@@ -33,6 +34,7 @@ export class Trial {
     if (connection?.isClosed) this.#fail();
     else if (connection?.echoes === this.#asked) {
       this.goodLooks += this.goodLooks === 0 ? 1 : 1 + this.#waitedLooks;
+      this.hasDelivered = true;
       this.#ask(connection);
     } else if (connection) {
       if (++this.#waitedLooks >= ECHO_LOOKS.late) this.goodLooks = 0;

@@ -72,8 +72,10 @@ describe('the way to a peer', () => {
     expect(moves.at(-1)?.second).toBeLessThan(40);
   });
 
-  it('leaves a link that flaps quickly within ten seconds', () => {
-    expect(movesIf((way, second) => way !== 'direct' || second % 3 >= 1.5)[0]?.second).toBeLessThan(8);
+  it('leaves a link that flaps quickly within ten seconds, and for good', () => {
+    const moves = movesIf((way, second) => way !== 'direct' || second % 3 >= 1);
+    expect(moves.map(({ way }) => way)).toEqual(['first']);
+    expect(moves[0]?.second).toBeLessThan(10);
   });
 
   it.each([1, 2, 3, 10])('stays as it is if the peer pauses for %i s again and again', (pause) => {

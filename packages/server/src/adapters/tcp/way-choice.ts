@@ -8,7 +8,7 @@ const STUCK_LOOKS = 2;
 const DOUBT_LOOKS = 20;
 /** A relay takes over once it has delivered in so many looks in which the present way has not. A slow peer is slow on both. */
 const LEAD_LOOKS = 4;
-/** For how many looks the direct link must deliver before traffic returns. It grows each time that the link fails again soon. */
+/** For how many looks the direct link must deliver before traffic returns. It grows each time that the link has worked in between. */
 const STABLE_LOOKS = { min: 4, factor: 4, max: 64 };
 const SOON_LOOKS = 60;
 /** A bulk connection that is stuck for so many looks is replaced as soon as its way delivers. */
@@ -89,8 +89,9 @@ export class WayChoice {
     if (!link || link.via === this.#via) return;
     const { min, factor, max } = STABLE_LOOKS;
     if (!link.via) this.#returnedAt = this.#looks;
-    else if (!this.#via)
-      this.#stableLooks = this.#looks - this.#returnedAt < SOON_LOOKS ? Math.min(max, factor * this.#stableLooks) : min;
+    else if (!this.#via && this.#looks - this.#returnedAt < SOON_LOOKS)
+      this.#stableLooks = Math.min(max, factor * this.#stableLooks);
+    else if (!this.#via) this.#stableLooks = this.#trials.get(undefined)?.hasDelivered ? factor * min : min;
     this.#via = link.via;
     this.#doubtUntil = 0;
   }
