@@ -5,6 +5,7 @@ import { MalformedBytes } from '../base/bytes.ts';
 import type { RecordKey } from '../base/ids.ts';
 import {
   decodeRegister,
+  hasCompressedInRegister,
   intendedInRegister,
   isRegisterBytes,
   registerDeadFromMs,
@@ -90,10 +91,11 @@ export function transactedLengthOf(bytes: Uint8Array): number | undefined {
 }
 
 /**
- * Returns the values of a row that may be compressed. A record that certainly has none is not decoded, and gives an empty list.
+ * Returns the values of a row that may be compressed. A row that certainly has none is not decoded, and gives an empty list.
  */
 function valuesIn(bytes: Uint8Array): readonly Pick<Sibling, 'body' | 'contentType'>[] {
   if (isRegisterBytes(bytes)) {
+    if (!hasCompressedInRegister(bytes)) return [];
     const { accepted, committed } = decodeRegister(bytes);
     return [...new Set([accepted, committed])].flatMap((proposal) => proposal?.value ?? []);
   }

@@ -11,6 +11,7 @@ import {
   hasIntentNext,
   hasTracesNext,
   isAbsentNext,
+  isCompressedNext,
   isLastingNext,
   isTransactedNext,
   readEncodedValue,
@@ -80,6 +81,17 @@ export function wasInTransaction(bytes: Uint8Array): boolean {
   return reader !== undefined && isTransactedNext(reader);
 }
 
+/** Whether the last accepted or the last chosen value is compressed. Decodes neither. @throws MalformedBytes */
+export function hasCompressedInRegister(bytes: Uint8Array): boolean {
+  const reader = readerOfAccepted(bytes);
+  if (!reader) return false;
+  if (isCompressedNext(reader)) return true;
+  if (bytes[1] !== ACCEPTED_ABOVE_COMMITTED && bytes[1] !== HEARSAY_ABOVE_COMMITTED) return false;
+  skipValue(reader);
+  skipBallot(reader);
+  return isCompressedNext(reader);
+}
+
 /** Joins into `seen` the session token that is stored with the register's last accepted value. @throws MalformedBytes */
 export function addRegisterSession(seen: Map<StoreId, Sequence>, bytes: Uint8Array): void {
   const reader = readerOfAccepted(bytes);
@@ -91,12 +103,16 @@ function readerOfAccepted(bytes: Uint8Array): ByteReader | undefined {
   const reader = new ByteReader(bytes);
   const kind = readKind(reader);
   if (kind === NOTHING_ACCEPTED || kind === NOTHING_ACCEPTED_BUT_MISSED) return undefined;
-  // Skip the promised ballot and the accepted one. Neither is the zero ballot here, so each has a round and a proposer.
-  for (let ballots = 2; ballots > 0; ballots--) {
-    reader.varint();
-    reader.passText();
-  }
+  // The promised ballot comes before the accepted one.
+  skipBallot(reader);
+  skipBallot(reader);
   return reader;
+}
+
+/** Only for a ballot other than the zero ballot, which has no proposer. */
+function skipBallot(reader: ByteReader): void {
+  reader.varint();
+  reader.passText();
 }
 
 /** @throws RangeError if `decodeRegister` would refuse the state, so that no unreadable bytes get to a disk */

@@ -342,6 +342,14 @@ export function isTransactedNext(reader: ByteReader): boolean {
   return (reader.uint8() & FLAG_TRANSACTED) !== 0;
 }
 
+/** Whether the next value is compressed. Reads only its first byte. @throws MalformedBytes */
+export function isCompressedNext(reader: ByteReader): boolean {
+  const from = reader.at;
+  const flags = reader.uint8();
+  reader.rewind(from);
+  return (flags & FLAG_COMPRESSED) !== 0;
+}
+
 /** Whether the next value is one that never expires. Reads only its first byte. @throws MalformedBytes */
 export function isLastingNext(reader: ByteReader): boolean {
   return (reader.uint8() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;

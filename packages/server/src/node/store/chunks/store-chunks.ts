@@ -8,6 +8,7 @@ import type { Hashes } from '../../../ports/hash.ts';
 import type { Commit, RowChange, Store } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog.ts';
 import { type Growth, growthBy } from '../growth.ts';
+import { AdjustingBudget } from './adjusting-budget.ts';
 import { type CountParts, NamespaceChunks } from './namespace-chunks.ts';
 import {
   forgetChunks,
@@ -19,8 +20,6 @@ import {
 } from './saved-chunks.ts';
 import { type SavedSize, savedSizes, saveSizes } from './saved-sizes.ts';
 
-/** Commits may spend so much time on adjusting digests in each period. A store with more writes is cheaper to read again. */
-const ADJUSTING = { forMs: 200, periodMs: 10_000 };
 /** A namespace with fewer chunks is not saved, because checking the replicas of all its partitions usually costs more than a scan. */
 const SAVED_CHUNKS_MIN = 4;
 
@@ -69,7 +68,7 @@ export class StoreChunks {
   #haveKeysMoved = false;
   /** The chunks from before the start, until their namespaces are first used. */
   readonly #saved: Map<NamespaceId, SavedNamespace>;
-  #adjusting = { leftMs: 0, untilMs: Number.NEGATIVE_INFINITY };
+  readonly #budget = new AdjustingBudget();
 
   constructor({ store, catalog, clock, clusterClock, hashes, chunkKeys, onDamaged }: StoreChunksOptions) {
     this.#store = store;
@@ -98,9 +97,7 @@ export class StoreChunks {
   readonly #onRowChanges = (changes: readonly RowChange[]): void => {
     const { clock } = this.#parts;
     const nowMs = clock.monotonicMs();
-    if (nowMs >= this.#adjusting.untilMs)
-      this.#adjusting = { leftMs: ADJUSTING.forMs, untilMs: nowMs + ADJUSTING.periodMs };
-    const hasTime = this.#adjusting.leftMs > 0;
+    const hasTime = this.#budget.take(changes.length, nowMs);
     for (const change of changes) {
       const id = namespaceIdOf(change.key);
       const chunks = this.#namespaces.get(id)?.chunks ?? (this.#saved.has(id) ? this.of(id) : undefined);
@@ -108,7 +105,7 @@ export class StoreChunks {
       const growth = growthBy(change.key, change.replaced?.record, change.record, this.#catalog, this.#parts.wallMs());
       if (growth) this.onGrowth(growth);
     }
-    if (hasTime) this.#adjusting.leftMs -= clock.monotonicMs() - nowMs;
+    if (hasTime) this.#budget.spend(clock.monotonicMs() - nowMs);
   };
 
   /**
