@@ -10,7 +10,7 @@ import { DamagedRead, isCorruption } from './damage/damaged-file.ts';
 import type { HeldTables, TableSizes } from './damage/table-watch.ts';
 import { cutTornFileList } from './file-list.ts';
 import type { KeyRange } from './garbage.ts';
-import { BYTES_READ, type Cursor, LevelHandle, type Range } from './level-handle.ts';
+import { type Cursor, LevelHandle, type Range } from './level-handle.ts';
 import { SerialQueue } from './serial-queue.ts';
 import { syncDirectories } from './store-directory.ts';
 import {
@@ -54,6 +54,7 @@ const OPEN_FILES_MAX = 16_000;
 /** A cursor fetches at most this many rows from LevelDB at a time. */
 const ROWS_READ = 512;
 const KEYS_READ = 2_048;
+const LOOKUP_BYTES = 1024 * 1024;
 /** `rowsAfter` yields to the event loop after looking up this many rows, which takes about 1 ms. */
 const LOOKUPS_AT_ONCE = 128;
 
@@ -224,7 +225,7 @@ export class Database {
 
   /** Has a thread of the pool read the blocks of these rows, so that `read` finds them in memory. It is `read` that reports any damage. */
   async prefetch(keys: readonly RecordKey[]): Promise<void> {
-    await this.#level.getMany(keys.map((key) => KIND.record + key)).catch(() => undefined);
+    await Promise.all(keys.map((key) => this.#tables.prefetch(KIND.record + key)));
   }
 
   /** Whether `read` shows all batches that were written. */
@@ -591,7 +592,7 @@ function* readAtOnce(entries: readonly IndexEntry[], keysMax: number): Generator
   for (const entry of entries) {
     some.push(entry);
     sum += entry.bytes;
-    if (sum < BYTES_READ && some.length < keysMax) continue;
+    if (sum < LOOKUP_BYTES && some.length < keysMax) continue;
     yield some;
     some = [];
     sum = 0;

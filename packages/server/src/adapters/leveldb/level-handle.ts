@@ -26,8 +26,8 @@ export interface LevelBatch {
   drop(): Promise<void>;
 }
 
-/** A cursor fetches about this many bytes from LevelDB at a time. */
-export const BYTES_READ = 1024 * 1024;
+/** A cursor fetches about this many bytes from LevelDB at a time. Other requests wait while they are converted and verified. */
+const BYTES_READ = 128 * 1024;
 
 /**
  * The only code that calls LevelDB. Version 1.20 returns old values and removed rows if a compaction has kept two versions of a key for a

@@ -1,3 +1,5 @@
+import { CacheAdmission } from '../cache-admission.ts';
+
 /** The cached blocks of one table, by their number. */
 export type CachedBlocks = Map<number, Buffer>;
 
@@ -15,6 +17,9 @@ interface Entry {
  */
 export class BlockCache {
   readonly #ring: Buffer;
+  /** For blocks that are not kept. */
+  readonly #passing = Buffer.allocUnsafeSlow(64 * 1024);
+  readonly #admission = new CacheAdmission();
   #end = 0;
   #oldest: Entry | undefined;
   #newest: Entry | undefined;
@@ -23,10 +28,12 @@ export class BlockCache {
     this.#ring = Buffer.allocUnsafeSlow(bytes);
   }
 
-  /** Returns room for a block, which the caller must fill at once. `blocks` has it until it is overwritten. A huge block is not kept. */
+  /** Returns room for a block, which the caller must fill at once. If it is kept, `blocks` has it until it is overwritten. */
   add(blocks: CachedBlocks, number: number, bytes: number): Buffer {
     const size = this.#ring.length;
     if (bytes > size / 16) return Buffer.allocUnsafeSlow(bytes);
+    if (this.#end > size && bytes <= this.#passing.length && !this.#admission.admits())
+      return this.#passing.subarray(0, bytes);
     const left = size - (this.#end % size);
     const start = this.#end + (bytes > left ? left : 0);
     this.#end = start + bytes;

@@ -1,4 +1,5 @@
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync, read, readSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ByteReader } from '../damage/byte-reader.ts';
 import { DamagedRead } from '../damage/damaged-file.ts';
@@ -28,6 +29,8 @@ export interface TableFiles {
 
 /** Blocks of usual size are read into this buffer. */
 const scratch = Buffer.allocUnsafeSlow(64 * 1024);
+/** Threads of the pool read into this one, and nobody looks at it. */
+const discarded = Buffer.allocUnsafeSlow(scratch.length);
 
 /**
  * Reads one SSTable synchronously, and verifies each block when it comes from the file. The index and the filters stay in memory from their
@@ -81,6 +84,23 @@ export class TableReader {
     if (usesFilters && !mayHold(this.#loadedFilters, place.at, key)) return undefined;
     const block = this.#load(place, (bytes) => this.#files.cache.add(this.#blocks, number, bytes));
     return valueIn(block, key);
+  }
+
+  /** Has a thread of the pool read what `find` would, so that the system has it in memory. Returns no promise if `find` would read nothing. */
+  prefetch(key: Buffer, usesFilters: boolean): Promise<void> | undefined {
+    const number = this.blockOf(key);
+    if (this.#blocks.has(number)) return undefined;
+    const place = this.#placeOf(number);
+    return usesFilters && !mayHold(this.#loadedFilters, place.at, key) ? undefined : this.#readInPool(place);
+  }
+
+  async #readInPool({ at, bytes }: Place): Promise<void> {
+    const length = Math.min(bytes + TRAILER_BYTES, this.bytes);
+    const into = length > discarded.length ? Buffer.allocUnsafeSlow(length) : discarded;
+    const held = this.#files.descriptorOf(this.number);
+    if (held !== undefined) return new Promise((resolve) => read(held, into, 0, length, at, () => resolve()));
+    await using file = await open(join(this.#files.folder, tableName(this.number)), 'r');
+    await file.read(into, 0, length, at);
   }
 
   /** Verifies a block as it is in the file now, and returns its size. */

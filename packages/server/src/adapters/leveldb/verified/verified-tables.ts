@@ -97,6 +97,15 @@ export class VerifiedTables {
     return undefined;
   }
 
+  /**
+   * Brings the blocks that `find` needs for a key into the system's memory, without holding up the event loop. A lookup through LevelDB
+   * would do that too, but LevelDB counts lookups as a reason to compact. Never rejects: it is `find` that reports any failure.
+   */
+  async prefetch(key: string): Promise<void> {
+    const [bytes, runs] = [Buffer.from(key), this.#runs];
+    await Promise.allSettled(runs.map(async (run) => run[tableFrom(run, bytes)]?.prefetch(bytes, run !== runs.at(-1))));
+  }
+
   /** Whether damage in a replaced table could have reached the keys from `first` to `last` without being noticed yet. */
   #mayHaveSpread(table: TableReader, first: Buffer, last: Buffer): boolean {
     if (this.#files.descriptorOf(table.number) === undefined) return false;

@@ -73,8 +73,9 @@ type Dependencies = Pick<
  * yields only a few items.
  */
 const ROWS_GROWTH = 4;
-/** Applying this many bytes of changes to their objects takes a few milliseconds. */
+/** Applying this many bytes of changes to their objects takes a few milliseconds. An item itself counts as `ITEM_BYTES` of them. */
 const CHANGE_BYTES_AT_ONCE = 64 * 1024;
+const ITEM_BYTES = 1024;
 const ROWS_MAX = 4_096;
 /**
  * The most rows per page if a listing reads only this node's embedded store. Larger pages would save no round trips there, and would only
@@ -319,12 +320,12 @@ export class Listing implements ListingService {
         if (add(progress, key, item)) break;
       }
     } else {
-      // This loop pauses only after many changes, because an `await` for each item would cost more than the rest of the work.
+      // This loop pauses only now and then, because an `await` for each item would cost more than the rest of the work.
       let changeBytes = 0;
       for (const [key, item] of this.#items.merged(progress, rows)) {
         taken += 1;
         if (add(progress, key, item)) break;
-        changeBytes += item.changeBytes;
+        changeBytes += ITEM_BYTES + item.changeBytes;
         if (changeBytes < CHANGE_BYTES_AT_ONCE) continue;
         changeBytes = 0;
         await yieldToOthers(this.#context.clock);

@@ -9,7 +9,7 @@ import { yieldToOthers } from '../../runtime/timing.ts';
 import { above } from '../pages.ts';
 
 /** The limits of one page of rows. They are small enough that hashing a page blocks the event loop for only a millisecond or two. */
-const PAGE = { rowsMax: 512, bytesMax: 512 * 1024 };
+const PAGE = { rowsMax: 512, bytesMax: 96 * 1024 };
 
 export interface CountParts {
   readonly store: Store;
