@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { HTTP_LIMITS } from '../http/limits.ts';
+import { LISTENING_SOCKETS } from './listening-sockets.ts';
 import { RequestQueue } from './request-queue.ts';
 
 /** About what a small write and its refusal take, and to read a request. */
@@ -126,7 +127,7 @@ describe('a node whose requests each cause much work later on', () => {
   const WORK_MS = 5;
   const ACCEPT_MS = 0.05;
 
-  /** Clients send at a fixed rate, and open a connection whenever none is free. Each turn accepts one, as libuv does. */
+  /** Clients send at a fixed rate, and open a connection whenever none is free. Each turn accepts one for each socket. */
   function run(forMs: number, perSecond: number) {
     let [nowMs, dueAtMs, free, begun, answered, longestBacklogMs] = [0, 0, 0, 0, 0, 0];
     const backlog: number[] = [];
@@ -153,7 +154,7 @@ describe('a node whose requests each cause much work later on', () => {
           read();
         }
       }
-      if (backlog.length > 0) {
+      for (let socket = 0; socket < LISTENING_SOCKETS && backlog.length > 0; socket++) {
         longestBacklogMs = Math.max(longestBacklogMs, nowMs - backlog.shift()!);
         nowMs += ACCEPT_MS;
         queue.onConnection();
@@ -169,17 +170,6 @@ describe('a node whose requests each cause much work later on', () => {
     expect(longestBacklogMs).toBeLessThan(1_000);
     expect(answered).toBeGreaterThan((0.7 * 10_000) / WORK_MS);
   });
-});
-
-it('handles the first request of a new connection at once, however late it comes', () => {
-  let nowMs = 0;
-  const ends: (() => void)[] = [];
-  const actions = { handle: () => {}, refuse: () => {}, finishTurn: () => {} };
-  const queue = new RequestQueue(HTTP_LIMITS.queueMsMax, { now: () => nowMs }, (end) => ends.push(end), actions);
-  queue.onConnection();
-  for (const end of ends.splice(0)) end();
-  nowMs += 50;
-  expect(queue.hasTime()).toBe(true);
 });
 
 describe('a node refuses nothing', () => {

@@ -5,15 +5,8 @@ import { MeridianError } from '@meridian/core/base/errors';
  * other nodes. Without this limit, a turn would handle the requests of all connections.
  */
 const TURN_MS = 2;
-/** The same for a turn that has accepted a connection. Each turn accepts only one, and more may wait. */
+/** The same for a turn that has accepted a connection. Each turn accepts only a few, and more may wait. */
 const CONNECTION_TURN_MS = 0.25;
-/**
- * If so many turns in a row have accepted a connection, more probably wait in the kernel, where nobody can refuse their requests. Requests
- * then wait until all are accepted, because the work that follows from a request, such as the messages of a transaction, makes turns long.
- */
-const BACKLOG_TURNS = 3;
-/** They wait for at most `waitMs` in each `everyMs`, because some clients open a connection for each request. */
-const ACCEPTING = { waitMs: 100, everyMs: 300 };
 /** The share of a turn for which it also answers refused requests. The accepted ones wait for this. */
 const REFUSE_SHARE = 0.25;
 /** How long all requests must have waited too long before some are refused. Programs send thousands at once, and then none. */
@@ -52,11 +45,7 @@ export class RequestQueue<Request> {
   readonly #refused: Request[] = [];
   #isInTurn = false;
   #turnMs = TURN_MS;
-  /** How many turns in a row have accepted a connection. */
-  #connectionTurns = 0;
-  #acceptingSinceMs = Number.NEGATIVE_INFINITY;
-  /** When the turn got its first request. It has none yet if it was begun only to count connections. */
-  #startedAtMs: number | undefined;
+  #startedAtMs = 0;
   /** Since when requests wait longer than `waitMsMax`. */
   #lateSinceMs: number | undefined;
   #isShort = false;
@@ -82,8 +71,7 @@ export class RequestQueue<Request> {
   hasTime(): boolean {
     const nowMs = this.#clock.now();
     if (!this.#isInTurn) this.#startTurn(nowMs);
-    this.#startedAtMs ??= nowMs;
-    return this.#waiting.length === 0 && nowMs - this.#startedAtMs < this.#turnMs && !this.#isAccepting(nowMs);
+    return this.#waiting.length === 0 && nowMs - this.#startedAtMs < this.#turnMs;
   }
 
   /** Whether the next request must be refused. */
@@ -102,44 +90,34 @@ export class RequestQueue<Request> {
 
   /** Must be called for each new connection. */
   onConnection(): void {
-    const nowMs = this.#clock.now();
-    if (!this.#isInTurn) this.#startTurn(nowMs);
     this.#turnMs = CONNECTION_TURN_MS;
-    if (++this.#connectionTurns >= BACKLOG_TURNS && nowMs - this.#acceptingSinceMs >= ACCEPTING.everyMs)
-      this.#acceptingSinceMs = nowMs;
-  }
-
-  #isAccepting(nowMs: number): boolean {
-    return this.#connectionTurns >= BACKLOG_TURNS && nowMs - this.#acceptingSinceMs < ACCEPTING.waitMs;
-  }
-
-  get #hasWork(): boolean {
-    return this.#waiting.length + this.#refused.length > 0;
   }
 
   #startTurn(nowMs: number): void {
     this.#isInTurn = true;
-    this.#startedAtMs = this.#hasWork ? nowMs : undefined;
+    this.#startedAtMs = nowMs;
     this.#idleMs += nowMs - this.#endedAtMs;
     if (this.#isShort && nowMs - this.#checkedAtMs >= CHECK_MS) this.#checkIdle(nowMs);
     this.#atEndOfTurn(this.#endTurn);
   }
 
   readonly #endTurn = (): void => {
-    const nowMs = this.#clock.now();
+    let nowMs = this.#clock.now();
     this.#watch(nowMs);
     const turnMs = this.#turnMs;
-    const hasAccepted = turnMs === CONNECTION_TURN_MS;
     this.#turnMs = TURN_MS;
-    if (!hasAccepted) this.#connectionTurns = 0;
     // The rest of the turn went into work that earlier requests have caused.
-    const tookMs = Math.max(turnMs, nowMs - (this.#startedAtMs ?? nowMs));
-    if (!this.#isAccepting(nowMs)) this.#handleFor(turnMs);
+    const tookMs = Math.max(turnMs, nowMs - this.#startedAtMs);
+    const untilMs = nowMs + turnMs;
+    for (let next = this.#waiting.shift(); next; next = nowMs < untilMs ? this.#waiting.shift() : undefined) {
+      this.#actions.handle(next.request);
+      nowMs = this.#clock.now();
+    }
     if (this.#refused.length > 0) this.#refuseFor(tookMs * REFUSE_SHARE);
     this.#actions.finishTurn();
     this.#isInTurn = false;
     this.#endedAtMs = this.#clock.now();
-    if (this.#hasWork || hasAccepted) this.#startTurn(this.#endedAtMs);
+    if (this.#waiting.length + this.#refused.length > 0) this.#startTurn(this.#endedAtMs);
   };
 
   #checkIdle(nowMs: number): void {
@@ -162,12 +140,6 @@ export class RequestQueue<Request> {
     this.#checkedAtMs = nowMs;
     this.#idleMs = 0;
     this.#refused.push(...this.#waiting.splice(WAITING_MAX).map(({ request }) => request));
-  }
-
-  #handleFor(ms: number): void {
-    const untilMs = this.#clock.now() + ms;
-    for (let next = this.#waiting.shift(); next; next = this.#clock.now() < untilMs ? this.#waiting.shift() : undefined)
-      this.#actions.handle(next.request);
   }
 
   #refuseFor(ms: number): void {

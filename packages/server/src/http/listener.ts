@@ -1,6 +1,7 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { MeridianError } from '@meridian/core/base/errors';
+import { CLIENT_SOCKETS } from '../admission/listening-sockets.ts';
 import { takeTls } from '../admission/tls-connections.ts';
 import { answerClientError, answerConnect, answerWithoutTls } from './client-errors.ts';
 import { closeUnlessAnswered, closeWhenSent } from './connection/closing.ts';
@@ -17,8 +18,6 @@ import { refuse } from './response/send.ts';
 
 /** How often Node checks for requests that take too long to arrive. */
 const CHECK_INTERVAL_MS = 500;
-/** How long a connection may be silent before the system checks whether the client still exists. */
-const PROBE_MS = 60_000;
 
 /**
  * Creates the server that listens for requests, checks limits, refuses requests while the node stops, and passes all others to
@@ -55,10 +54,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
       connectionsCheckingInterval: CHECK_INTERVAL_MS,
       keepAliveTimeout: limits.idleTimeoutMs,
       requireHostHeader: false,
-      noDelay: true,
-      // Firewalls drop connections that are silent for some minutes, and clients may disappear without closing theirs.
-      keepAlive: true,
-      keepAliveInitialDelay: PROBE_MS,
+      ...CLIENT_SOCKETS,
     },
     listener,
   );

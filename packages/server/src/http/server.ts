@@ -1,11 +1,11 @@
-import { once } from 'node:events';
 import type { IncomingMessage, Server } from 'node:http';
-import { type AddressInfo, Server as NetServer } from 'node:net';
+import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import { addressBlock } from '@meridian/core/cluster/access/address-block';
 import fastify from 'fastify';
 import { ConnectionLimits } from '../admission/connection-limits.ts';
+import { ListeningSockets } from '../admission/listening-sockets.ts';
 import { Pauses } from '../admission/pauses.ts';
 import type { TlsHandshakes } from '../admission/tls-connections.ts';
 import type { RequestLimits } from '../node/service/request-limits.ts';
@@ -70,12 +70,14 @@ export class HttpServer {
   /** Public for tests that send requests without a socket. */
   readonly app: App;
   readonly #http: HttpContext;
+  readonly #sockets: ListeningSockets;
   /** Set when the server stops listening. Resolves when no connection is left. */
   #closed: Promise<unknown> | undefined;
 
   constructor(app: App, http: HttpContext) {
     this.app = app;
     this.#http = http;
+    this.#sockets = new ListeningSockets(app.server);
   }
 
   /** How many requests were refused because the node had too many. */
@@ -84,9 +86,8 @@ export class HttpServer {
   }
 
   /** Starts to listen. Port 0 chooses a free port. @throws Node's error if the address cannot be used */
-  async listen(host: string, port: number): Promise<AddressInfo> {
-    await this.app.listen({ host, port });
-    return this.app.server.address() as AddressInfo;
+  listen(host: string, port: number): Promise<AddressInfo> {
+    return this.#sockets.open(host, port, (options) => this.app.listen(options));
   }
 
   /**
@@ -126,12 +127,9 @@ export class HttpServer {
     this.#http.pauses.close();
   }
 
-  /** Node's `close` for HTTP closes idle connections at once, and a request that is just being sent would get no answer. */
   #stopListening(): void {
-    const { server } = this.app;
-    if (!server.listening) return;
-    this.#closed = once(server, 'close');
-    NetServer.prototype.close.call(server);
+    if (!this.app.server.listening) return;
+    this.#closed = this.#sockets.close();
     this.#http.tls?.closeUnfinished();
   }
 }

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { ConnectionLimits } from '../admission/connection-limits.ts';
+import { CLIENT_SOCKETS, ListeningSockets } from '../admission/listening-sockets.ts';
 import { Pauses } from '../admission/pauses.ts';
 import { RequestQueue } from '../admission/request-queue.ts';
 import { TURN_WRITTEN_BYTES } from '../admission/time-slices.ts';
@@ -28,8 +29,6 @@ export interface RespServerOptions
 const WATCH_MS = 250;
 /** The time that a load balancer gets to notice that the node is cut off. Before that, it would send clients back here. */
 const CUT_OFF_MS = 6_000;
-/** How long a connection may be silent before the system checks whether the client still exists. */
-const PROBE_MS = 60_000;
 /** No client gives up within a shorter pause of this process. */
 const PAUSE_MS_MIN = 250;
 /** Room for the key and the options beside a value of the largest size. */
@@ -39,6 +38,7 @@ const BESIDE_VALUE_BYTES = 64 * 1024;
 export class RespServer implements Turns {
   readonly door: Door;
   readonly #server: Server;
+  readonly #sockets: ListeningSockets;
   readonly #tls: RespServerOptions['tls'];
   readonly #connections = new Set<Connection>();
   readonly #limits: ConnectionLimits;
@@ -82,8 +82,8 @@ export class RespServer implements Turns {
       refuse: (connection) => connection.work(true),
       finishTurn: this.#flush,
     });
-    const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: PROBE_MS };
-    this.#server = createServer(options, (socket) => this.#accept(socket));
+    this.#server = createServer(CLIENT_SOCKETS, (socket) => this.#accept(socket));
+    this.#sockets = new ListeningSockets(this.#server);
     if (tls) takeTls(this.#server, tls, refuseWithoutTls);
   }
 
@@ -93,16 +93,15 @@ export class RespServer implements Turns {
 
   /** Port 0 chooses a free port. @throws Node's error if the address cannot be used */
   async listen(host: string, port: number): Promise<AddressInfo> {
-    await once(this.#server.listen(port, host), 'listening');
+    const address = await this.#sockets.open(host, port, (options) => once(this.#server.listen(options), 'listening'));
     this.#server.on('error', (err) => this.door.log.warn({ err }, 'cannot accept a connection of a Redis client'));
-    const address = this.#server.address() as AddressInfo;
     this.door.statistics.port = address.port;
     return address;
   }
 
   /** Refuses new connections, answers the commands that have begun, and closes. After `graceMs` it waits no longer. */
   async stop(graceMs: number): Promise<void> {
-    const closed = new Promise((resolve) => this.#server.close(resolve));
+    const closed = this.#sockets.close();
     this.#tls?.closeUnfinished();
     for (const connection of this.#connections) connection.end();
     const late = setTimeout(() => {
