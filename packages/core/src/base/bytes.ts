@@ -272,7 +272,7 @@ function isPrintable(code: number): boolean {
  * A cache of strings that were read before, so that equal bytes return the same string without building it again. It pays because every
  * record has store ids and content types, and there are few different ones. A new string evicts the one with the same hash slot.
  */
-const INTERNED = new Array<{ readonly bytes: Uint8Array; readonly text: string } | undefined>(512);
+const INTERNED = Array.from({ length: 512 }, () => ({ codes: [] as number[], text: '' }));
 
 /** How many bytes of a text are hashed to find its slot. They are the last ones, because similar ids begin alike. */
 const HASHED_BYTES = 8;
@@ -281,20 +281,20 @@ function internText(bytes: Uint8Array, from: number, length: number): string {
   let hash = length;
   for (let at = Math.max(0, length - HASHED_BYTES); at < length; at++)
     hash = (Math.imul(hash, 31) + (bytes[from + at] as number)) | 0;
-  const slot = hash & 511;
-  const known = INTERNED[slot];
-  if (known && known.bytes.length === length) {
+  const known = INTERNED[hash & 511] as (typeof INTERNED)[number];
+  const { codes } = known;
+  if (codes.length === length) {
     let at = 0;
-    while (at < length && known.bytes[at] === bytes[from + at]) at++;
+    while (at < length && codes[at] === bytes[from + at]) at++;
     if (at === length) return known.text;
   }
   for (let at = 0; at < length; at++) {
     if (!isPrintable(bytes[from + at] as number))
       throw new MalformedBytes('a text has characters other than printable ASCII');
   }
-  const own = bytes.slice(from, from + length);
+  for (let at = 0; at < length; at++) codes[at] = bytes[from + at] as number;
+  if (codes.length > length) codes.length = length;
   // One call is faster than adding characters one by one, which makes a chain of strings that must be joined later.
-  const text = String.fromCharCode.apply(null, own as unknown as number[]);
-  INTERNED[slot] = { bytes: own, text };
-  return text;
+  known.text = String.fromCharCode.apply(null, codes);
+  return known.text;
 }

@@ -47,3 +47,6 @@ export const GRADES_SINCE = 14;
 
 /** From this version on, a write can be refused because fields have changed since its read. */
 export const CHECKED_MERGES_SINCE = 14;
+
+/** From this version on, a key takes any number of writes with idempotency keys. */
+export const OVERFLOW_SINCE = 14;

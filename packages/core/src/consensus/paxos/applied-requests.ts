@@ -12,8 +12,8 @@ export const REQUEST_KEEP_MS = 60 * 60 * 1000;
 /** The clock error that is allowed for. Idempotency keys are kept this much longer than `REQUEST_KEEP_MS`. */
 const REQUEST_CLOCK_MARGIN_MS = 60 * 60 * 1000;
 /**
- * The most idempotency keys that one register remembers, at about 60 bytes each. Further changes that carry an idempotency key are
- * refused, because forgetting an idempotency key early could let its request be applied twice.
+ * The most idempotency keys that one register remembers, at about 60 bytes each. Further ones get records of their own
+ * (`overflowed-requests.ts`), because forgetting an idempotency key early could let its request be applied twice.
  */
 export const REQUESTS_MAX = 1000;
 export const REQUEST_ID_LENGTH_MAX = 32;

@@ -10,9 +10,10 @@ import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
 import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value.ts';
 import type { Mutation } from '../../record/mutation.ts';
 import { unlessBlank } from '../transactions/traces.ts';
-import { appliedUnderKey, keptRequests, mayBeSame, REQUESTS_MAX, versionBefore } from './applied-requests.ts';
+import { appliedUnderKey, keptRequests, mayBeSame, versionBefore } from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
 import type { Floor } from './floor.ts';
+import { hasOverflowed, isFull } from './overflowed-requests.ts';
 import { type AppliedRequest, isAbsent, type RegisterValue } from './register.ts';
 import { type RegisterPast, restoredBase, withRestored } from './restored-requests.ts';
 
@@ -92,6 +93,7 @@ export type VerdictKind =
   | 'repeated'
   /** Another request was applied with the same idempotency key. */
   | 'key-reused'
+  /** Only a transaction can apply this request: see `overflowed-requests.ts`. */
   | 'too-many-requests'
   | EditRefusal;
 
@@ -158,13 +160,14 @@ export function applyChange(
     return { verdict: foundVerdict('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
   const live = isAbsent(current) || setting.isExpired ? null : current;
+  if (idempotencyId !== null && hasOverflowed(current, setting.agreedMs))
+    return withoutChange('too-many-requests', current, live, setting);
   const refused = refusal(current, live, request);
   if (refused) return withoutChange(refused, current, live, setting);
   const next = nextValue(live, request, setting);
   if (typeof next === 'string') return withoutChange(next, current, live, setting);
   const kept = keptRequests(current, setting.proposer, setting.ownId, setting.agreedMs);
-  if (idempotencyId !== null && kept.filter(({ hasIdempotencyKey }) => hasIdempotencyKey).length >= REQUESTS_MAX)
-    return withoutChange('too-many-requests', current, live, setting);
+  if (idempotencyId !== null && isFull(kept)) return withoutChange('too-many-requests', current, live, setting);
   const { past, versionBase = 0 } = request;
   if (!past) return changed(current, request, next, setting, kept, live !== null);
   const all = withRestored(kept, past, setting.wallMs);

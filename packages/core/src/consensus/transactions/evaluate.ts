@@ -5,9 +5,11 @@ import { invariant } from '../../base/invariant.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import { plainBytesOf } from '../../record/codec/compressed-value.ts';
 import { decodeResults, encodeResults } from '../codec/transaction-codec.ts';
+import { appliedUnderKey } from '../paxos/applied-requests.ts';
 import { proposerStoreOf } from '../paxos/ballot.ts';
 import { applyChange, type ChangeSetting, conditionRefusal } from '../paxos/change.ts';
 import { NO_FLOOR } from '../paxos/floor.ts';
+import { versionBaseBesideMark, withMark } from '../paxos/overflowed-requests.ts';
 import { isAbsent, type RegisterValue } from '../paxos/register.ts';
 import { unlessBlank, withTraces } from './traces.ts';
 import {
@@ -76,7 +78,7 @@ function applySteps(
   written: Map<string, RegisterValue>,
   setting: Setting,
 ): TransactionOutcome {
-  const { steps, session } = transaction;
+  const { steps, session, overflowingIds } = transaction;
   const changeSetting = { ...setting, isExpired: false, agreedMs: null, floor: NO_FLOOR };
   const results: StepResult[] = [];
   let valueBytes = namedKeys(transaction).reduce((sum, key) => sum + plainBytesOf(valueOfKey(key)), 0);
@@ -84,18 +86,21 @@ function applySteps(
   for (const [at, { key, action, condition }] of steps.entries()) {
     const current = valueOfKey(key);
     const existed = !isAbsent(current);
+    if (overflowingIds && appliedUnderKey(current, overflowingIds)) return { kind: 'listed' };
     if (typeof action === 'string') {
       const reason = conditionRefusal(current, existed ? current : null, condition);
       if (reason) return { kind: 'failed', at, reason, result: resultOf(current, existed) };
       if (action === 'get') answerBytes += plainBytesOf(current);
       results.push(resultOf(current, existed, undefined, action === 'get'));
     } else {
-      const request = { mutation: action, condition, session, idempotencyId: null, versionBase: setting.versionBase };
+      const versionBase = overflowingIds ? versionBaseBesideMark(current, setting.versionBase) : setting.versionBase;
+      const request = { mutation: action, condition, session, idempotencyId: null, versionBase };
       const { verdict, value } = applyChange(current, request, changeSetting);
       const result = resultOf(value, existed, verdict.counter);
       if (verdict.kind === 'changed') {
-        written.set(key, value as RegisterValue);
-        valueBytes += plainBytesOf(value as RegisterValue);
+        const next = value as RegisterValue;
+        written.set(key, overflowingIds ? withMark(next, setting.wallMs) : next);
+        valueBytes += plainBytesOf(next);
       } else if (verdict.kind !== 'unchanged') return { kind: 'failed', at, reason: verdict.kind, result };
       results.push(result);
     }

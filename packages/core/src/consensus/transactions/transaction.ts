@@ -29,6 +29,8 @@ export interface Transaction {
   readonly session: VersionVector;
   /** Set if the client has sent an idempotency key. A transaction that only reads leaves no idempotency record. */
   readonly idempotencyRecord: IdempotencyRecordPlace | undefined;
+  /** Set if this stands for a change of a single key, whose register may list it under one of these ids (`overflowed-requests.ts`). */
+  readonly overflowingIds?: readonly string[] | undefined;
   /** Set for a read that is followed by a commit of the same keys. */
   readonly isForUpdate: boolean;
   /** The keys that the client has no right to change. The transaction neither gets a turn on them nor stands in line for one. */
@@ -49,8 +51,9 @@ export type TransactionOutcome =
   | { readonly kind: 'applied' | 'repeated'; readonly results: readonly StepResult[] }
   /** The step with the index `at` was refused. `result` describes the key as that step found it. */
   | { readonly kind: 'failed'; readonly at: number; readonly reason: VerdictKind; readonly result: StepResult }
-  /** `too-large` means that the old and new values exceed the size limit, and `reads-too-large` that the values in the answer do. */
-  | { readonly kind: 'key-reused' | 'no-repeat' | 'too-large' | 'reads-too-large' };
+  /** `too-large` means that the old and new values exceed the size limit, and `reads-too-large` that the values in the answer do.
+   * `listed` means that the register lists one of the `overflowingIds`. */
+  | { readonly kind: 'key-reused' | 'no-repeat' | 'listed' | 'too-large' | 'reads-too-large' };
 
 export function isReadOnly({ steps }: Pick<Transaction, 'steps'>): boolean {
   return steps.every(({ action }) => typeof action === 'string');

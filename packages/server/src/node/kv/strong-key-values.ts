@@ -41,6 +41,7 @@ import {
 } from '../strong/registers/conditions.ts';
 import type { RegisterRequests } from '../strong/registers/register-requests.ts';
 import type { RelaxedAnswer, RelaxedReads } from '../strong/registers/relaxed-reads.ts';
+import type { OverflowingChanges } from '../strong/transactions/overflowing-changes.ts';
 import { headOf } from './answer-heads.ts';
 import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
@@ -78,12 +79,20 @@ const KEPT_BESIDE_BYTES_MAX = 256;
 export class StrongKeyValues {
   readonly #context: Dependencies;
   readonly #requests: RegisterRequests;
+  readonly #changes: OverflowingChanges;
   readonly #relaxed: RelaxedReads;
   readonly #tokens: Tokens;
 
-  constructor(context: Dependencies, requests: RegisterRequests, relaxed: RelaxedReads, tokens: Tokens) {
+  constructor(
+    context: Dependencies,
+    requests: RegisterRequests,
+    changes: OverflowingChanges,
+    relaxed: RelaxedReads,
+    tokens: Tokens,
+  ) {
     this.#context = context;
     this.#requests = requests;
+    this.#changes = changes;
     this.#relaxed = relaxed;
     this.#tokens = tokens;
   }
@@ -186,7 +195,7 @@ export class StrongKeyValues {
       otherIds: ids?.otherIds,
       past,
     };
-    const { verdict, served } = await this.#requests.change(key, proposed, request);
+    const { verdict, served } = await this.#changes.change(key, proposed, request);
     if (verdict.kind === 'key-reused')
       throw new MeridianError(
         'IDEMPOTENCY_KEY_REUSED',
@@ -196,7 +205,7 @@ export class StrongKeyValues {
     if (verdict.kind === 'too-many-requests')
       throw new MeridianError(
         'RATE_LIMITED',
-        'This key was changed under too many idempotency keys within the last hour. Nothing was written. Try again later.',
+        'This key has no room for more idempotency keys this hour: its value is too large, or "meridian upgrade finish" has not run. Nothing was written.',
         { key: plainKeyOf(key) },
       );
     if (refusal && verdict.kind !== 'repeated') throw refusal;

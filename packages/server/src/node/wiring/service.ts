@@ -37,6 +37,7 @@ import type { NodeContext } from '../store/context.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import { WriteProbe } from '../store/write-probe.ts';
 import { leaseHolders } from '../strong/registers/leases/lease-holders.ts';
+import { OverflowingChanges } from '../strong/transactions/overflowing-changes.ts';
 import { Watches } from '../watch/watches.ts';
 import type { LayoutParts } from './layout.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -69,7 +70,8 @@ export function connectService(
   { backups, storeComparison, removedKeys, removal }: UpkeepParts,
 ) {
   const tokens = new Tokens(context.seal, new ShortStoreIds(context));
-  const strong = new StrongKeyValues(context, registerRequests, relaxedReads, tokens);
+  const changes = new OverflowingChanges(context, registerRequests, transactionRouting);
+  const strong = new StrongKeyValues(context, registerRequests, changes, relaxedReads, tokens);
   const catalogWatch = new CatalogWatch(context, namespaces);
   const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
   const turns = new KeyTurns(context);

@@ -32,6 +32,6 @@ export function connectTransactions(
     statusNotices,
     intentResolver,
     traceSweep,
-    transactionRouting: new TransactionRouting(context, coordinator, hotKeys, turns),
+    transactionRouting: new TransactionRouting(context, coordinator, hotKeys, turns, intentResolver.window),
   };
 }

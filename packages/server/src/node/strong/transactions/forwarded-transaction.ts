@@ -9,7 +9,7 @@ import type {
 } from '@meridian/core/consensus/transactions/transaction';
 import { TRANSACT, type TransactCall, type TransactResult } from '@meridian/core/protocol/calls';
 import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edit-entries';
-import { EXTRA, type Extras, extraOf, sentReadOnlyKeys } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, type Extras, extraOf, otherRequestIds, sentReadOnlyKeys } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { checkCompressed } from '@meridian/core/record/codec/compressed-value';
@@ -44,7 +44,8 @@ export function transactCall(
   return [TRANSACT, namespace, sent, vectorEntries(session), place, isForUpdate, isOnlyRepeat, hotKeys];
 }
 
-export function transactExtras({ readOnlyKeys }: Transaction): Extras {
+export function transactExtras({ readOnlyKeys, overflowingIds }: Transaction): Extras {
+  if (overflowingIds) return [[EXTRA.otherIds, overflowingIds]];
   return readOnlyKeys ? [[EXTRA.readOnlyKeys, readOnlyKeys]] : [];
 }
 
@@ -65,7 +66,16 @@ export function transactionIn(
   });
   const idempotencyRecord = place ? { key: place[0], id: place[1] } : undefined;
   const readOnlyKeys = extraOf(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
-  return { steps, session: vectorOf(session), idempotencyRecord, isForUpdate, readOnlyKeys, isOnlyRepeat };
+  const overflowingIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
+  return {
+    steps,
+    session: vectorOf(session),
+    idempotencyRecord,
+    overflowingIds,
+    isForUpdate,
+    readOnlyKeys,
+    isOnlyRepeat,
+  };
 }
 
 function changeIn([value, edit]: SentChange): Mutation {

@@ -13,12 +13,15 @@ import { givenUp } from '../../runtime/errors.ts';
 import { CHANGE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
 import { hasWaitedTooLong, type InQueue } from '../../runtime/waiting.ts';
 import { GaveWay } from '../registers/proposing/operation-run.ts';
+import type { AttemptWindow } from './attempt-window.ts';
 import { type Ended, tooLate } from './coordinator.ts';
 import type { NamespaceCall } from './parts.ts';
 
 /** How many transactions may wait for their keys at one node. */
 export const TRANSACTIONS_WAITING_MAX = 2_000;
 const TOGETHER_MAX = 128;
+/** While the window of attempts is full, further transactions are refused once so many wait, and the first of them has for so long. */
+const OVERLOAD = { waiting: 128, ms: 1_000 };
 
 export interface Queued {
   readonly transaction: Transaction;
@@ -55,21 +58,27 @@ interface Group {
 export class TransactionQueue {
   readonly #clock: Clock;
   readonly #run: Run;
+  readonly #window: AttemptWindow;
   readonly #busy = new Set<RecordKey>();
   #waiting: Job[] = [];
   #bytes = 0;
   #isDue = false;
+  #wasWindowFull = false;
+  /** Whether an attempt has ended since the last start. */
+  #hasEnded = false;
 
-  constructor(clock: Clock, run: Run) {
+  constructor(clock: Clock, window: AttemptWindow, run: Run) {
     this.#clock = clock;
     this.#run = run;
+    this.#window = window;
+    window.onRoom = () => this.#wasWindowFull && this.#startSoon();
   }
 
   /** @throws RATE_LIMITED, and what `run` throws */
   async add(queued: Queued): Promise<Answered | undefined> {
     const { transaction, call } = queued;
     const bytes = transaction.steps.reduce((sum, step) => sum + bytesOfStep(step), 0);
-    if (this.#waiting.length >= TRANSACTIONS_WAITING_MAX || this.#bytes + bytes > CHANGE_BYTES_PENDING_MAX)
+    if (this.#isFull || this.#bytes + bytes > CHANGE_BYTES_PENDING_MAX)
       throw new MeridianError(
         'RATE_LIMITED',
         'Too many transactions wait at this node. Nothing was written. Try again later.',
@@ -93,26 +102,35 @@ export class TransactionQueue {
     }
   }
 
+  get #isFull(): boolean {
+    const [first] = this.#waiting;
+    if (!first || this.#waiting.length < OVERLOAD.waiting) return false;
+    const isOverloaded = this.#wasWindowFull && first.hadMs - first.deadline.leftMs >= OVERLOAD.ms;
+    return isOverloaded || this.#waiting.length >= TRANSACTIONS_WAITING_MAX;
+  }
+
   #startSoon(): void {
     if (!this.#isDue) this.#clock.soon(() => this.#start());
     this.#isDue = true;
   }
 
   #start(): void {
-    this.#isDue = false;
+    if (this.#hasEnded) this.#shed();
+    [this.#isDue, this.#hasEnded] = [false, false];
     const blocked = new Set<RecordKey>();
     const groupOf = new Map<RecordKey, Group>();
+    let { room } = this.#window;
     this.#waiting = this.#waiting.filter((job) => {
+      if (room <= 0) return this.#keepWaiting(job);
       const [group = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, another] = new Set(
         job.keys.flatMap((key) => groupOf.get(key) ?? []),
       );
       if (another || job.keys.some((key) => this.#busy.has(key) || blocked.has(key)) || !fits(job, group)) {
         for (const key of job.keys) blocked.add(key);
-        job.cancelTimer ??= this.#clock.timer(job.call.deadline.leftMs, () => this.#giveUp(job));
-        return true;
+        return this.#keepWaiting(job);
       }
       job.cancelTimer?.();
-      group.jobs.push(job);
+      if (group.jobs.push(job) === 1) room -= 1;
       group.bytes += job.bytes;
       for (const key of job.keys) {
         group.keys.add(key);
@@ -121,6 +139,12 @@ export class TransactionQueue {
       return false;
     });
     for (const group of new Set(groupOf.values())) void this.#work(group);
+    this.#wasWindowFull = room <= 0;
+  }
+
+  #keepWaiting(job: Job): true {
+    job.cancelTimer ??= this.#clock.timer(job.call.deadline.leftMs, () => this.#giveUp(job));
+    return true;
   }
 
   #shed(): void {
@@ -151,6 +175,7 @@ export class TransactionQueue {
 
   async #work({ jobs, keys }: Group): Promise<void> {
     for (const key of keys) this.#busy.add(key);
+    this.#window.onBegin();
     const first = jobs.reduce((one, other) => (other.call.deadline.atMs < one.call.deadline.atMs ? other : one));
     try {
       const ended = await this.#run(jobs, { ...first.call, hasGivenUp: () => jobs.some(isGivenUp) });
@@ -161,7 +186,8 @@ export class TransactionQueue {
       else for (const job of jobs) job.outcome.reject(error);
     }
     for (const key of keys) this.#busy.delete(key);
-    this.#shed();
+    this.#window.onEnd();
+    this.#hasEnded = true;
     this.#startSoon();
   }
 }

@@ -20,6 +20,7 @@ import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import { type Turns, type ValuesAfter, waitMsOf } from '../busy-keys/turns.ts';
+import type { AttemptWindow } from './attempt-window.ts';
 import type { Coordinator, Ended } from './coordinator.ts';
 import {
   outcomeIn,
@@ -52,12 +53,12 @@ export class TransactionRouting {
   /** For each hot key, the latest transaction that is under way at another node. */
   readonly #forwarded = new Map<RecordKey, Transaction>();
 
-  constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys, turns: Turns) {
+  constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys, turns: Turns, window: AttemptWindow) {
     this.#turns = turns;
     this.#context = context;
     this.#coordinator = coordinator;
     this.#hotKeys = hotKeys;
-    this.#queue = new TransactionQueue(context.clock, (group, call) => this.#runGroup(group, call));
+    this.#queue = new TransactionQueue(context.clock, window, (group, call) => this.#runGroup(group, call));
   }
 
   /** @throws QUORUM_UNAVAILABLE, REPLICA_UNAVAILABLE or RATE_LIMITED if nothing was written, OUTCOME_UNKNOWN */

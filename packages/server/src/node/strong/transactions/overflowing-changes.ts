@@ -1,0 +1,83 @@
+import { BoundedMap } from '@meridian/core/base/bounded-map';
+import { namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import { IDEMPOTENCY_KEY_LENGTH } from '@meridian/core/consensus/paxos/applied-requests';
+import type { ChangeRequest, Verdict, VerdictKind } from '@meridian/core/consensus/paxos/change';
+import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import type { StepResult, Transaction } from '@meridian/core/consensus/transactions/transaction';
+import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
+import { OVERFLOW_SINCE } from '@meridian/core/protocol/protocol';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import type { RunningRequest } from '../../runtime/deadline.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { ChangeAnswer, RegisterRequests } from '../registers/register-requests.ts';
+import type { TransactionRouting } from './transaction-routing.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'self' | 'upgrade'>;
+
+const KEYS_MAX = 10_000;
+/** For this long after a key was found full, its changes do not try the register first. */
+const FULL_MS = 60_000;
+
+/** Changes single keys, by a transaction if the key has no room for another idempotency key (`consensus/paxos/overflowed-requests.ts`). */
+export class OverflowingChanges {
+  readonly #context: Dependencies;
+  readonly #requests: RegisterRequests;
+  readonly #routing: TransactionRouting;
+  readonly #fullAtMs = new BoundedMap<RecordKey, number>(KEYS_MAX);
+
+  constructor(context: Dependencies, requests: RegisterRequests, routing: TransactionRouting) {
+    this.#context = context;
+    this.#requests = requests;
+    this.#routing = routing;
+  }
+
+  change(key: RecordKey, proposed: ChangeRequest, request: RunningRequest): Promise<ChangeAnswer> {
+    const { idempotencyId } = proposed;
+    return idempotencyId === null || !this.#context.upgrade.isOn(OVERFLOW_SINCE)
+      ? this.#requests.change(key, proposed, request)
+      : this.#changeOnce(key, { ...proposed, idempotencyId }, request);
+  }
+
+  async #changeOnce(key: RecordKey, proposed: Idempotent, request: RunningRequest): Promise<ChangeAnswer> {
+    const nowMs = this.#context.clock.monotonicMs();
+    const isKnownFull = nowMs - (this.#fullAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < FULL_MS;
+    const first = isKnownFull ? undefined : await this.#requests.change(key, proposed, request);
+    if (first && first.verdict.kind !== 'too-many-requests') return first;
+    this.#fullAtMs.set(key, nowMs);
+    return (await this.#transact(key, proposed, request)) ?? this.#requests.change(key, proposed, request);
+  }
+
+  /** Returns `undefined` if the register has to answer: it lists this idempotency key itself, or its value is too large for a transaction. */
+  async #transact(key: RecordKey, proposed: Idempotent, request: RunningRequest): Promise<ChangeAnswer | undefined> {
+    const call = { namespace: namespaceIdOf(key), requestId: request.requestId, deadline: request.deadline };
+    const { outcome } = await this.#routing.run(this.#transactionOf(plainKeyOf(key), proposed), call);
+    const served = { ...this.#context.self.whoAmI(), asked: 1, answered: 1, hops: [], rounds: 0 };
+    if (outcome.kind === 'key-reused') return { verdict: verdictOf(outcome.kind, NO_RESULT), served };
+    if (outcome.kind === 'failed') return { verdict: verdictOf(outcome.reason, outcome.result), served };
+    if (!('results' in outcome)) return undefined;
+    const verdict = verdictOf(outcome.kind === 'applied' ? 'changed' : 'repeated', outcome.results[0] as StepResult);
+    return { verdict: { ...verdict, seen: EMPTY_VECTOR }, served };
+  }
+
+  #transactionOf(key: string, { mutation, condition, session, idempotencyId, otherIds = [] }: Idempotent): Transaction {
+    // No client can name such a record, because a header cannot hold this character.
+    const name = `\0${this.#context.hashes.text(key).toString(36)}/${idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH)}`;
+    return {
+      steps: [{ key, action: mutation, condition }],
+      session,
+      idempotencyRecord: { key: IDEMPOTENCY_RECORD_PREFIX + name, id: idempotencyId.slice(IDEMPOTENCY_KEY_LENGTH) },
+      overflowingIds: [idempotencyId, ...otherIds].slice(0, OTHER_IDS_MAX),
+      isForUpdate: false,
+      isOnlyRepeat: false,
+    };
+  }
+}
+
+type Idempotent = ChangeRequest & { readonly idempotencyId: string };
+
+const NO_RESULT: StepResult = { value: null, existed: false, counter: undefined };
+
+function verdictOf(kind: VerdictKind, { value, existed, counter }: StepResult): Verdict {
+  const { version = 0, timeMs = 0, expiresAtMs = null, writer = null, session = EMPTY_VECTOR } = value ?? {};
+  return { kind, version, timeMs, expiresAtMs, existed, writer, seen: session, counter };
+}
