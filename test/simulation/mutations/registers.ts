@@ -19,6 +19,28 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('registers+hot-key+usual-faults+plain'),
   },
+  'overflow-leaves-no-mark': {
+    rule: 'a register sends retries to the records of its further idempotency keys',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/paxos/overflowed-requests.ts',
+        find: 'return mark !== undefined && !isOutdated(mark, agreedMs);',
+        replacement: 'return false;',
+      },
+    ],
+    foundBy: scenario('many-idempotency-keys', 'conditionalRetryIsRecognized'),
+  },
+  'overflow-ignores-the-register': {
+    rule: 'a transaction in place of a write looks for its idempotency key in the register too',
+    edits: [
+      {
+        file: 'packages/core/src/consensus/transactions/evaluate.ts',
+        find: "if (overflowingIds && appliedUnderKey(current, overflowingIds)) return { kind: 'listed' };",
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('many-idempotency-keys', 'eachOrderCountsOnce'),
+  },
   'promise-not-stored': {
     rule: 'a replica stores a promise before it answers',
     edits: [

@@ -13,7 +13,7 @@ export class AdjustingBudget {
   /** Counts the changes of a commit, and returns whether there is time for them. */
   take(changes: number, nowMs: number): boolean {
     if (nowMs >= this.#untilMs) {
-      const isFlood = nowMs < this.#untilMs + PERIOD_MS && this.#changes > 2 * this.#affordable;
+      const isFlood = nowMs < this.#untilMs + PERIOD_MS && this.#changes > this.#affordable;
       [this.#leftMs, this.#untilMs, this.#changes] = [isFlood ? 0 : BUDGET_MS, nowMs + PERIOD_MS, 0];
     }
     this.#changes += changes;
