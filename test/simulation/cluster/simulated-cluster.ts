@@ -78,6 +78,8 @@ export class SimulatedCluster {
   /** For nodes that start later. */
   streamLimits = STREAM_LIMITS;
   linkLimits: Partial<LinkLimits> = {};
+  /** For nodes that start later. With one copy in each region, more requests are forwarded. */
+  keepsOldDefaults = true;
   /** For nodes that start later. */
   dropRetentionMs = DROP_RETENTION_MS;
   /** For nodes that start later. Often, so that records are removed while there are faults. */
@@ -248,6 +250,7 @@ export class SimulatedCluster {
       version: 'simulated',
       streamLimits: this.streamLimits,
       chunkKeys: CHUNK_KEYS,
+      keepsOldDefaults: this.keepsOldDefaults,
       dropRetentionMs: this.dropRetentionMs,
       removeEveryMs: this.removeEveryMs,
       compareEveryMs: this.compareEveryMs,

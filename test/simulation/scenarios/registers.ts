@@ -1,8 +1,8 @@
 // Keys of a strong namespace that one replica has missed or lost.
 
-import { deepStrictEqual } from 'node:assert';
+import { deepStrictEqual, ok } from 'node:assert';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
-import { onCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
+import { onCluster, optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
   createLocks,
@@ -104,4 +104,18 @@ export function missedWriteArrivesAfterRemovalOfAnotherKey(): Promise<void> {
     },
     removeSoon,
   );
+}
+
+/** A namespace is dropped, and made anew. */
+export function fencingTokensRiseInNamespaceMadeAnew(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    let highest = 0;
+    for (let round = 0; round < 3; round++) {
+      await createLocks(cluster);
+      const { version = 0 } = (await cluster.put('eu-1', 'lock', 'mine', LOCKS)).head;
+      ok(version > highest, `the token ${version} follows ${highest}`);
+      highest = version;
+      await cluster.node('us-1').service.drops.drop(LOCKS.in, optionsOf());
+    }
+  });
 }

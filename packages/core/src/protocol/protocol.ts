@@ -50,3 +50,6 @@ export const CHECKED_MERGES_SINCE = 14;
 
 /** From this version on, a key takes any number of writes with idempotency keys. */
 export const OVERFLOW_SINCE = 14;
+
+/** In a cluster that this version or a later one has made, the namespace `default` has three copies and heeds hash tags. */
+export const NEW_DEFAULTS_SINCE = 14;

@@ -5,7 +5,7 @@ import { plainBytesIn } from '@meridian/core/record/view/key-parts';
 import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { RemovedKeys } from '../gc/removed-keys.ts';
-import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import { defaultUnknown, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { ChangeService, ChangesAnswer } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
 import { asMeridianError, damagedRecord } from '../store/store-errors.ts';
@@ -47,6 +47,7 @@ export class ChangeFeed implements ChangeService {
    */
   async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesAnswer> {
     const { store, catalog } = this.#context;
+    if (catalog.isDefaultWithheld) throw defaultUnknown();
     if (namespaceName !== undefined && !catalog.get(namespaceName))
       throw namespaceNotFound(namespaceName, catalog.restorable());
     const from = since as Sequence;

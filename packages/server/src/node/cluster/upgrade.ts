@@ -164,6 +164,11 @@ export class Upgrade implements UpgradeService {
     );
   }
 
+  /** Whether no store that this node has heard of was made by a program before this version. */
+  mayBeMadeSince(version: number): boolean {
+    return this.#madeBy(this.#met()) >= version;
+  }
+
   /** The peers whose versions are known. They tell them with their first ping, a moment after they have connected. */
   #met(): readonly Peer[] {
     return [...this.#parts.peers.all()].filter(

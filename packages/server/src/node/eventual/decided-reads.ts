@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/base/ids';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { READ_STEP, type ReadStepCall, type ReadStepResult, readStepResult } from '@meridian/core/protocol/calls';
 import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { mergeRecords } from '@meridian/core/record/causality/merge';
@@ -87,12 +87,22 @@ export class DecidedReads {
     if (peer) calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], turn], readStepResult).catch(() => undefined);
   }
 
-  async onCall([, keys, turn]: ReadStepCall, requestId: string, deadline: Deadline): Promise<ReadStepResult> {
-    const { catalog, localStore } = this.#context;
+  async onCall(
+    from: NodeName,
+    [, keys, turn]: ReadStepCall,
+    requestId: string,
+    deadline: Deadline,
+  ): Promise<ReadStepResult> {
+    const { catalog, localStore, peers } = this.#context;
     if (turn !== null && keys.length === 0) this.#turns.end(turn);
     if (!keys.every((key) => catalog.isReplicaHere(key))) throw noReplicaHere();
     const { timeoutMs } = deadline;
     const request = { requestId, level: 'eventual', timeoutMs, deadline, turn: turn ?? undefined } as const;
+    if (turn !== null && keys.length > 0 && peers.sharingStore().some(({ node }) => node === from)) {
+      // That node reads the database itself.
+      await this.#turns.takeHere(turn, keys, request);
+      return [localStore.storeId, null, []];
+    }
     try {
       const found = await this.#here(keys, request, keys.length === 1 ? undefined : ensureStepBytes, true);
       const records = found.map(({ record }) => (record ? encodeRecord(record) : null));

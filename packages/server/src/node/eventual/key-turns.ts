@@ -1,17 +1,21 @@
-import type { RecordKey } from '@meridian/core/base/ids';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { READ_STEP, readStepResult } from '@meridian/core/protocol/calls';
 import type { CancelTimer } from '../../ports/clock.ts';
+import { WELL } from '../cluster/grade.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
 import { KeyLocks, tooManyWaiting } from '../runtime/key-locks.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'writesBlocked'>;
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers' | 'self' | 'writesBlocked'>;
 
 interface Turn {
   readonly unlock: () => void;
   readonly beganAtMs: number;
   readonly keys: readonly RecordKey[];
   cancelTimer: CancelTimer;
+  /** The other nodes of this store that were asked for the same turn. */
+  siblings?: readonly NodeName[];
 }
 
 /** A turn ends by itself this long after its last read, because its node may be gone. */
@@ -35,8 +39,30 @@ export class KeyTurns {
     this.#locks = new KeyLocks(context.clock);
   }
 
-  /** Waits for a turn, or prolongs it. @throws RATE_LIMITED */
-  take(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
+  /**
+   * Waits for a turn, or prolongs it. Each node of a shared store gives its own, in the order of their names, so that no two requests wait
+   * for each other. A node that does not answer soon is passed over. @throws RATE_LIMITED
+   */
+  async take(name: string, keys: readonly RecordKey[], request: RunningRequest): Promise<void> {
+    const { peers, self } = this.#context;
+    const siblings = peers.sharingStore().flatMap((peer) => (peers.gradeOf(peer) === WELL ? peer.node : []));
+    for (const node of [self.node, ...siblings].sort()) {
+      if (node === self.node) await this.takeHere(name, keys, request);
+      else await this.#ask(node, name, keys, Math.ceil(Math.min(TURN_MS / 2, request.deadline.leftMs / 4)));
+    }
+    const turn = this.#turns.get(name);
+    if (turn) turn.siblings = siblings;
+  }
+
+  /** Without keys, it ends the turn. */
+  #ask(node: NodeName, name: string, keys: readonly RecordKey[], timeoutMs: number): Promise<unknown> {
+    return this.#context.calls
+      .call(node, 'turn', timeoutMs, [READ_STEP, keys, name], readStepResult)
+      .catch(() => undefined);
+  }
+
+  /** The same at this node alone. */
+  takeHere(name: string, keys: readonly RecordKey[], { deadline }: RunningRequest): Promise<void> {
     const timer = (): CancelTimer => this.#context.clock.timer(TURN_MS, () => this.end(name));
     const known = this.#turns.get(name);
     // A client that only reads must not keep the writers out for ever.
@@ -63,6 +89,7 @@ export class KeyTurns {
     this.#turns.delete(name);
     turn?.cancelTimer();
     turn?.unlock();
+    for (const node of turn?.siblings ?? []) void this.#ask(node, name, [], TURN_MS);
   }
 
   /** Runs `store` when it is nobody else's turn on these keys. If it is the request's own, a success ends it. */

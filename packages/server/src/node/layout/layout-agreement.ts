@@ -9,6 +9,7 @@ import {
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { layoutFingerprint, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { Hashes } from '../../ports/hash.ts';
+import type { DefaultNamespace } from '../namespaces/default-namespace.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { begin } from '../runtime/deadline.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
@@ -50,14 +51,16 @@ export function fingerprintOf(regions: readonly PlacedRegion[], hashes: Hashes):
 export class LayoutAgreement {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters<LayoutDefinition>;
+  readonly #default: DefaultNamespace;
   #agreeing: Promise<unknown> | undefined;
   #triedAtMs = Number.NEGATIVE_INFINITY;
   #differsSinceMs: number | undefined;
   #isReported = false;
 
-  constructor(context: Dependencies, definitions: DefinitionRegisters<LayoutDefinition>) {
+  constructor(context: Dependencies, definitions: DefinitionRegisters<LayoutDefinition>, ofDefault: DefaultNamespace) {
     this.#context = context;
     this.#definitions = definitions;
+    this.#default = ofDefault;
   }
 
   /** Called every `PING_MS`. */
@@ -104,7 +107,8 @@ export class LayoutAgreement {
   }
 
   async #agree(options: RequestOptions): Promise<void> {
-    const { placement, log } = this.#context;
+    const { catalog, placement, log } = this.#context;
+    if (!catalog.layout.latest) await this.#default.settle(options);
     const agreed = await this.change(options, (found) =>
       // Propose nothing if the agreed layout, `found`, equals that of the cluster file, or was ever changed online (`running` is set).
       // After an online change, cluster files no longer define the layout. This read may be the first that this node hears of such a

@@ -56,3 +56,10 @@ export function notRestorable(name: string): MeridianError {
 function figuresOf(name: string): { readonly namespace: string } {
   return { namespace: name.slice(0, 64) };
 }
+
+export function defaultUnknown(): MeridianError {
+  return new MeridianError(
+    'QUORUM_UNAVAILABLE',
+    'This node has a new disk, and has not learned yet where the keys of "default" lie. Nothing was done. Start the other nodes, and try again.',
+  );
+}

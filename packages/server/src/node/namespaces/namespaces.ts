@@ -17,6 +17,7 @@ import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
+import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
@@ -32,14 +33,21 @@ export type MoveNamespace = (namespace: Namespace, placement: Placement, options
 export class Namespaces implements NamespaceService {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
+  readonly #default: DefaultNamespace;
   readonly #move: MoveNamespace;
   /** The running lookups of `learnOf`, by namespace name, so that concurrent requests for one unknown namespace share a lookup. */
   readonly #learning = new Map<string, Promise<void>>();
 
   /** `move` takes the keys of a namespace to the replicas of another placement. */
-  constructor(context: Dependencies, definitions: DefinitionRegisters, move: MoveNamespace) {
+  constructor(
+    context: Dependencies,
+    definitions: DefinitionRegisters,
+    ofDefault: DefaultNamespace,
+    move: MoveNamespace,
+  ) {
     this.#context = context;
     this.#definitions = definitions;
+    this.#default = ofDefault;
     this.#move = move;
   }
 
@@ -49,6 +57,7 @@ export class Namespaces implements NamespaceService {
 
   /** Reads the definition from a majority if this node does not know the name. @throws NAMESPACE_NOT_FOUND, QUORUM_UNAVAILABLE */
   async find(name: string, options: RequestOptions): Promise<Namespace> {
+    if (name === DEFAULT_NAMESPACE && this.#context.catalog.isDefaultWithheld) await this.#default.untilServed(options);
     const known = this.#context.catalog.get(name);
     if (known) return known;
     if (isNamespaceName(name)) {
@@ -99,6 +108,7 @@ export class Namespaces implements NamespaceService {
     checkQuota(change.quotaBytes);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
+    if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);
     const partitionBy = await this.#partitioningOfNew(name, change, options);
     if (change.placement !== undefined) await this.#movePlacement(name, change, options);
     let isNew = false;
@@ -106,20 +116,28 @@ export class Namespaces implements NamespaceService {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
       if (former && !former.isDropped) refuseMove(this.#context.catalog.placed(namespaceOf(name, former)), change);
-      const definition = changed(former, { ...change, partitionBy });
+      const definition = changed(former, {
+        ...change,
+        partitionBy,
+        placement: change.placement ?? this.#default.placement,
+      });
       if (isNew) ensureLasting(definition.placement, this.#context);
-      return isNew ? this.#aboveLostVersions(definition) : definition;
+      return isNew ? this.#aboveEarlierVersions(definition, former) : definition;
     });
     const { catalog } = this.#context;
     return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
   }
 
-  /** If definitions were ever lost, a namespace of this name may have been among them, and have given out versions that nobody remembers. */
-  #aboveLostVersions(definition: Definition): Definition {
+  /**
+   * Versions are fencing tokens, so they begin above those of a dropped namespace of this name. If definitions were ever lost, there may have
+   * been one that nobody remembers.
+   */
+  #aboveEarlierVersions(definition: Definition, former: Definition | undefined): Definition {
     const { losses, clusterClock } = this.#context;
     const marks = losses.known
       .filter(({ namespaces }) => namespaces.includes(CATALOG_NAMESPACE))
       .map(({ mark }) => mark);
+    if (former) marks.push(former.versionBase ?? 0);
     if (marks.length === 0 || definition.mode !== 'strong') return definition;
     const { versionBase } = withVersionsAbove(definition, Math.max(...marks), clusterClock.wallMs());
     return { ...definition, versionBase };

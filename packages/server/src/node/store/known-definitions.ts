@@ -72,6 +72,8 @@ export class KnownDefinitions {
   fingerprint = 0;
   /** `false` as long as no namespace has had a quota. */
   mayHaveQuotas = false;
+  /** Set while this node does not know which definition of the namespace `default` holds. `get` then finds none. */
+  isDefaultWithheld = false;
   #onPlacementChange: (namespace: Namespace) => void = () => {};
   #onDrop: (id: NamespaceId) => void = () => {};
   /** The layout that the nodes agreed on, and the retired stores. */
@@ -169,6 +171,12 @@ export class KnownDefinitions {
     }
     const definition = definitionIn(record);
     if (definition) this.#set(name, definition);
+    if (name === DEFAULT_NAMESPACE) this.isDefaultWithheld = false;
+  }
+
+  /** Whether consensus is known to have chosen a definition of this name. */
+  hasDefinitionOf(name: string): boolean {
+    return this.#versions.has(name);
   }
 
   #hashOf(name: string, version: number): number {
@@ -192,8 +200,11 @@ export class KnownDefinitions {
       past.push(namespaceIdFor(name, next));
     for (const id of past) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
     const now = this.#byName.get(name);
-    if (former && now && former.id === now.id && JSON.stringify(former.placement) !== JSON.stringify(now.placement))
-      this.#onPlacementChange(now);
+    if (former && now && former.id === now.id && !this.placesAlike(former, now)) this.#onPlacementChange(now);
+  }
+
+  protected placesAlike(one: Namespace, other: Namespace): boolean {
+    return JSON.stringify(one.placement) === JSON.stringify(other.placement);
   }
 
   #drop(id: NamespaceId): void {
@@ -203,7 +214,7 @@ export class KnownDefinitions {
   }
 
   get(name: string): Namespace | undefined {
-    return this.#byName.get(name);
+    return this.isDefaultWithheld && name === DEFAULT_NAMESPACE ? undefined : this.#byName.get(name);
   }
 
   all(): readonly Namespace[] {

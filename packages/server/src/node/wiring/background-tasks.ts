@@ -43,6 +43,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     // the transport.
     { onTick: () => upgrade.onTick() },
     ...(requestLimits ? [requestLimits] : []),
+    parts.defaultNamespace,
     parts.layoutAgreement,
     parts.returnedStore,
     parts.layoutNews,

@@ -13,6 +13,7 @@ import { rewriteMoved } from '../layout/rebalance/rewriting.ts';
 import { StoreSteps } from '../layout/rebalance/store-steps.ts';
 import { cancelIfStranding } from '../layout/rebalance/stranded-check.ts';
 import { ReturnedStore } from '../layout/returned-store.ts';
+import { DefaultNamespace } from '../namespaces/default-namespace.ts';
 import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { Namespaces } from '../namespaces/namespaces.ts';
 import { inBackground } from '../runtime/timing.ts';
@@ -28,14 +29,15 @@ const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
  */
 export function connectLayout(
   context: NodeContext,
-  { transport }: NodeOptions,
+  { transport, keepsOldDefaults }: NodeOptions,
   { identity, receiver, linkOwner }: Streams,
   { registers, acceptor, chosenFlags, absentRecords, grants, knownStores, unfinished }: RegisterParts,
 ) {
   const { bootstrap, log } = context;
   const definitions = new DefinitionRegisters(context, registers);
-  const namespaces = new Namespaces(context, definitions, (...move) => layoutRequests.move(...move));
-  const layoutAgreement = new LayoutAgreement(context, new DefinitionRegisters(context, registers));
+  const defaultNamespace = new DefaultNamespace(context, definitions, keepsOldDefaults);
+  const namespaces = new Namespaces(context, definitions, defaultNamespace, (...move) => layoutRequests.move(...move));
+  const layoutAgreement = new LayoutAgreement(context, new DefinitionRegisters(context, registers), defaultNamespace);
   const returnedStore = new ReturnedStore(context, {
     identity,
     agreement: layoutAgreement,
@@ -81,6 +83,7 @@ export function connectLayout(
   return {
     arrivals,
     definitions,
+    defaultNamespace,
     namespaces,
     layoutAgreement,
     returnedStore,

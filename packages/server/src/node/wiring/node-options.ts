@@ -48,6 +48,8 @@ export interface NodeOptions extends BackupOptions {
    * salvages it), and start a new node.
    */
   readonly onStoreDamaged: () => void;
+  /** Makes clusters and namespaces as release 0.5.0 did, with one copy in each region. The simulator plays old clusters with it. */
+  readonly keepsOldDefaults?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */
   readonly dropRetentionMs?: number;
   /** How often deleted and expired records are removed. Default: `REMOVE_EVERY_MS`. */

@@ -241,7 +241,7 @@ export class PeerCalls {
       case asked.WRITE_MANY:
         return recordWrites.onManyCall(request, call, deadline);
       case asked.READ_STEP:
-        return this.#targets.decidedReads.onCall(call, requestId, deadline);
+        return this.#targets.decidedReads.onCall(from, call, requestId, deadline);
       case asked.WRITE_STEP:
         return recordWrites.onStepCall(from, request, call, deadline);
       case asked.MERGE: {

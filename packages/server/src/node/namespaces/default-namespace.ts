@@ -1,0 +1,96 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { DEFAULT_DEFINITION, type Definition } from '@meridian/core/cluster/definitions/namespace-definition';
+import { defaultPlacement } from '@meridian/core/cluster/placement/default-placement';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { NEW_DEFAULTS_SINCE } from '@meridian/core/protocol/protocol';
+import { inBackground, isDoneWithin } from '../runtime/timing.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { DefinitionRegisters } from './definition-registers.ts';
+import { defaultUnknown } from './namespace-errors.ts';
+
+type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'log' | 'placement' | 'upgrade'>;
+
+const SETTLE: RequestOptions = { requestId: 'default', level: 'strong', timeoutMs: 5_000 };
+
+/**
+ * Gives the namespace `default` of a new cluster three copies and hash tags. Older clusters have no definition of it, and keep the built-in
+ * one. A node with an empty disk cannot tell the two apart by itself, so the nodes *settle* it by consensus.
+ *
+ * Invariants:
+ * - A new cluster settles before it first agrees on a layout. So a cluster with a layout and no such definition is an old one.
+ * - Where the two definitions would place keys differently, a node serves no request in `default` until it knows which one holds.
+ */
+export class DefaultNamespace {
+  readonly #context: Dependencies;
+  readonly #definitions: DefinitionRegisters;
+  readonly #isOn: boolean;
+  #settling: Promise<void> | undefined;
+
+  constructor(context: Dependencies, definitions: DefinitionRegisters, keepsOldDefaults = false) {
+    this.#context = context;
+    this.#definitions = definitions;
+    this.#isOn = !keepsOldDefaults;
+  }
+
+  /** For a new namespace that asks for none. */
+  get placement(): Placement {
+    const { catalog, placement } = this.#context;
+    return this.#isOn ? defaultPlacement(catalog.layout.latest?.running?.after ?? placement.layout.regions) : 'all';
+  }
+
+  get #isUnsettled(): boolean {
+    const { catalog, upgrade } = this.#context;
+    return this.#isOn && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && upgrade.mayBeMadeSince(NEW_DEFAULTS_SINCE);
+  }
+
+  start(): void {
+    const { catalog } = this.#context;
+    catalog.isDefaultWithheld = this.#isUnsettled && catalog.hasRegionOfSeveralStores;
+  }
+
+  onTick(): void {
+    const { bootstrap, catalog, log } = this.#context;
+    catalog.isDefaultWithheld &&= this.#isUnsettled;
+    if (this.#settling || !(catalog.isDefaultWithheld || !catalog.layout.latest)) return;
+    if (!this.#isUnsettled || !bootstrap.isBootstrapped()) return;
+    this.#settling = this.settle(SETTLE).finally(() => {
+      this.#settling = undefined;
+    });
+    // Without a majority, the next tick tries again.
+    inBackground(log, 'settling the namespace default', this.#settling.catch(unlessRefused));
+  }
+
+  /** @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN */
+  async settle(options: RequestOptions): Promise<void> {
+    if (!this.#isUnsettled) return;
+    const isNew = (await this.#definitions.refresh(LAYOUT_NAME, options)).version === 0;
+    await this.#definitions.change(DEFAULT_NAMESPACE, options, (found) => {
+      if (found || !this.#isUnsettled) return undefined;
+      return isNew ? this.#ofNewCluster() : DEFAULT_DEFINITION;
+    });
+  }
+
+  /** Where keys get other replicas, it is a new generation. The first one is empty, because no node has served it. */
+  #ofNewCluster(): Definition {
+    const generation = this.#context.catalog.hasRegionOfSeveralStores ? 2 : 1;
+    return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placement };
+  }
+
+  /** @throws QUORUM_UNAVAILABLE */
+  async untilServed({ timeoutMs }: RequestOptions): Promise<void> {
+    const { catalog, clock } = this.#context;
+    const isServed = (): boolean => {
+      this.onTick();
+      return !catalog.isDefaultWithheld;
+    };
+    if (isServed() || (await isDoneWithin(clock, timeoutMs, isServed))) return;
+    throw defaultUnknown();
+  }
+}
+
+function unlessRefused(error: unknown): void {
+  if (!(error instanceof MeridianError)) throw error;
+}

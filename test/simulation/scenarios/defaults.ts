@@ -1,0 +1,83 @@
+// What the namespace `default` is like in a new cluster and in an old one, whose nodes must never disagree about that.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+
+const NODES = ['us-1', 'us-2', 'us-3', 'us-4'];
+const KEYS = Array.from({ length: 24 }, (_none, at) => `{cart${at >> 1}}.${at}`);
+
+function withNewDefaults({ simulated }: TestCluster): void {
+  simulated.keepsOldDefaults = false;
+}
+
+async function ensureSettings(cluster: TestCluster, wanted: object, nodes = NODES): Promise<void> {
+  for (const node of nodes) {
+    const { placement, partitionBy } = await cluster.node(node).service.namespaces.find('default', optionsOf());
+    deepStrictEqual({ placement, partitionBy }, wanted, node);
+  }
+}
+
+async function ensureKeys(cluster: TestCluster, node: string, keys = KEYS): Promise<void> {
+  for (const key of keys)
+    deepStrictEqual(await cluster.get(node, key, { level: 'quorum' }), [key], `${key} at ${node}`);
+}
+
+/** Clients write from the first moment on, while the nodes start one by one. */
+export function newClusterKeepsThreeCopies(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    for (const node of NODES) cluster.wipe(node);
+    const writes: Promise<string[]>[] = [];
+    for (const node of NODES) {
+      await cluster.start(node);
+      for (const key of KEYS.map((one) => one + node)) {
+        writes.push(codeOf(cluster.put(node, key, key)).then((code) => (code === 'no error' ? [key] : [])));
+        await cluster.time.sleep(100);
+      }
+    }
+    const written = (await Promise.all(writes)).flat();
+    ok(written.length >= KEYS.length, 'the cluster has taken no writes');
+    await cluster.settle();
+    await ensureSettings(cluster, { placement: { us: 3 }, partitionBy: 'tag' });
+    await cluster.node('us-2').service.namespaces.put('names', { mode: 'strong' }, optionsOf());
+    deepStrictEqual((await cluster.node('us-1').service.namespaces.find('names', optionsOf())).placement, { us: 3 });
+    cluster.wipe('us-3');
+    await ensureKeys(cluster, 'us-1', written);
+    await cluster.start('us-3');
+    await ensureSettings(cluster, { placement: { us: 3 }, partitionBy: 'tag' }, ['us-3']);
+    await cluster.settle();
+    await ensureKeys(cluster, 'us-3', written);
+  };
+  return onCluster({ us: 4 }, play, withNewDefaults);
+}
+
+/** In the end, no disk is left that the earlier release has made. */
+export function oldClusterKeepsItsDefault(): Promise<void> {
+  return onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
+    const nodes = cluster.simulated.members.map(({ name }) => name);
+    for (const key of KEYS) await cluster.put('us-1', key, key);
+    await cluster.settle();
+    withNewDefaults(cluster);
+    for (const node of nodes) {
+      cluster.wipe(node);
+      await cluster.start(node);
+      await cluster.settle();
+      await ensureKeys(cluster, node);
+    }
+    await ensureSettings(cluster, { placement: 'all', partitionBy: undefined }, nodes);
+  });
+}
+
+/** With one store in each region, both definitions place keys alike. So the first node need not wait for the others. */
+export function firstNodeOfThreeRegionsTakesWrites(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const nodes = cluster.simulated.members.map(({ name }) => name);
+    for (const node of nodes) cluster.wipe(node);
+    await cluster.start('us-1');
+    for (const key of KEYS) await cluster.put('us-1', key, key);
+    for (const node of nodes.slice(1)) await cluster.start(node);
+    await cluster.settle();
+    await ensureSettings(cluster, { placement: 'all', partitionBy: 'tag' }, nodes);
+    await ensureKeys(cluster, 'ap-1');
+  };
+  return onCluster({ us: 1, eu: 1, ap: 1 }, play, withNewDefaults);
+}
