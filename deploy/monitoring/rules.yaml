@@ -120,6 +120,12 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "a certificate of {{ $labels.node }} expires within two weeks"
+      - alert: MeridianTokenExpires
+        expr: min by (token) (meridian_token_expiry_seconds) - time() < 14 * 86400
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "the token {{ $labels.token }} expires within two weeks"
       - alert: MeridianQuotaNearlyUsed
         expr: max by (namespace) (meridian_namespace_quota_used_bytes / meridian_namespace_quota_bytes) > 0.8
         for: 15m

@@ -128,3 +128,11 @@ tests:
       - { expr: 'count(ALERTS{alertname="MeridianDiskSlow",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
       - { expr: 'count(ALERTS{alertname="MeridianNodeSlow",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
       - { expr: 'count(ALERTS{alertname="MeridianLinkUnsteady",alertstate="firing"})', eval_time: 30m, exp_samples: [{ labels: '{}', value: 1 }] }
+  - name: one token ends in a day, as two nodes say, and another in a month
+    interval: 1m
+    input_series:
+      - { series: 'meridian_token_expiry_seconds{node="us-1",token="cart",id="1"}', values: '86400x90' }
+      - { series: 'meridian_token_expiry_seconds{node="eu-1",token="cart",id="1"}', values: '86400x90' }
+      - { series: 'meridian_token_expiry_seconds{node="us-1",token="mail",id="2"}', values: '2600000x90' }
+    promql_expr_test:
+      - { expr: 'count by (token) (ALERTS{alertname="MeridianTokenExpires",alertstate="firing"})', eval_time: 80m, exp_samples: [{ labels: '{token="cart"}', value: 1 }] }

@@ -15,6 +15,7 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   SlowRequest: ['getSlowRequests', 'requests'],
   BusyKey: ['getBusiestKeys', 'keys'],
   MachineFigures: ['getMachine'],
+  ErasureStatus: ['getErasure'],
   NodeHistory: ['getHistory'],
   RingAnswer: ['getRing'],
   AcceptedLoss: ['acceptLoss'],

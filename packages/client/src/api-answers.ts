@@ -200,6 +200,23 @@ export interface MachineFigures {
   readonly openFilesMax: number | null;
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
+  /** Digests of the settings and the secret in use, and of the layout in the cluster file. */
+  readonly files: {
+    readonly settings: string;
+    readonly secret: string;
+    readonly layout: string;
+  };
+}
+
+export interface ErasureStatus {
+  readonly phase: 'none' | 'removing' | 'rewriting' | 'ended';
+  /** The deleted and expired keys that the store still has. */
+  readonly keysLeft: number;
+  /** The stores for which their removal waits. */
+  readonly waitingFor: readonly string[];
+  /** False for a database, whose files no node can rewrite. */
+  readonly hasOwnFiles: boolean;
+  readonly problem: string | null;
 }
 
 export interface NodeHistory {

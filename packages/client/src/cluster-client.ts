@@ -29,6 +29,7 @@ export class ClusterClient {
       slowRequests: 0,
       busiestKeys: 0,
       machine: 0,
+      erasure: 0,
       history: 0,
       grants: 0,
       tokens: 0,
@@ -49,6 +50,7 @@ export class ClusterClient {
       sendTestAlert: 0,
       retireStore: 1,
       acceptLoss: 0,
+      beginErasure: 1,
       changeLayout: 2,
       steerLayoutChange: 1,
       wan: 1,
@@ -151,6 +153,16 @@ export class ClusterClient {
   /** The clock, the disk and the open files of this node. */
   async machine(): Promise<Api.MachineFigures> {
     return this.#requests.withField<Api.MachineFigures>(await this.#requests.ask('GET', '/admin/machine'), 'clockMs');
+  }
+
+  /** Has this node begin a step of `meridian erase`. */
+  async beginErasure(step: 'remove' | 'erase'): Promise<Api.ErasureStatus> {
+    const answer = await this.#requests.ask('POST', '/admin/erasure', { step }, { repeated: 'same' });
+    return this.#requests.withField<Api.ErasureStatus>(answer, 'phase');
+  }
+
+  async erasure(): Promise<Api.ErasureStatus> {
+    return this.#requests.withField<Api.ErasureStatus>(await this.#requests.ask('GET', '/admin/erasure'), 'phase');
   }
 
   /** Has the node send an alert and its end to its webhook. Resolves with the reason if that fails. */

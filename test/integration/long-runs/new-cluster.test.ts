@@ -35,7 +35,7 @@ it('goes from init to three secure regions with backups, checks them, and adds a
       async () => {
         const found = (await findings()).filter(ofCluster);
         expect(found.filter(({ verdict }) => verdict !== 'ok')).toEqual([]);
-        return found.length === 8;
+        return found.some(({ check }) => check === 'survival');
       },
       { what: 'a cluster that is well', everyMs: 1_000, withinMs: 90_000 },
     );

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createClient } from '@redis/client';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -96,6 +96,39 @@ describe('an import from a running Redis', () => {
     for (const key of ['ends', 'set', 'text'])
       expect(Math.abs((await moved.ttl(key)) - Number(await source.command('TTL', key)))).toBeLessThan(5);
   });
+
+  it('names and prunes what was deleted since a trial, and is done only when every region has it all', async () => {
+    const [source, two] = [await newRedis({}), await newCluster({ us: ['us-1'], eu: ['eu-1'] }, 300)];
+    onTestFinished(() => two.remove());
+    await two.startAll({ args: ['--wan-lab'] });
+    const run = async (...flags: string[]) => {
+      const { code, stderr } = await runMeridian(['import', source.url, '--endpoint', two.url('us-1'), ...flags], {
+        folder: two.folder,
+      });
+      return [code, stderr.join('\n')] as const;
+    };
+    const inEurope = async () => (await two.client('eu-1').listPage({})).items.map(({ key }) => key);
+    const ended = ['1', '2', '3', '4', '5'];
+    await source.command('MSET', ...[...ended, 'stays'].flatMap((key) => [key, 'in']));
+    expect(await run()).toEqual([0, expect.stringContaining('in every region')]);
+    expect(await inEurope()).toEqual([...ended, 'stays']);
+    await source.command('DEL', ...ended);
+    const [, planned] = await run('--prune', '--dry-run');
+    const named = readFileSync(join(two.folder, /All are in (\S+)\./.exec(planned)?.[1] ?? ''), 'utf8');
+    expect([named, (await inEurope()).length]).toEqual([ended.map((key) => `"${key}"\n`).join(''), 6]);
+    expect((await run('--replace', '--prune'))[0]).toBe(0);
+    expect(await inEurope()).toEqual(['stays']);
+    await two.process('eu-1').kill();
+    expect(await run('--replace')).toEqual([1, expect.stringContaining('the region eu could not be asked')]);
+  });
+
+  it.each(['redis+cluster://app:s3cret@127.0.0.1:1', 'app:s3cret@127.0.0.1:1', 'REDIS://:s3cret@127.0.0.1:1'])(
+    'does not repeat the password of %s',
+    async (url) => {
+      const { code, stderr } = await importFrom(url, 'default');
+      expect([code, stderr.join().includes('s3cret')]).toEqual([2, false]);
+    },
+  );
 
   it('goes on where it was killed', async () => {
     const source = await newRedis({ settings: ['--enable-debug-command', 'yes'] });

@@ -300,6 +300,50 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('retirement', 'retiredStoreRejoinsWithDeletedRegister'),
   },
+  'versions-begin-again': {
+    rule: 'a namespace that is made anew gives out versions above those of the dropped one',
+    edits: [
+      {
+        file: 'packages/server/src/node/namespaces/namespaces.ts',
+        find: 'if (former) marks.push(',
+        replacement: 'if (!definition) marks.push(',
+      },
+    ],
+    foundBy: scenario('registers', 'fencingTokensRiseInNamespaceMadeAnew'),
+  },
+  'erasure-keeps-ledgers': {
+    rule: 'an erasure drops the ledger of a deleted key',
+    edits: [
+      {
+        file: 'packages/server/src/node/gc/erasure.ts',
+        find: 'record.ledger.length === 0',
+        replacement: 'record.ledger.length >= 0',
+      },
+    ],
+    foundBy: scenario('erasure', 'erasedKeysLeaveNoRow'),
+  },
+  'turn-at-one-node': {
+    rule: 'a turn holds at all nodes of a store',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/key-turns.ts',
+        find: '[self.node, ...siblings].sort()',
+        replacement: '[self.node]',
+      },
+    ],
+    foundBy: scenario('shared-turns', 'turnHoldsAtAllNodesOfStore'),
+  },
+  'default-served-unsettled': {
+    rule: 'a node with a new disk serves "default" only when it knows where its keys lie',
+    edits: [
+      {
+        file: 'packages/server/src/node/namespaces/default-namespace.ts',
+        find: 'this.#isUnsettled && catalog.hasRegionOfSeveralStores',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('defaults', 'newClusterKeepsThreeCopies'),
+  },
   'retired-register-read': {
     rule: 'no register is read from a retired store, because it may have been deleted since',
     edits: [

@@ -4,7 +4,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { LAND } from './land.ts';
 import type { Link } from './links.ts';
-import { bendOf, middleOf, type Point, pointOf, STRETCH, viewOf } from './projection.ts';
+import { bendOf, inCircle, middleOf, type Point, pointOf, STRETCH, viewOf } from './projection.ts';
 import { RegionMarks } from './region-marks.tsx';
 
 interface MapProps {
@@ -22,7 +22,11 @@ const NARROW = 560;
 /** With more regions, only the links of this region and those that are cut are drawn. */
 const REGIONS_WITH_ALL_LINKS = 6;
 
-export function WorldMap({ regions, links, here, onToggle }: MapProps): VNode {
+export function WorldMap({ regions: given, links: between, here, onToggle }: MapProps): VNode {
+  const isKnown = given.every(({ latitude }) => latitude !== 0);
+  const regions = isKnown ? given : inCircle(given);
+  const placed = (end: RegionStatus): RegionStatus => regions.find(({ name }) => name === end.name) ?? end;
+  const links = between.map((link): Link => ({ ...link, ends: [placed(link.ends[0]), placed(link.ends[1])] }));
   const box = useRef<HTMLElement>(null);
   const [width, setWidth] = useState(WIDTH_FIRST);
   useLayoutEffect(() => {
@@ -48,11 +52,13 @@ export function WorldMap({ regions, links, here, onToggle }: MapProps): VNode {
     <figure class="map" ref={box} aria-label="Map of the regions and their links">
       {/* biome-ignore lint/a11y/noSvgWithoutTitle: a title would cover the map, and the links inside have their own */}
       <svg width={width} height={height}>
-        <path
-          class="land"
-          d={LAND}
-          transform={`translate(${-left * scale} ${top * scale * STRETCH}) scale(${scale / 4} ${(scale * STRETCH) / 4})`}
-        />
+        {isKnown && (
+          <path
+            class="land"
+            d={LAND}
+            transform={`translate(${-left * scale} ${top * scale * STRETCH}) scale(${scale / 4} ${(scale * STRETCH) / 4})`}
+          />
+        )}
         {shown.map((link) => (
           <LinkLine
             key={link.ends.map(({ name }) => name).join('|')}

@@ -47,6 +47,14 @@ export function viewOf(places: readonly Place[], width: number, shape: number): 
   };
 }
 
+/** Places for regions of which some have the latitude 0, which says that their place is unknown. No map is drawn under them. */
+export function inCircle<Region extends Place>(regions: readonly Region[]): readonly Region[] {
+  return regions.map((region, at) => {
+    const angle = (2 * Math.PI * at) / regions.length;
+    return { ...region, latitude: 15 * Math.sin(angle), longitude: -60 * Math.cos(angle) };
+  });
+}
+
 function within(value: number, least: number, most: number): number {
   return Math.max(least, Math.min(most, value));
 }

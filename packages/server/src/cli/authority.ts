@@ -1,6 +1,6 @@
 // @peculiar/x509 needs this first.
 import 'reflect-metadata';
-import { createPrivateKey, webcrypto } from 'node:crypto';
+import { createPrivateKey, createPublicKey, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import {
   AuthorityKeyIdentifierExtension,
@@ -40,24 +40,28 @@ export async function newAuthority(name: string, days: number): Promise<Certifie
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return certified(certificate, keys);
+  return certified(certificate, await keyText(keys));
 }
 
-/** Makes the certificate of a node, which it shows to clients and to other nodes. `hosts` are the names and addresses that they use. */
+/**
+ * Makes the certificate of a node, which it shows to clients and to other nodes. `hosts` are the names and addresses that they use.
+ * Without `key`, the node gets a new one.
+ */
 export async function newNodeCertificate(
   authority: Certified,
   node: string,
   hosts: readonly string[],
   days: number,
+  key?: string,
 ): Promise<Certified> {
-  const [keys, root] = [await newKeys(), new X509Certificate(authority.certificate)];
+  const [ownKey, root] = [key ?? (await keyText(await newKeys())), new X509Certificate(authority.certificate)];
   const rootKey = createPrivateKey(authority.key).export({ type: 'pkcs8', format: 'der' });
   const names = [...new Set([node, ...hosts])].map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value }) as const);
   const certificate = await X509CertificateGenerator.create({
     ...validFor(days),
     subject: `CN=${node}`,
     issuer: root.subject,
-    publicKey: keys.publicKey,
+    publicKey: createPublicKey(ownKey).export({ type: 'spki', format: 'der' }),
     signingKey: await webcrypto.subtle.importKey('pkcs8', rootKey, ALGORITHM, false, ['sign']),
     extensions: [
       new SubjectAlternativeNameExtension(names),
@@ -65,7 +69,7 @@ export async function newNodeCertificate(
       await AuthorityKeyIdentifierExtension.create(root.publicKey),
     ],
   });
-  return certified(certificate, keys);
+  return certified(certificate, ownKey);
 }
 
 function validFor(days: number) {
@@ -73,9 +77,12 @@ function validFor(days: number) {
   return { notBefore, notAfter: new Date(Date.now() + days * DAY_MS), signingAlgorithm: ALGORITHM };
 }
 
-async function certified(certificate: X509Certificate, { privateKey }: webcrypto.CryptoKeyPair): Promise<Certified> {
-  const key = PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', privateKey), 'PRIVATE KEY');
-  return { certificate: `${certificate.toString('pem')}\n`, key: `${key}\n` };
+function certified(certificate: X509Certificate, key: string): Certified {
+  return { certificate: `${certificate.toString('pem')}\n`, key };
+}
+
+async function keyText({ privateKey }: webcrypto.CryptoKeyPair): Promise<string> {
+  return `${PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', privateKey), 'PRIVATE KEY')}\n`;
 }
 
 function newKeys(): Promise<webcrypto.CryptoKeyPair> {

@@ -166,7 +166,9 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--errors <FILE>', 'write the rows that fail to this file, with the reasons; import can read it')
     .option('--skip-unmovable', 'servers: copy the other keys if some cannot move')
     .option('--replace', 'servers: overwrite keys that Meridian has already')
-    .option('--dry-run', 'servers: only say what cannot move')
+    .option('--prune', 'servers: first name and delete the keys under --prefix that only Meridian has')
+    .option('--yes', 'do not ask before --prune deletes; without a terminal it never asks')
+    .option('--dry-run', 'servers: only say what cannot move, and what --prune would delete')
     .option('--in-flight <COUNT>', 'how many batches to send at once', '4')
     .option('--json', 'print the summary as JSON')
     .addHelpText(

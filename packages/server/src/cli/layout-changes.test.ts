@@ -223,7 +223,7 @@ it('the progress names the stores that hold up the change, once that takes long'
 
 it('a plan for a running cluster says what is copied, and which copies are gone for good', () => {
   const thinner = [{ namespaces: ['default'], partitions: 1_024, replicasBefore: 3, replicasAfter: 2 }];
-  expect(planLines({ ...PLAN, thinner }, (_look, text) => text).slice(-3)).toEqual([
+  expect(planLines({ ...PLAN, thinner }, [], (_look, text) => text).slice(-3)).toEqual([
     'Afterwards, 1,024 partitions of default have 2 replicas instead of 3.',
     'Every old replica sends its copy: 500 keys, 50 KiB in all. The change takes about 21 s, and longer under load.',
     'Meanwhile all present copies stay in use, so none is missing. A store that fails holds up the change, but no requests.',

@@ -104,6 +104,17 @@ export function addNodeCommands(root: Command, dependencies: Dependencies): void
     );
 
   root
+    .command('render')
+    .summary("rebuild the nodes' folders from the files of a cluster")
+    .description(
+      'Rebuilds the folder of every node from the files at the top of the folder that "init --host" has written. It renews certificates that end within 90 days or no longer fit the address, and records which stores have joined or left. It can be repeated.',
+    )
+    .option('--folder <FOLDER>', 'the folder of the cluster', '.')
+    .option('--json', 'print the files that were written as JSON')
+    .addHelpText('after', examples('meridian render', 'meridian render --folder shop'))
+    .action(async (flags) => (await import('./commands/render.ts')).renderFolders(flags, dependencies));
+
+  root
     .command('redis-check')
     .argument('<SERVER>', 'HOST:PORT, or a URL such as rediss://user:password@host:6380')
     .summary('say what of the use of a Redis server would work')

@@ -31,13 +31,25 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       .command('doctor')
       .summary('check that a cluster is fit for production')
       .description(
-        'Asks every node about its clock, disk, open files, links and certificates, checks access control, backups, zones and alerts, and says what to do. Ends with exit code 1 if something is wrong, but not for suggestions.',
+        'Asks every node about its clock, disk, open files, links and certificates, checks access control, backups, zones and alerts, and says what to do. In the folder of a cluster, it also compares the nodes with the files there. Ends with exit code 1 if something is wrong, but not for suggestions.',
       ),
   )
     .option('--test-alert', "have the node send an alert and its end to the cluster's webhook")
     .option('--report <FILE>', 'write all that was found to a new file, without keys, values or secrets')
     .addHelpText('after', examples('meridian doctor', 'meridian doctor --test-alert --report report.json'))
     .action(async (flags) => (await import('./commands/doctor.ts')).doctor(flags, dependencies));
+
+  addClientOptions(
+    root
+      .command('erase')
+      .summary('drop the bytes of deleted and expired keys from all disks')
+      .description(
+        'Makes every node remove its deleted and expired keys, with their ledger entries, and rewrite the files of its store. It reports each node, and says what it cannot reach. Ends with exit code 1 unless all nodes have done it.',
+      ),
+  )
+    .option('--yes', 'do not ask')
+    .addHelpText('after', examples('meridian delete customer:7 && meridian erase'))
+    .action(async (flags) => (await import('./commands/erase.ts')).erase(flags, dependencies));
 
   const upgrade = root
     .command('upgrade')

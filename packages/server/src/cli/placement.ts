@@ -22,13 +22,3 @@ export function placementText(placement: Placement): string {
 export function localReadsOf(text: string): 'all' | 'none' | readonly string[] {
   return text === 'all' || text === 'none' ? text : text.split(/\s*,\s*/);
 }
-
-/** Warns of a strong namespace that names several regions, and yet does not outlast the loss of each. */
-export function regionRisk(placement: Placement): string | undefined {
-  const regions = placement === 'all' ? [] : Object.entries(placement).filter(([, count]) => count > 0);
-  const all = regions.reduce((sum, [, count]) => sum + count, 0);
-  const needed = regions.filter(([, count]) => 2 * count >= all);
-  if (regions.length < 2 || needed.length === 0) return undefined;
-  const loss = needed.some(([, count]) => 2 * count > all) ? ', and may lose its last writes' : '';
-  return `Losing ${needed.map(([name]) => name).join(' or ')} stops it${loss}.`;
-}

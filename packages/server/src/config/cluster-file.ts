@@ -6,6 +6,7 @@ import { type AlertReceivers, alertReceiversOf } from './alerts-section.ts';
 import { backupPlacesOf, backupTargetsOf, type ClusterBackupTarget } from './backup-section.ts';
 import { checkClusterRules } from './cluster-rules.ts';
 import { ClusterDocument } from './cluster-schema.ts';
+import { digestsOf, type FileDigests } from './file-digests.ts';
 import { rateLimitsOf } from './limits-section.ts';
 import { readNamedFile } from './read-file.ts';
 import { schemaProblem } from './schema-problem.ts';
@@ -83,6 +84,7 @@ export interface ClusterFile {
   /** The URLs at or below which clients may start other backups. `undefined`: anywhere. */
   readonly backupPlaces: readonly string[] | undefined;
   readonly alerts: AlertReceivers;
+  readonly digests: FileDigests;
 }
 
 /** @throws SettingError, one line, if the file is missing, unreadable or wrong. */
@@ -122,6 +124,7 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
     ),
     backupPlaces: written.backup?.places && backupPlacesOf(written.backup.places, complain),
     alerts: alertReceiversOf(written.alerts ?? {}, complain),
+    digests: digestsOf(written),
   };
 }
 

@@ -28,6 +28,7 @@ import type { Log } from '../ports/log.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import { adapterProblems } from './adapter-problems.ts';
 import { endsWithin } from './ends-within.ts';
+import { inOwnFamily } from './listening-family.ts';
 import { openAlerts } from './open-alerts.ts';
 import { backupTargetsOf } from './open-backup-target.ts';
 import { openJwtVerifier } from './open-jwt-verifier.ts';
@@ -60,7 +61,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   const { nodeName, clusterFile, settings, version } = options;
   const found = findNode(clusterFile, nodeName);
   if (!found) throw new Error(`the cluster file has no node ${nodeName}`);
-  const own = { place: found.node, inFile: found.region };
+  const own = { place: found.node, inFile: found.region, settings: await inOwnFamily(settings, found.node.http) };
   const log = openLog({
     level: settings.logLevel,
     format: settings.logFormat,
@@ -221,7 +222,7 @@ async function assembleNode(options: NodeStart) {
       refused: Object.values(refusals()).reduce((sum, count) => sum + count, 0),
     }),
   });
-  const machine = openMachine({ clusterFile, place, settings, tls, tokenEnds: () => meridian.tokenEnds() });
+  const machine = openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds: () => meridian.tokenEnds() });
   if (machine.precautions().hasUnencryptedLinks)
     log.warn({}, 'data may go to other nodes unencrypted: use --peer-tls require, unless the network encrypts it');
   const http = await createHttpServer({
@@ -250,6 +251,7 @@ async function assembleNode(options: NodeStart) {
   const alertMetrics = (): AlertMetrics => ({
     node: meridian.metrics(),
     outcomes: metrics.meter.outcomes(),
+    tokenEnds: meridian.tokenEnds(),
     secretsRefused: tcp.metrics().rejected.secret,
     certificateExpiresAtMs: Math.min(...(tls?.files.current.expiries ?? []).map(({ expiresAtMs }) => expiresAtMs)),
   });

@@ -3,7 +3,8 @@ import { openFileFigures, syncMsIn } from '../adapters/system/machine-figures.ts
 import { systemClock } from '../adapters/system/system-clock.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import { splitAddress } from '../adapters/tcp/address.ts';
-import type { ClusterFile, ClusterNode } from '../config/cluster-file.ts';
+import { type ClusterFile, type ClusterNode, readClusterFile } from '../config/cluster-file.ts';
+import { digestOfSecrets } from '../config/file-digests.ts';
 import { isLoopback } from '../config/loopback.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { alertMessage } from '../observability/alerts/alert-message.ts';
@@ -17,13 +18,14 @@ const SYNC_EVERY_MS = 5_000;
 
 interface Parts {
   readonly clusterFile: ClusterFile;
+  readonly secrets: readonly Uint8Array[];
   readonly place: ClusterNode;
   readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
   readonly tokenEnds: () => readonly TokenEnd[];
 }
 
-export function openMachine({ clusterFile, place, settings, tls, tokenEnds }: Parts): Machine {
+export function openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds }: Parts): Machine {
   const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== place.name);
   const hasUnencryptedLinks =
     settings.peerTls !== 'require' &&
@@ -47,6 +49,11 @@ export function openMachine({ clusterFile, place, settings, tls, tokenEnds }: Pa
         ...(await openFileFigures()),
         certificateExpiresAtMs: ends ? Math.min(...ends) : null,
         hasAlertWebhook: webhook !== undefined,
+        files: {
+          settings: clusterFile.digests.settings,
+          secret: digestOfSecrets(secrets),
+          layout: layoutNow(clusterFile),
+        },
         clockMs: Math.floor(systemClock.wallMs()),
       };
     },
@@ -72,4 +79,13 @@ export function openMachine({ clusterFile, place, settings, tls, tokenEnds }: Pa
       }
     },
   };
+}
+
+/** A new layout needs no restart, so the file counts as it is now. */
+function layoutNow({ path }: ClusterFile): string {
+  try {
+    return readClusterFile(path).digests.layout;
+  } catch {
+    return '';
+  }
 }

@@ -148,15 +148,15 @@ function connectionOptions({ isTls, tls, user, password }: RedisServers) {
  */
 const COMMAND_OPTIONS = { timeout: 0, typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } } as const;
 
-function standaloneClient(servers: RedisServers, onError: (error: unknown) => void): Client {
+/** The library's options for a connection to the first of these servers. */
+export function standaloneOptions(servers: RedisServers) {
   const options = connectionOptions(servers);
-  const [server] = servers.servers;
-  const client = createClient({
-    ...options,
-    socket: { ...options.socket, ...withServerName(server as RedisServer) },
-    database: servers.database,
-    commandOptions: COMMAND_OPTIONS,
-  });
+  const socket = { ...options.socket, ...withServerName(servers.servers[0] as RedisServer) };
+  return { ...options, socket, database: servers.database, commandOptions: COMMAND_OPTIONS };
+}
+
+function standaloneClient(servers: RedisServers, onError: (error: unknown) => void): Client {
+  const client = createClient(standaloneOptions(servers));
   client.on('error', onError);
   return {
     connect: () => client.connect(),

@@ -1,8 +1,6 @@
-import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseDocument } from 'yaml';
 import { parseClusterFile } from '../../config/cluster-file.ts';
-import { readNamedFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
@@ -11,8 +9,9 @@ import { addNodes, textOf } from '../setup/cluster-text.ts';
 import { keepOutOfGit, privateOnHosts } from '../setup/git-ignore.ts';
 import { addressOf, type HostFlags, nodesOn } from '../setup/hosts.ts';
 import { startLines } from '../setup/new-cluster.ts';
-import { NAMES, type NewFile, writeNewFiles } from '../setup/new-files.ts';
-import { nodeFiles } from '../setup/node-folder.ts';
+import { NAMES, type NewFile, nodeFoldersIn, readerOf, replaceFiles } from '../setup/new-files.ts';
+import { needed, render } from '../setup/render.ts';
+import { editionOf } from '../setup/store-editions.ts';
 
 /** Adds nodes to the folder that `init` has written. The running cluster takes them in with `layout apply`. */
 export async function addNode(
@@ -21,17 +20,18 @@ export async function addNode(
   dependencies: Dependencies,
 ): Promise<void> {
   const folder = resolve(dependencies.folder, flags.folder);
-  const read = (name: string): string =>
-    readNamedFile(
-      join(folder, name),
-      'there is no such file; run this in a folder that "meridian init --host ..." has written, or name it with --folder',
-    ).toString();
-  const before = read(NAMES.cluster);
-  const { cluster, regions } = parseClusterFile(join(folder, NAMES.cluster), before);
-  const authority = { certificate: read(NAMES.root), key: read(NAMES.rootKey) };
+  const read = readerOf(folder);
+  const before = needed(read, NAMES.cluster);
+  const file = parseClusterFile(join(folder, NAMES.cluster), before);
+  const { regions } = file;
   const present = regions.flatMap(({ nodes }) => nodes);
   const former = regions.flatMap(({ formerStores }) => formerStores);
-  const names = [...present.flatMap(({ name, storeName }) => [name, storeName]), ...former.map(({ name }) => name)];
+  const folders = nodeFoldersIn(folder);
+  const names = [
+    ...present.flatMap(({ name, storeName }) => [name, storeName]),
+    ...former.map(({ name }) => name),
+    ...folders,
+  ];
   const nodes = nodesOn(
     { basePort: String(Math.min(...present.map(({ http }) => Number(http.split(':').at(-1))))), ...flags, host: hosts },
     { names, addresses: present.flatMap(({ http, peer }) => [http, peer]) },
@@ -45,22 +45,13 @@ export async function addNode(
       'HOST',
       `the nodes of ${zoneless.region} have zones, so write ${zoneless.region}/ZONE=${zoneless.host}`,
     );
-  const version = Math.max(...present.map(({ joined }) => joined), ...former.map(({ left }) => left));
+  const version = editionOf(file);
   const document = parseDocument(before);
   addNodes(document, nodes, version + 1);
-  const text = textOf(document);
-  parseClusterFile(join(folder, NAMES.cluster), text);
-  const shared = [NAMES.secret, NAMES.backupCredentials]
-    .filter((path) => path === NAMES.secret || existsSync(join(folder, path)))
-    .map((path): NewFile => ({ path, text: read(path), mode: 'secret' }))
-    .concat({ path: NAMES.cluster, text, mode: 'secret' });
+  const clusterFile: NewFile = { path: NAMES.cluster, text: textOf(document), mode: 'secret' };
+  const { files } = await render((path) => (path === NAMES.cluster ? clusterFile.text : read(path)), folders);
   const kept = `cluster-${version}.yaml`;
-  const ofNodes = await Promise.all(nodes.map((node) => nodeFiles(node, cluster, authority, shared)));
-  writeNewFiles(folder, [{ path: kept, text: before, mode: 'secret' }, ...ofNodes.flat()]);
-  writeFileSync(join(folder, NAMES.cluster), text);
-  // A copy that somebody has changed is left alone.
-  for (const copy of present.map(({ name }) => join(folder, NAMES.nodes, name, NAMES.cluster)))
-    if (existsSync(copy) && readFileSync(copy, 'utf8') === before) copyFileSync(join(folder, NAMES.cluster), copy);
+  replaceFiles(folder, [{ path: kept, text: before, mode: 'secret' }, clusterFile, ...files]);
   keepOutOfGit(folder, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
   if (flags.json)
     return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(folder, NAMES.cluster), nodes }));

@@ -15,6 +15,7 @@ import { planLines } from '../output/layout-plan.ts';
 import { startLayoutProgress } from '../output/layout-progress.ts';
 import { printLine, printNote, styles } from '../output/print.ts';
 import { beforeSignalEnds } from '../stop-signals.ts';
+import { survivalOf, zonelessOf } from '../survival.ts';
 
 /** A region of a cluster file. */
 type LayoutRegion = ReturnType<typeof layoutOf>['regions'][number];
@@ -33,7 +34,7 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   const regions = file === undefined ? undefined : regionsIn(file, dependencies);
   const client = clientOf(flags, dependencies);
   const present = await client.layout();
-  if (regions && present.phase === 'stable' && isSame(regions, present))
+  if (regions && present.phase === 'stable' && isSameLayout(regions, present))
     return printOutcome(
       `The cluster has this layout already, version ${present.version}.`,
       present,
@@ -46,7 +47,7 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   const begun = await client.changeLayout(regions && wantedOf(regions), plan.version);
   const { reason } = await follow(client, begun, flags, dependencies);
   const layout = await client.layout();
-  const isDone = regions ? isSame(regions, layout) : !isDeepStrictEqual(layout.regions, present.regions);
+  const isDone = regions ? isSameLayout(regions, layout) : !isDeepStrictEqual(layout.regions, present.regions);
   if (!isDone)
     throw new CommandFailure(
       EXIT.failed,
@@ -55,15 +56,21 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   await printOutcome(`The cluster has the new layout, version ${layout.version}.`, layout, flags, dependencies);
 }
 
-async function showPlan(
+/** Prints nothing with `--json`. */
+export async function showPlan(
   client: MeridianClient,
   regions: readonly LayoutRegion[] | undefined,
-  flags: ApplyFlags,
+  flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<LayoutPlan> {
   const plan = await client.planLayout(regions && storesOf(regions));
-  const { out } = styles(dependencies);
-  if (!flags.json) for (const line of planLines(plan, out)) await printLine(dependencies.stdout, line);
+  if (flags.json) return plan;
+  const survival = survivalOf(regions ?? (await client.layout()).regions, await client.namespaces());
+  const lines = planLines(plan, survival, styles(dependencies).out);
+  await printLine(
+    dependencies.stdout,
+    [...lines, ...zonelessOf(regions ?? []).map((line) => `Note that ${line}.`)].join('\n'),
+  );
   return plan;
 }
 
@@ -113,7 +120,7 @@ export function regionsIn(file: string, { folder }: Dependencies): readonly Layo
 }
 
 /** The stores of a layout with their history, as plans need them. */
-export function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
+function storesOf(regions: readonly LayoutRegion[]): WantedLayout {
   const historyOf = ({ name, capacity, joined = 1 }: LayoutRegion['stores'][number]) => ({ name, capacity, joined });
   return {
     regions: regions.map(({ name, stores, formerStores = [] }) => ({
@@ -141,7 +148,7 @@ function nodesOf(nodes: NonNullable<LayoutInfo['regions'][number]['nodes']>) {
 }
 
 /** Whether the cluster has these regions, stores and nodes, in whichever order. It completes their history itself. */
-function isSame(regions: readonly LayoutRegion[], layout: LayoutInfo): boolean {
+export function isSameLayout(regions: readonly LayoutRegion[], layout: LayoutInfo): boolean {
   const sorted = (values: readonly unknown[]): readonly string[] => values.map((value) => JSON.stringify(value)).sort();
   const textOf = (all: WantedLayout['regions']): string =>
     sorted(

@@ -1,16 +1,23 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { plural } from '@meridian/client/reports/figures';
+import { type ClusterFile, findNode } from '../../config/cluster-file.ts';
+import { layoutOf } from '../../config/cluster-layout.ts';
+import { digestOfSecrets } from '../../config/file-digests.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
-import { type ClientFlags, clientAt, clientOf } from '../client.ts';
+import { readSecret } from '../../config/secret-file.ts';
+import { type ClientFlags, clientAt } from '../client.ts';
+import { answeringEndpoint, clusterFileHere } from '../cluster-folder.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { type Examination, type Examined, type Finding, findingsIn } from '../doctor/findings.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printLine, printNote, styles } from '../output/print.ts';
 import type { Style } from '../output/style.ts';
+import { isSameLayout } from './apply-layout.ts';
 
 interface DoctorFlags extends ClientFlags {
   readonly testAlert?: boolean;
@@ -23,8 +30,10 @@ const CHECK_WIDTH = 14;
 /** Asks every node, and says what is wrong or missing. Only what is wrong makes it fail. */
 export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
   const { stdout, stderr, folder, version } = dependencies;
-  const client = clientOf(flags, dependencies);
-  const seen = await examine(client, (endpoint) => clientAt(endpoint, flags, dependencies));
+  const file = await clusterFileHere(flags, dependencies);
+  const clientFor = (endpoint: string): MeridianClient => clientAt(endpoint, flags, dependencies);
+  const client = clientFor(await answeringEndpoint(file, flags, dependencies));
+  const seen = await examine(client, clientFor, file);
   const findings = findingsIn(seen).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
   if (flags.testAlert) findings.push(await testAlert(client));
   const lines = flags.json
@@ -42,15 +51,23 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
   if (findings.some(({ verdict }) => verdict === 'wrong')) throw new CommandFailure(EXIT.failed);
 }
 
-async function examine(client: MeridianClient, clientFor: (endpoint: string) => MeridianClient): Promise<Examination> {
-  const [regions, health, layout, namespaces] = await Promise.all([
+async function examine(
+  client: MeridianClient,
+  clientFor: (endpoint: string) => MeridianClient,
+  file: ClusterFile | undefined,
+): Promise<Examination> {
+  const [regions, health, agreed] = await Promise.all([
     client.regions(),
     client.health(),
-    client.layout(),
-    client.namespaces(),
+    // Without a majority this fails, and the other findings say why.
+    Promise.all([client.layout(), client.namespaces()]).then(
+      ([layout, namespaces]) => ({ layout, namespaces }),
+      errorLine,
+    ),
   ]);
   const { protocol } = new URL(client.endpoint);
-  const all = regions.flatMap(({ nodes }) => nodes);
+  // The file has the newer address of a node that has moved.
+  const all = regions.flatMap(({ nodes }) => nodes).map((node) => (file && findNode(file, node.name)?.node) ?? node);
   const nodes = await Promise.all(
     all.map(({ name, http }) => examineNode(name, name === health.node ? client : clientFor(`${protocol}//${http}`))),
   );
@@ -58,12 +75,21 @@ async function examine(client: MeridianClient, clientFor: (endpoint: string) => 
   return {
     health,
     regions,
-    layout,
-    namespaces,
+    agreed,
+    folder: file && {
+      ...file.digests,
+      secret: secretDigest(file),
+      isApplied: typeof agreed === 'string' || isSameLayout(layoutOf(file).regions, agreed.layout),
+    },
     nodes,
     isClientTrafficPlain: protocol === 'http:' && isRemote,
     nowMs: Date.now(),
   };
+}
+
+function secretDigest({ secretFile }: ClusterFile): string | undefined {
+  const secret = existsSync(secretFile) ? readSecret(secretFile) : undefined;
+  return secret && digestOfSecrets([secret.bytes, ...secret.others]);
 }
 
 async function examineNode(name: string, client: MeridianClient): Promise<Examined> {

@@ -1,7 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { MeridianClient } from '@meridian/client/client';
+import { isWell } from '@meridian/client/reports/attention';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import { SettingError } from '../../config/setting-error.ts';
-import { type ClientFlags, settingsFor, withClient } from '../client.ts';
+import { type ClientFlags, clientAt, settingsFor, withClient } from '../client.ts';
+import { type ConfirmFlags, confirmOnTerminal } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printLine, printNote } from '../output/print.ts';
@@ -9,16 +12,19 @@ import { startProgress } from '../transfer/progress.ts';
 import { Bookmark } from '../transfer/servers/bookmark.ts';
 import { type Comparison, type Copying, compare, copy, keysHere } from '../transfer/servers/copy.ts';
 import { EtcdSource } from '../transfer/servers/etcd-source.ts';
+import { OtherRegion } from '../transfer/servers/other-regions.ts';
+import { prune } from '../transfer/servers/prune.ts';
 import { connectToRedis } from '../transfer/servers/redis-connection.ts';
 import { RedisSource } from '../transfer/servers/redis-source.ts';
 import type { Rules, ServerSource } from '../transfer/servers/server-source.ts';
-import { type Survey, surveyOf } from '../transfer/servers/survey.ts';
+import { Examples, type Survey, surveyOf } from '../transfer/servers/survey.ts';
 
-export interface ServerImportFlags extends ClientFlags {
+export interface ServerImportFlags extends ClientFlags, ConfirmFlags {
   readonly prefix?: string;
   readonly skipUnmovable?: boolean;
   readonly dryRun?: boolean;
   readonly replace?: boolean;
+  readonly prune?: boolean;
 }
 
 const FLAGS_OF_FILES = {
@@ -43,14 +49,30 @@ export async function importServer(
   const rules = { prefix: flags.prefix ?? '', valueBytesMax };
   await withClient({ consistency: 'session', ...flags }, dependencies, async (client) => {
     // A wrong namespace or token should not show only after a long look at the source.
-    if (!flags.dryRun) await client.namespace(namespace);
+    const mode = flags.dryRun ? undefined : (await client.namespace(namespace)).mode;
     const source = await open(url, rules, dependencies);
     try {
       const survey = await report(source, flags, dependencies);
-      if (flags.dryRun) return flags.json ? await printLine(dependencies.stdout, JSON.stringify(survey)) : undefined;
       const sending = { written: 0, replaced: 0, expired: 0, inFlightMax, pause: sleep, onLimit: () => {} };
       const bookmark = new Bookmark(dependencies.folder, [source.identity, client.endpoint, namespace, rules.prefix]);
-      await move({ source, client, prefix: rules.prefix, sending }, survey, bookmark, flags, dependencies);
+      // Every region reads a strong namespace as this one does.
+      const regions = mode === 'eventual' ? await otherRegions(client, namespace, flags, dependencies) : [];
+      const copying = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
+      const extra = flags.prune ? await keysHere(copying, false) : [];
+      if (extra.length > 0)
+        await printNote(
+          dependencies.stderr,
+          listed(extra, 'only Meridian has, and that --prune deletes', bookmark),
+          flags,
+        );
+      if (flags.dryRun) return flags.json ? await printLine(dependencies.stdout, JSON.stringify(survey)) : undefined;
+      await move(copying, { survey, extra, bookmark }, flags, dependencies);
+      if (!regions)
+        await printNote(
+          dependencies.stderr,
+          'Any other regions were not compared, because that needs the right "monitor". They may still be behind.',
+          flags,
+        );
     } finally {
       source.close();
     }
@@ -60,6 +82,30 @@ export async function importServer(
 async function open(url: string, rules: Rules, dependencies: Dependencies): Promise<ServerSource> {
   if (url.startsWith('etcd')) return new EtcdSource(url, rules, dependencies);
   return RedisSource.open(await connectToRedis(url, dependencies), rules);
+}
+
+/** `undefined` if the client may not see the regions. */
+async function otherRegions(
+  client: MeridianClient,
+  namespace: string,
+  flags: ServerImportFlags,
+  dependencies: Dependencies,
+): Promise<readonly OtherRegion[] | undefined> {
+  const [regions, health] = await Promise.all([client.regions().catch(() => undefined), client.health()]);
+  const { protocol } = new URL(client.endpoint);
+  return regions
+    ?.filter(({ name }) => name !== health.region)
+    .map(({ name, nodes }) => {
+      const { http } = nodes.find(isWell) ?? nodes[0] ?? {};
+      return new OtherRegion(name, clientAt(`${protocol}//${http}`, flags, dependencies, namespace), sleep);
+    });
+}
+
+/** Names a few of the keys, and a file that has all. */
+function listed(keys: readonly string[], what: string, bookmark: Bookmark): string {
+  const examples = Examples.of(keys);
+  const file = keys.length > examples.names.length ? bookmark.list(keys) : undefined;
+  return `${examples.line(what)}.${file ? ` All are in ${file}.` : ''}`;
 }
 
 /** @throws CommandFailure if some keys cannot move, and the user has not accepted that */
@@ -76,7 +122,7 @@ async function report(source: ServerSource, flags: ServerImportFlags, dependenci
 
 /** After a cut-over, Meridian has the newer values. */
 async function refuseToReplace(copying: Copying): Promise<void> {
-  const shared = await keysHere(copying, true);
+  const shared = Examples.of(await keysHere(copying, true));
   if (shared.count === 0) return;
   const advice = 'Nothing was written. To overwrite them, add --replace. Or use another --namespace, or a --prefix.';
   throw new CommandFailure(EXIT.failed, `${shared.line('Meridian has already')}. ${advice}`);
@@ -84,8 +130,11 @@ async function refuseToReplace(copying: Copying): Promise<void> {
 
 async function move(
   copying: Copying,
-  survey: Survey,
-  bookmark: Bookmark,
+  {
+    survey,
+    extra,
+    bookmark,
+  }: { readonly survey: Survey; readonly extra: readonly string[]; readonly bookmark: Bookmark },
   flags: ServerImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
@@ -94,6 +143,11 @@ async function move(
   const [startedMs, total, reached] = [performance.now(), survey.keys - survey.unmovable, bookmark.read()];
   if (reached) await say(`Going on after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
   else if (!flags.replace) await refuseToReplace(copying);
+  if (extra.length > 0) {
+    await confirmOnTerminal(`Delete ${plural(extra.length, 'key')}?`, flags, dependencies);
+    const deleting = startProgress(dependencies, 'deleted', extra.length, flags);
+    await prune(copying, extra, (done) => deleting.update(done, done)).finally(() => deleting.stop());
+  }
   const before = reached?.written ?? 0;
   let progress = startProgress(dependencies, 'import', total, flags);
   let canResume = reached !== undefined;
@@ -118,6 +172,7 @@ async function move(
   const perSecond = Math.round((written * 1_000) / Math.max(1, tookMs));
   const failed = [...refused.values()].reduce((sum, { count }) => sum + count, 0);
   const { compared, differing, onlyHere } = comparison;
+  const behind = copying.regions.filter(({ problem }) => problem !== undefined);
   if (flags.json) {
     const summary = {
       written,
@@ -126,21 +181,35 @@ async function move(
       failed,
       compared,
       differing: differing.count,
-      onlyInMeridian: onlyHere.count,
+      onlyInMeridian: onlyHere.length,
+      pruned: extra.length,
+      regionsBehind: behind.map(({ name }) => name),
       tookMs,
       perSecond,
     };
     await printLine(dependencies.stdout, JSON.stringify(summary));
   } else await say(`imported ${plural(written, 'key')} in ${durationText(tookMs)}, ${countText(perSecond)}/s`);
-  for (const line of comparisonLines(comparison)) await say(line);
-  if (failed + differing.count > 0) throw new CommandFailure(EXIT.failed);
+  for (const line of comparisonLines(comparison, copying.regions, bookmark)) await say(line);
+  if (failed + differing.count + behind.length + (flags.prune ? onlyHere.length : 0) > 0)
+    throw new CommandFailure(EXIT.failed);
 }
 
-function comparisonLines({ compared, differing, onlyHere }: Comparison): readonly string[] {
-  const same = `Compared ${plural(compared, 'key')}: both sides have the same values and times of expiry.`;
+function comparisonLines(
+  { compared, differing, onlyHere }: Comparison,
+  regions: readonly OtherRegion[],
+  bookmark: Bookmark,
+): readonly string[] {
+  const behind = regions.flatMap(({ name, problem }) =>
+    problem === undefined ? [] : `But the region ${name} ${problem}. Send no clients there yet.`,
+  );
+  const where = behind.length > 0 ? ' in this region' : regions.length > 0 ? ', in every region' : '';
+  const same = `Compared ${plural(compared, 'key')}: both sides have the same values and times of expiry${where}.`;
   const advice = 'If the source is still being written, stop its writers, and run the command again with --replace.';
   return [
     ...(differing.count === 0 ? [same] : [differing.line('differ now'), advice]),
-    ...(onlyHere.count === 0 ? [] : [onlyHere.line('only Meridian has, and that were left alone')]),
+    ...behind,
+    ...(onlyHere.length === 0
+      ? []
+      : [`${listed(onlyHere, 'only Meridian has, and that were left alone', bookmark)} --prune deletes them.`]),
   ];
 }

@@ -39,12 +39,16 @@ export async function importRows(
   dependencies: Dependencies,
 ): Promise<void> {
   const inFlightMax = inFlightOf(flags);
-  if (file !== undefined && /^(?:rediss?|etcds?):/.test(file))
+  if (file !== undefined && /^(?:rediss?(?:\+cluster)?|etcds?):/.test(file))
     return (await import('./import-server.ts')).importServer(file, inFlightMax, flags, dependencies);
-  if (file !== undefined && /^(?:[a-z]+:\/\/|[\w.-]+:\d+$)/.test(file))
+  // The message that a file is missing would repeat a password.
+  if (file !== undefined && /^(?:[a-z+]+:\/\/|[\w.-]+:\d+$|[\w.-]*:.*@)/i.test(file))
     throw new CommandFailure(EXIT.usage, 'Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.');
   const misplaced =
-    (flags.dryRun && '--dry-run') || (flags.skipUnmovable && '--skip-unmovable') || (flags.replace && '--replace');
+    (flags.dryRun && '--dry-run') ||
+    (flags.skipUnmovable && '--skip-unmovable') ||
+    (flags.replace && '--replace') ||
+    (flags.prune && '--prune');
   if (misplaced) throw new SettingError(misplaced, 'is for a server, and not for files');
   const source = await sourceOf(file, dependencies);
   try {

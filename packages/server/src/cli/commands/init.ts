@@ -64,7 +64,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
   // Loaded here, because the libraries for certificates take a while.
   const { newCluster, startLines } = await import('../setup/new-cluster.ts');
   const folder = resolve(dependencies.folder, given);
-  const { files, nodes, endpoint, token } = await newCluster(nameFor(folder), flags, dependencies.folder);
+  const { files, nodes, endpoint, token, notes } = await newCluster(nameFor(folder), flags, dependencies.folder);
   makeFolder(folder, given);
   writeNewFiles(folder, files);
   keepOutOfGit(folder, privateOnHosts(flags.alertWebhook !== undefined));
@@ -98,6 +98,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
     `No node has ${secrets.join(', ')}. Keep a copy in a safe place.`,
     'The .gitignore in that folder keeps all files with secrets out of git.',
     ...(flags.backup === undefined ? [] : [`Without ${NAMES.backupKey}, no backup can be read.`]),
+    ...notes,
   ];
   await printLine(dependencies.stderr, lines.join('\n'));
 }

@@ -6,10 +6,9 @@ import type { ConfirmFlags } from '../confirm.ts';
 import { confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printOutcome } from '../output/answers.ts';
-import { planLines } from '../output/layout-plan.ts';
 import { printLine, styles } from '../output/print.ts';
 import { type Column, table } from '../output/table.ts';
-import { regionsIn, storesOf } from './apply-layout.ts';
+import { regionsIn, showPlan } from './apply-layout.ts';
 
 type ConfirmedFlags = ClientFlags & ConfirmFlags;
 
@@ -57,12 +56,9 @@ function storeRows({ regions, retired }: LayoutInfo): string[][] {
 
 /** The new layout is the one of a changed cluster file. Without one, it evens out the stores of each region. */
 export async function plan(file: string | undefined, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
-  const wanted = file === undefined ? undefined : storesOf(regionsIn(file, dependencies));
-  const answer = await clientOf(flags, dependencies).planLayout(wanted);
-  const { stdout } = dependencies;
-  if (flags.json) return printLine(stdout, JSON.stringify(answer));
-  const { out } = styles(dependencies);
-  for (const line of planLines(answer, out)) await printLine(stdout, line);
+  const regions = file === undefined ? undefined : regionsIn(file, dependencies);
+  const answer = await showPlan(clientOf(flags, dependencies), regions, flags, dependencies);
+  if (flags.json) await printLine(dependencies.stdout, JSON.stringify(answer));
 }
 
 const STEERED: Readonly<Record<LayoutAction, string>> = {

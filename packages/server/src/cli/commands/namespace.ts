@@ -8,7 +8,8 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { printLine, styles } from '../output/print.ts';
 import type { Column } from '../output/table.ts';
-import { localReadsOf, placementText, regionRisk } from '../placement.ts';
+import { localReadsOf, placementText } from '../placement.ts';
+import { survivalOf } from '../survival.ts';
 
 interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement'> {
   readonly defaultTtl?: number | 'null';
@@ -60,9 +61,11 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
   const after = await client.putNamespace(name, settings);
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests are served: see "meridian status".' : '';
-  const risk = after.mode === 'strong' && after.placement ? regionRisk(after.placement) : undefined;
+  // The right to create a namespace does not include that to see the layout.
+  const layout = flags.json ? undefined : await client.layout().catch(() => undefined);
+  const survival = layout ? survivalOf(layout.regions, [after]).map(({ line }) => `\n${line}.`) : [];
   await printOutcome(
-    `${before ? 'Changed' : 'Created'} ${name}.${moving}${risk ? ` ${risk}` : ''}`,
+    `${before ? 'Changed' : 'Created'} ${name}.${moving}${survival.join('')}`,
     after,
     flags,
     dependencies,

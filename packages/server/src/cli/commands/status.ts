@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { type ClusterStatus, concernsOf, isWell } from '@meridian/client/reports/attention';
 import { type ClientFlags, withClient } from '../client.ts';
+import { answeringEndpoint, clusterFileHere } from '../cluster-folder.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
@@ -18,7 +19,8 @@ interface StatusFlags extends ClientFlags {
 }
 
 export async function status(flags: StatusFlags, dependencies: Dependencies): Promise<void> {
-  await withClient(flags, dependencies, async (client) => {
+  const endpoint = await answeringEndpoint(await clusterFileHere(flags, dependencies), flags, dependencies);
+  await withClient({ ...flags, endpoint }, dependencies, async (client) => {
     if (flags.ring !== undefined) return showRing(client, flags.ring, flags, dependencies);
     if (flags.watch !== undefined) return watch(client, flags, dependencies);
     const seen = await readStatus(client);

@@ -1,6 +1,8 @@
 import { type ClusterStatus, concernsOf } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText } from '@meridian/client/reports/figures';
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
+import type { FileDigests } from '../../config/file-digests.ts';
+import { survivalOf, zonelessOf } from '../survival.ts';
 
 /** What one node has answered, or why it has not. */
 export interface Examined {
@@ -15,8 +17,10 @@ export interface Examined {
 
 export interface Examination extends ClusterStatus {
   readonly nodes: readonly Examined[];
-  readonly layout: LayoutInfo;
-  readonly namespaces: readonly NamespaceInfo[];
+  /** What the nodes have agreed on, or why it cannot be read. */
+  readonly agreed: { readonly layout: LayoutInfo; readonly namespaces: readonly NamespaceInfo[] } | string;
+  /** The digests of the files in the working folder, if it is that of the cluster. */
+  readonly folder: (FileDigests & { readonly secret: string | undefined; readonly isApplied: boolean }) | undefined;
   /** Whether clients reach the nodes without TLS from other machines. */
   readonly isClientTrafficPlain: boolean;
   readonly nowMs: number;
@@ -171,7 +175,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
     .map(({ name, value }) =>
       (value < CERTIFICATE_DAYS.wrong ? wrong : advice)(
         `one of ${name} ends in ${value} days`,
-        'Overwrite its file with a new one. The node needs no restart.',
+        'Run "meridian render" and install its folder, or overwrite the file. The node needs no restart.',
       ),
     );
   const plain = isClientTrafficPlain
@@ -223,26 +227,62 @@ function backupFindings({ nodes }: Examination): readonly Found[] {
   );
 }
 
-function zoneFindings({ layout: { regions }, namespaces }: Examination): readonly Found[] {
-  const found = regions.flatMap(({ name, stores }) => {
-    const replicas = Math.max(
-      ...namespaces.map(({ placement }) => (placement === 'all' ? 1 : (placement?.[name] ?? 0))),
-    );
-    const zones = new Set(stores.flatMap(({ zone }) => zone ?? [])).size;
-    if (!(replicas > 1) || (zones >= Math.min(3, replicas) && stores.every(({ zone }) => zone))) return [];
-    return advice(
-      `${name} has ${replicas} replicas of some keys, which may share a zone`,
-      'Give each node a "zone", spread them over three, and run "meridian layout apply".',
-    );
-  });
-  const replicasOf = ({ placement = 'all' }: NamespaceInfo): number =>
-    placement === 'all' ? regions.length : Object.values(placement).reduce((sum, count) => sum + count, 0);
-  const frail = namespaces.filter((namespace) => replicasOf(namespace) < 3);
-  const few = advice(
-    `the loss of one store can stop quorum and strong requests in ${namesOf(frail)}`,
-    'Keep three replicas: run three regions, or three nodes in one with --placement REGION=3.',
+function fileFindings({ nodes, folder }: Examination): readonly Found[] {
+  const known = nodes.flatMap(({ name, machine }) => (machine?.files ? { name, ...machine.files } : []));
+  if (!folder || known.length === 0) return [];
+  const install = 'Run "meridian render", copy the folders, and run install.sh';
+  const differing = (part: 'settings' | 'secret' | 'layout', find: (names: string) => Found): readonly Found[] => {
+    const some = known.filter((node) => folder[part] !== undefined && node[part] !== folder[part]);
+    return some.length === 0 ? [] : [find(namesOf(some))];
+  };
+  const notApplied = advice(
+    'the cluster has another layout than cluster.yaml',
+    'Run "meridian layout apply cluster.yaml".',
   );
-  return orElse([...(frail.length > 0 ? [few] : []), ...found], 'no two replicas of a key need to share a zone');
+  return orElse(
+    [
+      ...differing('settings', (names) =>
+        wrong(`the settings in use at ${names} differ from cluster.yaml`, `${install} --restart.`),
+      ),
+      ...differing('secret', (names) =>
+        wrong(`the secret in use at ${names} differs from the one here`, `${install} --restart --replace-secrets.`),
+      ),
+      ...differing('layout', (names) =>
+        advice(`the regions in the cluster file at ${names} differ from cluster.yaml`, `${install}.`),
+      ),
+      ...(folder.isApplied ? [] : [notApplied]),
+    ],
+    `${known.length === nodes.length ? 'all nodes' : namesOf(known)} agree with this folder`,
+  );
+}
+
+function zoneFindings({ agreed }: Examination): readonly Found[] {
+  if (typeof agreed === 'string') return [];
+  const { regions } = agreed.layout;
+  const remedy = 'Give each node a "zone", spread them over three, and run "meridian layout apply".';
+  const unknown = regions.filter(({ stores }) => stores.length > 1 && stores.every(({ zone }) => zone === undefined));
+  const texts = [...zonelessOf(regions), ...unknown.map(({ name }) => `the stores of ${name} may share a zone`)];
+  return texts.map((text) => advice(text, remedy));
+}
+
+function survivalFindings({ agreed }: Examination): readonly Found[] {
+  if (typeof agreed === 'string')
+    return [
+      wrong(
+        `the layout cannot be read: ${agreed}`,
+        'Mend the nodes and links, until more than half of the stores meet.',
+      ),
+    ];
+  const {
+    layout: { regions },
+    namespaces,
+  } = agreed;
+  const placement = Object.fromEntries(regions.map(({ name, stores }) => [name, stores.length]));
+  const definitions = { name: "the cluster's definitions", mode: 'strong', placement };
+  const remedy = 'Keep three copies: run three regions, or three zones of one with --placement REGION=3.';
+  return survivalOf(regions, [...namespaces, definitions]).map(({ line, isAvoidable }) =>
+    isAvoidable ? advice(line, remedy) : ok(line),
+  );
 }
 
 function alertFindings({ nodes }: Examination): readonly Found[] {
@@ -256,6 +296,7 @@ function alertFindings({ nodes }: Examination): readonly Found[] {
 const CHECKS = {
   nodes: nodeFindings,
   links: linkFindings,
+  files: fileFindings,
   clocks: clockFindings,
   disks: diskFindings,
   'open files': openFileFindings,
@@ -263,6 +304,7 @@ const CHECKS = {
   access: accessFindings,
   backups: backupFindings,
   zones: zoneFindings,
+  survival: survivalFindings,
   alerts: alertFindings,
 };
 

@@ -1,5 +1,6 @@
 import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
 import type { LayoutPlan } from '@meridian/client/types';
+import type { Survival } from '../survival.ts';
 import type { Style } from './style.ts';
 import { type Column, table } from './table.ts';
 
@@ -24,8 +25,8 @@ const REGIONS: readonly Column[] = [
   { title: 'ABOVE ITS SHARE' },
 ];
 
-/** The lines of a plan for people. */
-export function planLines(plan: LayoutPlan, style: Style): readonly string[] {
+/** The lines of a plan for people. `survival` is that of the new layout. */
+export function planLines(plan: LayoutPlan, survival: readonly Survival[], style: Style): readonly string[] {
   const { version, measuredAt, uncounted } = plan;
   return [
     `Plan on layout ${version}. Keys and bytes are estimates from what ${measuredAt} holds.`,
@@ -39,7 +40,7 @@ export function planLines(plan: LayoutPlan, style: Style): readonly string[] {
     '',
     ...lossLines(plan),
     ...spreadLines(plan, style),
-    ...zoneLines(plan),
+    ...cut(survival.map(({ line }) => `${line}.`)),
     ...copyLines(plan),
   ];
 }
@@ -99,22 +100,6 @@ function spreadLines({ spread = [] }: LayoutPlan, style: Style): readonly string
     style('yellow', `Afterwards, the keys of ${namesText(spread, NAMES_MAX)} lie on different stores of a region.`),
     'Scripts on several keys are then refused, and MULTI is no longer atomic, unless the keys stay together (partitionBy).',
   ];
-}
-
-/** The worst that the loss of each zone would do. */
-function zoneLines({ zones = [] }: LayoutPlan): readonly string[] {
-  const lines = zones.map(({ region, zone, slower, withoutMajority, withoutReplica }) => {
-    const worst = (
-      [
-        [withoutReplica, 'cannot be reached'],
-        [withoutMajority, 'have no majority'],
-        [slower, 'wait for another region'],
-      ] as const
-    ).find(([names]) => names.length > 0);
-    const cost = worst ? `some keys of ${namesText(worst[0], NAMES_MAX)} ${worst[1]}` : 'all requests go on as before';
-    return `Without zone ${zone} of ${region}, ${cost}.`;
-  });
-  return cut(lines);
 }
 
 export function plannedSeconds({ refill }: Pick<LayoutPlan, 'refill'>): number {

@@ -2,15 +2,16 @@ import { randomBytes } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { Document, stringify } from 'yaml';
-import { parseClusterFile } from '../../config/cluster-file.ts';
+import { isLoopback } from '../../config/loopback.ts';
 import { readNamedFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { hashOfToken, newToken } from '../../config/token-file.ts';
 import { newAuthority } from '../authority.ts';
 import { addNodes, textOf } from './cluster-text.ts';
 import { addressOf, type HostFlags, type NewNode, nodesOn } from './hosts.ts';
+import { unreachableByUnit } from './install-script.ts';
 import { NAMES, type NewFile } from './new-files.ts';
-import { nodeFiles } from './node-folder.ts';
+import { render } from './render.ts';
 
 const ROOT_DAYS = 3_650;
 const SECRET_BYTES = 32;
@@ -27,11 +28,15 @@ export interface NewCluster {
   readonly nodes: readonly NewNode[];
   readonly endpoint: string;
   readonly token: string;
+  readonly notes: readonly string[];
 }
 
 /** Makes all files of a cluster with TLS and access control, and checks them. It writes none. @throws SettingError */
 export async function newCluster(cluster: string, flags: ClusterFlags, workingFolder: string): Promise<NewCluster> {
   const nodes = nodesOn(flags, { names: [], addresses: [] });
+  const problem = unreachableByUnit(flags.backup ?? '');
+  // Nodes on this machine are mostly started by hand, to try things.
+  if (problem && !nodes.every(({ host }) => isLoopback(host))) throw new SettingError('--backup', problem);
   const [token, identity] = [newToken(), await generateX25519Identity()];
   const document = new Document({
     cluster,
@@ -42,10 +47,9 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingFo
     alerts: flags.alertWebhook === undefined ? undefined : { webhook: flags.alertWebhook },
   });
   document.commentBefore =
-    ' Written by `meridian init`. It is the same at all nodes. Latitude and longitude only place a region on the map.';
+    ' Written by `meridian init`. After a change, run `meridian render`. Latitude and longitude only place a region on the map.';
   addNodes(document, nodes);
   const text = textOf(document);
-  parseClusterFile(NAMES.cluster, text);
   // The URL of a webhook is a secret too.
   const shared: NewFile[] = [
     { path: NAMES.cluster, text, mode: 'secret' },
@@ -72,9 +76,9 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingFo
       text: `# With these settings, commands in this folder reach the cluster as its administrator.\n${settings}`,
     },
     ...(flags.backup === undefined ? [] : [{ path: NAMES.backupKey, text: `${identity}\n`, mode: 'secret' } as const]),
-    ...(await Promise.all(nodes.map((node) => nodeFiles(node, cluster, authority, shared)))).flat(),
   ];
-  return { files, nodes, endpoint, token };
+  const { files: ofNodes, notes } = await render((path) => files.find((file) => file.path === path)?.text, []);
+  return { files: [...files, ...ofNodes], nodes, endpoint, token, notes };
 }
 
 function backupOf(

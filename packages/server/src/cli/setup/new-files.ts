@@ -1,5 +1,6 @@
-import { lstatSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { readNamedFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 
 /** What the folder of a cluster has. */
@@ -30,8 +31,30 @@ export function writeNewFiles(folder: string, files: readonly NewFile[]): void {
     .map(({ path }) => join(folder, path))
     .find((path) => lstatSync(path, { throwIfNoEntry: false }));
   if (existing !== undefined) throw new SettingError(existing, 'exists already, so nothing was written');
+  replaceFiles(folder, files);
+}
+
+/** A node may run in its folder, so each file changes in one step. */
+export function replaceFiles(folder: string, files: readonly NewFile[]): void {
   for (const { path, text, mode = 'plain' } of files) {
-    mkdirSync(dirname(join(folder, path)), { recursive: true, mode: 0o700 });
-    writeFileSync(join(folder, path), text, { flag: 'wx', mode: MODES[mode] });
+    const [file, partial] = [join(folder, path), join(folder, `${path}.partial`)];
+    mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+    rmSync(partial, { force: true });
+    writeFileSync(partial, text, { flag: 'wx', mode: MODES[mode] });
+    renameSync(partial, file);
   }
+}
+
+/** Reads a file within the folder of the cluster. `undefined` if there is none. */
+export type ReadFile = (path: string) => string | undefined;
+
+export function readerOf(folder: string): ReadFile {
+  return (path) =>
+    existsSync(join(folder, path)) ? readNamedFile(join(folder, path), 'there is no such file').toString() : undefined;
+}
+
+export function nodeFoldersIn(folder: string): readonly string[] {
+  const nodes = join(folder, NAMES.nodes);
+  const entries = existsSync(nodes) ? readdirSync(nodes, { withFileTypes: true }) : [];
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }

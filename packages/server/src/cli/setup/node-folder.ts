@@ -1,111 +1,82 @@
 import { isIP } from 'node:net';
-import { stringify } from 'yaml';
+import { type Document, parseDocument } from 'yaml';
+import { splitAddress } from '../../adapters/tcp/address.ts';
+import type { ClusterNode } from '../../config/cluster-file.ts';
 import { isLoopback } from '../../config/loopback.ts';
-import { type Certified, newNodeCertificate } from '../authority.ts';
-import { addressOf, type NewNode, PEER_PORT_OFFSET, REDIS_PORT_OFFSET } from './hosts.ts';
-import { NAMES, type NewFile } from './new-files.ts';
+import { SettingError } from '../../config/setting-error.ts';
+import { addressOf, REDIS_PORT_OFFSET } from './hosts.ts';
+import { type Installed, installText, unitName, unitText } from './install-script.ts';
+import { NAMES, type NewFile, type ReadFile } from './new-files.ts';
+import { certificateFor, type Signer } from './node-certificate.ts';
 
-/** Apple's systems refuse a certificate that lasts longer. */
-const CERTIFICATE_DAYS = 824;
+const [CERTIFICATE, KEY] = ['node.pem', 'node.key'];
+const FIRST_SETTINGS = '# The settings of `meridian serve` in this folder. `meridian serve --help` explains them.\n';
 
-/** The files that a node needs on its machine. `shared` are those that are the same at all nodes. */
+export interface Sources {
+  readonly cluster: string;
+  readonly signer: Signer;
+  /** The files that are the same at all nodes. */
+  readonly shared: readonly NewFile[];
+  readonly read: ReadFile;
+}
+
+/** The files that a node needs on its machine. `before` is the node as the cluster file had it when its folder was last written. */
 export async function nodeFiles(
-  node: NewNode,
-  cluster: string,
-  authority: Certified,
-  shared: readonly NewFile[],
+  node: ClusterNode,
+  before: ClusterNode | undefined,
+  { cluster, signer, shared, read }: Sources,
 ): Promise<readonly NewFile[]> {
-  const { certificate, key } = await newNodeCertificate(
-    authority,
-    node.name,
-    [node.host, 'localhost', '127.0.0.1'],
-    CERTIFICATE_DAYS,
-  );
-  const unit = `meridian-${cluster}-${node.name}.service`;
-  const home = `/var/lib/meridian/${cluster}/${node.name}`;
+  const inFolder = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
+  const present = { certificate: read(inFolder(CERTIFICATE)), key: read(inFolder(KEY)) };
+  const { certificate, key } = await certificateFor(node.name, splitAddress(node.http).host, present, signer);
+  const written = read(inFolder(NAMES.settings));
+  const settings = parseDocument(written ?? FIRST_SETTINGS);
+  if (settings.errors.length > 0) throw new SettingError(inFolder(NAMES.settings), 'is no valid YAML');
+  const hasMoved = before !== undefined && (before.http !== node.http || before.peer !== node.peer);
+  const isKept = written !== undefined && !hasMoved;
+  if (!isKept) setPlace(settings, node);
   const files: NewFile[] = [
     ...shared,
-    { path: NAMES.root, text: authority.certificate },
-    { path: 'node.pem', text: certificate },
-    { path: 'node.key', text: key, mode: 'secret' },
-    { path: NAMES.settings, text: settingsText(node) },
-    { path: unit, text: unitText(node.name, cluster, home) },
+    { path: NAMES.root, text: signer.roots },
+    { path: KEY, text: key, mode: 'secret' },
+    { path: CERTIFICATE, text: certificate },
+    { path: NAMES.settings, text: isKept ? written : settings.toString() },
   ];
-  const script = installText(
-    home,
-    unit,
-    files.map(({ path }) => path),
-  );
-  return [...files, { path: 'install.sh', text: script, mode: 'program' } as const].map((file) => ({
-    ...file,
-    path: `${NAMES.nodes}/${node.name}/${file.path}`,
-  }));
-}
-
-function settingsText({ name, host, port }: NewNode): string {
-  // The address in the cluster file may be that of a router in front of the machine.
-  const everywhere = isIP(host) === 6 ? '::' : '0.0.0.0';
-  const listening = (offset: number): string => addressOf(isLoopback(host) ? host : everywhere, port + offset);
-  const settings = {
-    node: name,
-    'http-listen': listening(0),
-    'peer-listen': listening(PEER_PORT_OFFSET),
-    'redis-listen': listening(REDIS_PORT_OFFSET),
-    'tls-certificate-file': 'node.pem',
-    'tls-key-file': 'node.key',
-    'tls-ca-file': NAMES.root,
-    'peer-tls': 'require',
+  const installed: Installed = {
+    cluster,
+    node: node.name,
+    endpoint: ownEndpoint(String(settings.get('http-listen') ?? node.http)),
+    files: files.map(({ path }) => path),
+    secrets: [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY],
   };
-  return `# The settings of \`meridian serve\` in this folder. \`meridian serve --help\` explains them.\n${stringify(settings)}`;
+  files.push(
+    { path: unitName(installed), text: unitText(installed) },
+    { path: 'install.sh', text: installText(installed), mode: 'program' },
+  );
+  return files.map((file) => ({ ...file, path: inFolder(file.path) }));
 }
 
-function unitText(node: string, cluster: string, home: string): string {
-  return `[Unit]
-Description=Meridian node ${node} of ${cluster}
-Wants=network-online.target
-After=network-online.target time-sync.target
-StartLimitIntervalSec=0
-
-[Service]
-User=meridian
-WorkingDirectory=${home}
-Environment=NODE_COMPILE_CACHE=${home}/compiled
-ExecStart=/usr/bin/env meridian serve
-ExecReload=/bin/kill -HUP $MAINPID
-Restart=always
-RestartSec=1
-TimeoutStopSec=30
-LimitNOFILE=65536
-UMask=0077
-NoNewPrivileges=true
-ProtectSystem=full
-ProtectHome=true
-PrivateTmp=true
-
-[Install]
-WantedBy=multi-user.target
-`;
+/** An operator's other settings stay. */
+function setPlace(settings: Document, { name, http, peer }: ClusterNode): void {
+  const listening = (address: string, offset = 0): string => {
+    const { host, port } = splitAddress(address);
+    // The address in the cluster file may be that of a router in front of the machine.
+    const everywhere = isIP(host) === 6 ? '::' : '0.0.0.0';
+    return addressOf(isLoopback(host) ? host : everywhere, port + offset);
+  };
+  const place = {
+    node: name,
+    'http-listen': listening(http),
+    'peer-listen': listening(peer),
+    'redis-listen': listening(http, REDIS_PORT_OFFSET),
+  };
+  const tls = { 'tls-certificate-file': CERTIFICATE, 'tls-key-file': KEY, 'tls-ca-file': NAMES.root };
+  const isNew = !settings.has('node');
+  for (const [setting, value] of Object.entries(isNew ? { ...place, ...tls, 'peer-tls': 'require' } : place))
+    if (isNew || settings.has(setting)) settings.set(setting, value);
 }
 
-function installText(home: string, unit: string, files: readonly string[]): string {
-  return `#!/bin/sh
-# Installs this node as a service, and starts it. Run it as root on the node's machine.
-# A second run replaces the node's files with those of this folder. It keeps the data, and restarts nothing.
-set -eu
-cd "$(dirname "$0")"
-if ! env PATH=/usr/local/bin:/usr/bin:/bin meridian --version >/dev/null; then
-  echo "Install Node and Meridian for all users first: npm install --global meridian-VERSION.tgz" >&2
-  exit 1
-fi
-id meridian >/dev/null 2>&1 || useradd --system --home-dir /var/lib/meridian --shell /usr/sbin/nologin meridian
-umask 022
-mkdir -p ${home}
-chown meridian: ${home}
-chmod 700 ${home}
-install -o meridian -m 600 ${files.filter((file) => file !== unit).join(' ')} ${home}
-install -m 644 ${unit} /etc/systemd/system
-systemctl daemon-reload
-systemctl enable --now ${unit}
-echo "Started. Its log: journalctl -u ${unit}"
-`;
+function ownEndpoint(listening: string): string {
+  const { host, port } = splitAddress(listening);
+  return `https://${addressOf(host === '0.0.0.0' || host === '::' ? 'localhost' : host, port)}`;
 }

@@ -12,6 +12,10 @@ const MachineFigures = model('MachineFigures', {
   openFilesMax: Figure,
   certificateExpiresAtMs: Figure,
   hasAlertWebhook: Type.Boolean(),
+  files: Type.Object(
+    { settings: Type.String(), secret: Type.String(), layout: Type.String() },
+    { description: 'Digests of the settings and the secret in use, and of the layout in the cluster file.' },
+  ),
 });
 const BusyKey = model('BusyKey', { namespace: Type.String(), key: Type.String(), perSecond: Type.Number() });
 const TestAlert = model('TestAlert', { problem: nullable(Type.String({ description: 'Why it was not delivered.' })) });

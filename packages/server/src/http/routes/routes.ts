@@ -3,6 +3,7 @@ import { adminRoutes } from './admin.ts';
 import { accessRoutes } from './admin-access.ts';
 import { backupRoutes } from './admin-backups.ts';
 import { diagnosisRoutes } from './admin-diagnosis.ts';
+import { erasureRoutes } from './admin-erasure.ts';
 import { historyRoute } from './admin-history.ts';
 import { layoutRoutes } from './admin-layout.ts';
 import { rebalanceRoutes } from './admin-rebalance.ts';
@@ -53,6 +54,7 @@ export function declareRoutes(app: App, http: HttpContext): void {
   adminRoutes(app, http);
   historyRoute(app, http);
   diagnosisRoutes(app, http);
+  erasureRoutes(app, http);
   wanRoutes(app, http);
   upgradeRoutes(app, http);
   layoutRoutes(app, http);

@@ -11,6 +11,7 @@ import {
 import { ACCESS_RIGHTS } from '../service/access.ts';
 import { BACKUP_RIGHTS, RESTORE_RIGHTS } from '../service/backups.ts';
 import { CHANNEL_RIGHTS } from '../service/channels.ts';
+import { ERASURE_RIGHTS } from '../service/erasure.ts';
 import { KEY_VALUE_RIGHTS, LISTING_RIGHTS, SESSION_RIGHTS } from '../service/key-values.ts';
 import { LAYOUT_RIGHTS } from '../service/layout.ts';
 import { DROP_RIGHTS, LEDGER_RIGHTS, NAMESPACE_RIGHTS } from '../service/namespaces.ts';
@@ -58,6 +59,7 @@ const RIGHTS: { readonly [Name in Part]: Rights<Service[Name]> } = {
   demand: DEMAND_RIGHTS,
   upgrade: UPGRADE_RIGHTS,
   layout: LAYOUT_RIGHTS,
+  erasure: ERASURE_RIGHTS,
   backups: BACKUP_RIGHTS,
   backupRestore: RESTORE_RIGHTS,
   access: ACCESS_RIGHTS,

@@ -36,6 +36,8 @@ export interface KeptWait {
  * counts from when the row reached this store, which can be long after the delete.
  */
 export class KeptRows {
+  /** Set while an operator has the store erase its deleted keys. */
+  isWaived = false;
   readonly #context: Dependencies;
   readonly #defaultMs: number;
   /** The oldest first. */
@@ -77,7 +79,7 @@ export class KeptRows {
 
   #isYoung({ id, sequence, expiredAtMs }: Age): boolean {
     const keepMs = this.#keepMsOf(id);
-    if (keepMs === 0) return false;
+    if (keepMs === 0 || this.isWaived) return false;
     // Space matters more than a reset of watchers.
     if (this.#context.localStore.isFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;

@@ -4,6 +4,7 @@ import type { ClientCertificate } from '../../ports/client-certificates.ts';
 import type { AccessService } from './access.ts';
 import type { BackupService, RestoreService } from './backups.ts';
 import type { ChannelService } from './channels.ts';
+import type { ErasureService } from './erasure.ts';
 import type { KeyValueService, ListingService, SessionService } from './key-values.ts';
 import type { LayoutService } from './layout.ts';
 import type { DropService, LedgerService, NamespaceService } from './namespaces.ts';
@@ -39,6 +40,7 @@ export interface Service {
   readonly demand: DemandService;
   readonly upgrade: UpgradeService;
   readonly layout: LayoutService;
+  readonly erasure: ErasureService;
   readonly backups: BackupService;
   readonly backupRestore: RestoreService;
   readonly access: AccessService;

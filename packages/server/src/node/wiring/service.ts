@@ -67,7 +67,7 @@ export function connectService(
     transactionRouting,
   }: RegisterParts,
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
-  { backups, storeComparison, removedKeys, removal }: UpkeepParts,
+  { backups, storeComparison, removedKeys, removal, erasure }: UpkeepParts,
 ) {
   const tokens = new Tokens(context.seal, new ShortStoreIds(context));
   const changes = new OverflowingChanges(context, registerRequests, transactionRouting);
@@ -167,6 +167,7 @@ export function connectService(
     slowRequests,
     demand,
     upgrade: context.upgrade,
+    erasure,
     layout: layoutRequests,
     backups,
     backupRestore: new Restore(context, { definitions, recordWrites, strong, keyValues }),

@@ -1,6 +1,7 @@
 import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
 import { Backups } from '../backup/backups.ts';
 import { ClaimReports } from '../gc/claim-reports.ts';
+import { Erasure } from '../gc/erasure.ts';
 import { ExpiryPromises } from '../gc/expiry-promises.ts';
 import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { KeptRows } from '../gc/kept-rows.ts';
@@ -30,7 +31,7 @@ export function connectUpkeep(
   options: NodeOptions,
   { identity, linkOwner }: Streams,
   { registers, chosenFlags, absentRecords, knownStores }: RegisterParts,
-  { namespaces }: LayoutParts,
+  { namespaces, leftoverBytes }: LayoutParts,
 ) {
   const { clock, peers, catalog } = context;
   const { compareEveryMs = COMPARE_EVERY_MS, removeEveryMs = REMOVE_EVERY_MS } = options;
@@ -57,11 +58,12 @@ export function connectUpkeep(
   const questions = new TombstoneQuestions(context, knownStores);
   const registerGc = new RegisterGc(context, { registers, chosenFlags, questions, removedKeys, keptMs });
   const backups = new Backups(context, linkOwner, options);
+  const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
   const removal = new GarbageCollector(context, {
     reports: claimReports,
     promises: expiryPromises,
     removedKeys,
-    keptRows: new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000),
+    keptRows,
     registerGc,
     linkOwner,
     isUpToDate: identity.maySend,
@@ -81,6 +83,7 @@ export function connectUpkeep(
     removedKeys,
     tombstoneQuestions: questions,
     removal,
+    erasure: new Erasure(context, { keptRows, removal, leftoverBytes }),
     purge: new Purge(context),
   };
 }

@@ -179,6 +179,16 @@ export const ALERT_RULES: readonly AlertRule[] = [
     find: ofNode(({ certificateExpiresAtMs, wallMs }) => certificateExpiresAtMs - wallMs < 14 * DAY),
   },
   {
+    name: 'MeridianTokenExpires',
+    severity: 'ticket',
+    forMs: HOUR,
+    label: 'token',
+    summary: 'the token {} expires within two weeks',
+    find: ({ tokenEnds = [], wallMs }) => [
+      ...new Set(tokenEnds.filter(({ expiresAtMs }) => expiresAtMs - wallMs < 14 * DAY).map(({ name }) => name)),
+    ],
+  },
+  {
     name: 'MeridianQuotaNearlyUsed',
     severity: 'ticket',
     forMs: 15 * MINUTE,

@@ -1,5 +1,6 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import type { MeridianNode } from '../../node/node.ts';
+import type { TokenEnd } from '../../ports/machine.ts';
 import { COUNTED_FROM_START } from '../operation-times.ts';
 
 type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
@@ -13,6 +14,8 @@ export interface AlertMetrics {
   readonly secretsRefused: number;
   /** Of the first certificate that expires. `Infinity` without one. */
   readonly certificateExpiresAtMs: number;
+  /** The valid tokens that have an end. */
+  readonly tokenEnds?: readonly TokenEnd[];
 }
 
 type Counter = 'recordsDamaged' | 'secretsRefused' | 'internalErrors';

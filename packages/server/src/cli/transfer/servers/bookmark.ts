@@ -38,6 +38,17 @@ export class Bookmark {
     }
   }
 
+  /** Writes keys into a file beside the bookmark, each as a JSON string on a line. Returns its name, if it could. */
+  list(keys: readonly string[]): string | undefined {
+    const named = (path: string): string => path.replace(/\.json$/, '.keys');
+    try {
+      writeFileSync(named(this.#path), keys.map((key) => `${JSON.stringify(key)}\n`).join(''), { mode: 0o600 });
+      return named(this.name);
+    } catch {
+      return undefined;
+    }
+  }
+
   remove(): void {
     rmSync(this.#path, { force: true });
   }

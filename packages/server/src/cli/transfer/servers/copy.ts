@@ -5,6 +5,7 @@ import { sendChunks } from '../../bulk/send-chunks.ts';
 import { type Chunk, chunksOf, type PlacedRow } from '../chunks.ts';
 import { type Sending, sendChunk } from '../send-chunk.ts';
 import { isSame, rowOfItem } from './items.ts';
+import type { OtherRegion } from './other-regions.ts';
 import type { Item, ServerSource } from './server-source.ts';
 import { Examples } from './survey.ts';
 
@@ -15,6 +16,7 @@ const LISTED_AT_ONCE = 1_000;
 export interface Copying {
   readonly source: ServerSource;
   readonly client: MeridianClient;
+  readonly regions: readonly OtherRegion[];
   readonly prefix: string;
   readonly sending: Sending;
 }
@@ -54,25 +56,29 @@ export interface Comparison {
   readonly compared: number;
   readonly differing: Examples;
   /** Keys of the namespace, under the prefix, that the source does not have. */
-  readonly onlyHere: Examples;
+  readonly onlyHere: readonly string[];
 }
 
-/** Reads both sides again. */
+/** Reads both sides again, and waits for the other regions to have what this one has. */
 export async function compare(copying: Copying, onProgress: (compared: number) => void): Promise<Comparison> {
-  const { source, client, prefix, sending } = copying;
+  const { source, client, regions, prefix, sending } = copying;
   const differing = new Examples();
   let compared = 0;
   const ahead = new Ahead();
   try {
     for await (const { parts } of source.read(undefined))
       for await (const items of parts) {
+        const unlike = async (there: MeridianClient, rows: Chunk['rows']): Promise<Chunk['rows']> => {
+          const reads = rows.map(({ key }) => ({ op: 'get', key }) as const);
+          const options = there === client ? {} : ({ consistency: 'eventual' } as const);
+          const results = await patiently(() => there.batch(reads, options), sending.pause);
+          return rows.filter(({ line }, at) => !isSame(items[line] as Item, results[at] as BatchResult));
+        };
         const check = async ({ rows }: Chunk): Promise<void> => {
-          const results = await patiently(
-            () => client.batch(rows.map(({ key }) => ({ op: 'get', key }))),
-            sending.pause,
-          );
-          for (const [at, { key, line }] of rows.entries())
-            if (!isSame(items[line] as Item, results[at] as BatchResult)) differing.add(key);
+          const wrong = new Set(await unlike(client, rows));
+          for (const { key } of wrong) differing.add(key);
+          const right = rows.filter((row) => !wrong.has(row));
+          await Promise.all(regions.map((region) => region.untilArrived(right, unlike)));
           compared += rows.length;
           onProgress(compared);
         };
@@ -85,8 +91,11 @@ export async function compare(copying: Copying, onProgress: (compared: number) =
 }
 
 /** Meridian's keys under the prefix that the source has too, or those that it does not have. */
-export async function keysHere({ source, client, prefix, sending }: Copying, isInSource: boolean): Promise<Examples> {
-  const keys = new Examples();
+export async function keysHere(
+  { source, client, prefix, sending }: Copying,
+  isInSource: boolean,
+): Promise<readonly string[]> {
+  const keys: string[] = [];
   let cursor: string | undefined;
   do {
     const after = cursor;
@@ -95,7 +104,7 @@ export async function keysHere({ source, client, prefix, sending }: Copying, isI
       sending.pause,
     );
     const there = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
-    for (const [at, { key }] of page.items.entries()) if (there[at] === isInSource) keys.add(key);
+    for (const [at, { key }] of page.items.entries()) if (there[at] === isInSource) keys.push(key);
     ({ cursor } = page);
   } while (cursor !== undefined);
   return keys;

@@ -161,9 +161,7 @@ export class EtcdSource implements ServerSource {
   #answerIn<Answer>({ status, body }: { readonly status: number; readonly body: string }): Answer {
     const json: unknown = body.startsWith('{') ? JSON.parse(body) : undefined;
     if (status === 200 && json) return json as Answer;
-    const why =
-      (json as { message?: string } | undefined)?.message ??
-      `it answers with status ${status}, and not as etcd 3.4 or later does`;
+    const why = (json as { message?: string } | undefined)?.message ?? obstacleIn(status, body);
     const advice = /user name is empty/.test(why) ? ' Log in with etcd://user:password@HOST:PORT.' : '';
     throw new CommandFailure(EXIT.failed, `Cannot read from ${this.name}: ${why}.${advice}`);
   }
@@ -182,6 +180,15 @@ export class EtcdSource implements ServerSource {
         .end(JSON.stringify(body));
     });
   }
+}
+
+/** Why an answer is none of the gateway. */
+function obstacleIn(status: number, body: string): string {
+  if (/CommonName/.test(body))
+    return 'its gateway takes no client certificate with a common name (CN) once etcd has users. Use one without, and log in with a password';
+  if (status === 404)
+    return 'it has no JSON gateway under /v3. An etcd with a configuration file needs "enable-grpc-gateway: true" there, and one before 3.4 has none';
+  return `it answers with status ${status}, and not as etcd 3.4 or later does`;
 }
 
 /** The first key after all that begin with the prefix. It is UTF-8, so its last byte is not 0xff. */

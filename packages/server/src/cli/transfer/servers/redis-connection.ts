@@ -1,12 +1,13 @@
-import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { createClient, RESP_TYPES } from '@redis/client';
+import { createClient } from '@redis/client';
+import { standaloneOptions } from '../../../adapters/redis/redis-connection.ts';
+import { readTlsFiles } from '../../../adapters/system/tls-files.ts';
+import { readNamedFile } from '../../../config/read-file.ts';
 import { parseRedisUrl, type RedisSettings } from '../../../config/redis-url.ts';
 import type { Dependencies } from '../../dependencies.ts';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 
 const WAIT_MS = 30_000;
-const AS_BYTES = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } };
 
 export interface RedisConnection {
   /** Without the login. */
@@ -23,39 +24,31 @@ export async function connectToRedis(
   { env, folder }: Pick<Dependencies, 'env' | 'folder'>,
 ): Promise<RedisConnection> {
   const settings = settingsOf(server);
-  const { servers, isTls, user, passwordFile, rootCertificate, certificate, key, database } = settings;
-  const read = (file: string | undefined) =>
-    file === undefined ? undefined : readFileSync(resolve(folder, file), 'utf8');
+  const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
+  if (isCluster)
+    throw new CommandFailure(EXIT.usage, 'Name one primary of the cluster at a time, as redis://HOST:PORT.');
+  const here = (file: string | undefined) => (file === undefined || file === 'system' ? file : resolve(folder, file));
   const { host, port } = servers[0] as RedisSettings['servers'][number];
-  const password = settings.password ?? read(passwordFile)?.trim() ?? env.REDISCLI_AUTH;
-  const tls = isTls ? ({ tls: true, ca: read(rootCertificate), cert: read(certificate), key: read(key) } as const) : {};
+  const inFile = passwordFile && readNamedFile(resolve(folder, passwordFile), 'there is no such password file');
+  const password = settings.password ?? inFile?.toString().trim() ?? env.REDISCLI_AUTH;
+  const tls = readTlsFiles({ rootCertificate: here(rootCertificate), certificate: here(certificate), key: here(key) });
+  const options = standaloneOptions({ ...settings, password, tls });
   const client = createClient({
-    // Old servers know neither HELLO nor CLIENT SETINFO.
-    RESP: 2,
+    ...options,
+    // Old servers do not know CLIENT SETINFO.
     disableClientInfo: true,
-    socket: { host, port, reconnectStrategy: false, connectTimeout: WAIT_MS, ...tls },
-    ...(user === undefined ? {} : { username: user }),
-    ...(password === undefined ? {} : { password }),
-    ...(database === 0 ? {} : { database }),
+    commandsQueueMaxLength: 0,
+    // The timeout counts only while no byte arrives, and pings keep an idle connection busy.
+    socket: { ...options.socket, reconnectStrategy: false, connectTimeout: WAIT_MS, socketTimeout: WAIT_MS },
   }).on('error', () => {});
   const close = (): void => {
-    clearInterval(watchdog);
     if (client.isOpen) client.destroy();
   };
-  // The socket's own timeout would also end a connection that is idle while Meridian is slow.
-  let [waiting, answers, answersBefore] = [0, 0, -1];
-  const watchdog = setInterval(() => {
-    if (waiting > 0 && answers === answersBefore) close();
-    answersBefore = waiting > 0 ? answers : -1;
-  }, WAIT_MS / 2).unref();
   const awaited = async <Reply>(what: string, reply: Promise<unknown>): Promise<Reply> => {
-    waiting += 1;
     try {
       return (await reply) as Reply;
     } catch (error) {
       throw failureOf(error as NodeJS.ErrnoException, `Cannot read ${what} from ${host}:${port}`, client.isReady);
-    } finally {
-      [waiting, answers] = [waiting - 1, answers + 1];
     }
   };
   await awaited('anything', client.connect()).catch((error: unknown) => {
@@ -66,7 +59,7 @@ export async function connectToRedis(
     name: `${host}:${port}${database === 0 ? '' : `/${database}`}`,
     database,
     close,
-    send: (...words) => awaited(String(words[0]), client.sendCommand(words, AS_BYTES)),
+    send: (...words) => awaited(String(words[0]), client.sendCommand(words)),
   };
 }
 

@@ -38,11 +38,18 @@ export class RedisSource implements ServerSource {
   /** As `look` has found it. It says how many strings one `MGET` may ask for. */
   #stringBytesMax = 0;
   #tellsMemory = true;
+  /** Without `INFO`, this shows only when a command is refused. */
+  #isCluster: boolean;
+  #mayHaveFieldTtls: boolean;
 
   private constructor(redis: RedisConnection, rules: Rules, info: string) {
     this.#redis = redis;
     this.#rules = rules;
     this.#info = new Map(Array.from(info.matchAll(/^(\w+):(.*?)\r?$/gm), ([, name = '', value = '']) => [name, value]));
+    this.#isCluster = this.#info.get('cluster_enabled') === '1';
+    // Redis 7.4 and Valkey 9 count the hashes that have them.
+    const counts = this.#info.get(`db${redis.database}`);
+    this.#mayHaveFieldTtls = counts === undefined || /(?:subexpiry|volatile_items)=[1-9]/.test(counts);
     this.name = redis.name;
     this.identity = `${redis.name} ${this.#info.get('run_id')}`;
     this.hasEvicted = Number(this.#info.get('evicted_keys')) > 0;
@@ -51,8 +58,10 @@ export class RedisSource implements ServerSource {
   static async open(redis: RedisConnection, rules: Rules): Promise<RedisSource> {
     // Some users may not send INFO. They only miss the notes.
     const source = new RedisSource(redis, rules, String(await redis.send('INFO').catch(() => '')));
-    // A replica of a cluster would otherwise redirect every read.
-    if (source.#info.get('cluster_enabled') === '1') await redis.send('READONLY');
+    // A replica of a cluster would otherwise redirect every read. Other servers do not need it, and may refuse it.
+    const needsIt = source.#isCluster && source.#info.get('role') === 'slave';
+    if (needsIt) await redis.send('READONLY');
+    else if (source.#info.size === 0) await redis.send('READONLY').catch(() => undefined);
     return source;
   }
 
@@ -66,7 +75,9 @@ export class RedisSource implements ServerSource {
         `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, also before you import them.`,
       others.length > 0 &&
         `The server also has keys in ${others.join(', ')}. Import each into a namespace of its own, from a URL such as redis://HOST:PORT/${others[0]?.slice(2)}.`,
-      info.get('cluster_enabled') === '1' &&
+      info.get('master_link_status') === 'down' &&
+        'This server is a replica that has lost its primary, so its data may be old. Import from the primary.',
+      this.#isCluster &&
         'This server is part of a cluster, and has only some of its keys. Repeat the command for each primary.',
     ].filter((note) => note !== false);
   }
@@ -117,9 +128,23 @@ export class RedisSource implements ServerSource {
           : isLarge
             ? `are larger than ${bytesText(valueBytesMax)}`
             : undefined;
-      return { name, type, bytes, obstacle: obstacleOfName(name, this.#rules) ?? ofSize };
+      const obstacle = obstacleOfName(name, this.#rules) ?? ofSize;
+      const hasFieldTtls = type === 'hash' && obstacle === undefined && (await this.#hasFieldTtls(name));
+      return { name, type, bytes, obstacle: hasFieldTtls ? 'have fields with a TTL of their own' : obstacle };
     };
     return Promise.all(names.map(measure));
+  }
+
+  async #hasFieldTtls(name: Buffer): Promise<boolean> {
+    if (!this.#mayHaveFieldTtls) return false;
+    const fields = await this.#redis.send<Buffer[]>('HKEYS', name).catch(unlessReplied(CHANGED_TYPE, []));
+    if (fields.length === 0) return false;
+    const left = await this.#redis
+      .send<number[]>('HPTTL', name, 'FIELDS', String(fields.length), ...fields)
+      .catch(unlessReplied(CHANGED_TYPE, []))
+      .catch(unlessReplied(/: ERR unknown command/, undefined));
+    this.#mayHaveFieldTtls &&= left !== undefined;
+    return left?.some((ms) => ms >= 0) ?? false;
   }
 
   async #memoryOf(name: Buffer): Promise<number | null> {
@@ -133,12 +158,12 @@ export class RedisSource implements ServerSource {
   /** Small strings need no measuring: `MGET` answers with nothing for any other type. A cluster takes no `MGET` across its slots. */
   async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly Item[]> {
     let rest = names;
-    if (
-      names.length > 0 &&
-      names.length * this.#stringBytesMax <= PART_BYTES &&
-      this.#info.get('cluster_enabled') !== '1'
-    ) {
-      const values = await this.#redis.send<(Buffer | null)[]>('MGET', ...names);
+    const isSmall = names.length > 0 && names.length * this.#stringBytesMax <= PART_BYTES && !this.#isCluster;
+    const values = isSmall
+      ? await this.#redis.send<(Buffer | null)[]>('MGET', ...names).catch(unlessReplied(/: CROSSSLOT /, undefined))
+      : undefined;
+    this.#isCluster ||= isSmall && !values;
+    if (values) {
       rest = names.filter((_name, at) => values[at] === null);
       const items = names.flatMap((name, at) =>
         values[at] ? this.#itemOf(name, { type: 'string', bytes: values[at] }) : [],

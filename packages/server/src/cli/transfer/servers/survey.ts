@@ -9,6 +9,12 @@ export class Examples {
   count = 0;
   readonly names: string[] = [];
 
+  static of(names: readonly string[]): Examples {
+    const examples = new Examples();
+    for (const name of names) examples.add(name);
+    return examples;
+  }
+
   add(name: Buffer | string): void {
     this.count += 1;
     if (this.names.length < EXAMPLES_MAX) this.names.push(name.toString().slice(0, EXAMPLE_LENGTH_MAX));

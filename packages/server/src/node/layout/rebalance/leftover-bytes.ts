@@ -50,6 +50,13 @@ export class LeftoverBytes {
     return removed;
   }
 
+  /** Erases the bytes of all records that are removed by now. @throws StoreFailedError */
+  eraseNow(): Promise<void> {
+    const erased = this.#removing.then(() => this.#context.store.eraseRemoved?.());
+    this.#removing = erased.catch(() => undefined);
+    return erased;
+  }
+
   async #erase(): Promise<void> {
     const { store, log } = this.#context;
     if (!store.eraseRemoved || !this.#isDue) return;

@@ -1,0 +1,114 @@
+import { shellWord } from '../output/printable.ts';
+
+export interface Installed {
+  readonly cluster: string;
+  readonly node: string;
+  /** Where the node answers on its own machine. */
+  readonly endpoint: string;
+  readonly files: readonly string[];
+  /** Those of the files that say who the node is, or let it in somewhere. */
+  readonly secrets: readonly string[];
+}
+
+/** A node checks a large store before it answers. */
+const START_SECONDS_MAX = 300;
+/** `ProtectHome` and `PrivateTmp` hide these folders from the node, and `ProtectSystem` lets it only read the others. */
+const OUT_OF_REACH = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boot|efi|etc)(?:\/|$)/i;
+
+/** Why a node that the unit starts cannot write a backup there, if it cannot. */
+export function unreachableByUnit(url: string): string | undefined {
+  const folder = OUT_OF_REACH.exec(url)?.[1];
+  return folder && `the systemd unit keeps a node from writing below /${folder}; use a folder below /mnt or /srv`;
+}
+
+export function unitName({ cluster, node }: Pick<Installed, 'cluster' | 'node'>): string {
+  return `meridian-${cluster}-${node}.service`;
+}
+
+const homeOf = ({ cluster, node }: Installed): string => `/var/lib/meridian/${cluster}/${node}`;
+
+export function unitText(installed: Installed): string {
+  return `# Written by \`meridian render\`. To change it, use \`systemctl edit\`.
+[Unit]
+Description=Meridian node ${installed.node} of ${installed.cluster}
+Wants=network-online.target
+After=network-online.target time-sync.target
+StartLimitIntervalSec=0
+
+[Service]
+User=meridian
+WorkingDirectory=${homeOf(installed)}
+Environment=NODE_COMPILE_CACHE=${homeOf(installed)}/compiled
+ExecStart=/usr/bin/env meridian serve
+ExecReload=/bin/kill -HUP $MAINPID
+Restart=always
+RestartSec=1
+TimeoutStopSec=30
+LimitNOFILE=65536
+UMask=0077
+NoNewPrivileges=true
+ProtectSystem=full
+ProtectHome=true
+PrivateTmp=true
+
+[Install]
+WantedBy=multi-user.target
+`;
+}
+
+export function installText(installed: Installed): string {
+  const [files, secrets] = [installed.files, installed.secrets].map((names) => names.map(shellWord).join(' '));
+  return `#!/bin/sh
+# Installs this node as a service, and waits until it answers. Run it as root on the node's machine.
+# A second run replaces the node's files with those of this folder, and keeps the data.
+#   --restart          restarts a running node, so that it takes the new files
+#   --replace-secrets  also replaces a secret, a key or a root that differs
+set -eu
+cd "$(dirname "$0")"
+home=${homeOf(installed)}
+unit=${unitName(installed)}
+fail() { echo "$*" >&2; exit 1; }
+meridian() { env PATH=/usr/local/bin:/usr/bin:/bin meridian "$@"; }
+
+restart= replace=
+for flag; do
+  case $flag in
+    --restart) restart=yes ;;
+    --replace-secrets) replace=yes ;;
+    *) fail "There is no flag $flag, only --restart and --replace-secrets." ;;
+  esac
+done
+meridian --version >/dev/null || fail "Install Node and Meridian for all users first: npm install --global meridian-VERSION.tgz"
+for file in ${secrets}; do
+  [ -n "$replace" ] || [ ! -e "$home/$file" ] || cmp -s "$file" "$home/$file" ||
+    fail "This machine has another $file than this folder, so nothing was changed. If the folder's is the right one, add --replace-secrets."
+done
+
+id meridian >/dev/null 2>&1 || useradd --system --home-dir /var/lib/meridian --shell /usr/sbin/nologin meridian
+umask 022
+mkdir -p "$home"
+chown meridian: "$home"
+chmod 700 "$home"
+for file in ${files}; do install -D -o meridian -m 600 "$file" "$home/$file"; done
+install -m 644 "$unit" /etc/systemd/system
+systemctl daemon-reload
+outcome="The node runs."
+if systemctl is-active --quiet "$unit"; then
+  if [ -n "$restart" ]; then systemctl restart "$unit"
+  else outcome="The node was not restarted. It takes a new certificate by itself, but other changes only with --restart."; fi
+fi
+systemctl enable --now "$unit"
+
+# Exit code 5 says that nothing answers. Without a token, a running node answers with a refusal.
+answers() { code=0; meridian status --endpoint ${shellWord(installed.endpoint)} --ca-file ca.pem >/dev/null 2>&1 || code=$?; [ $code -le 1 ]; }
+until=$(($(date +%s) + ${START_SECONDS_MAX}))
+until answers && systemctl is-active --quiet "$unit"; do
+  sleep 1
+  if ! systemctl is-active --quiet "$unit" || [ "$(date +%s)" -gt $until ]; then
+    journalctl -u "$unit" -n 10 --no-pager >&2 || true
+    fail "The node does not come up. Its log: journalctl -u $unit"
+  fi
+done
+echo "Installed. $outcome Its log: journalctl -u $unit"
+`;
+}

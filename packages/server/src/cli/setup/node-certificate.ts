@@ -1,0 +1,61 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import { SettingError } from '../../config/setting-error.ts';
+import { type Certified, newNodeCertificate } from '../authority.ts';
+import { NAMES } from './new-files.ts';
+
+/** Apple's systems refuse a certificate that lasts longer. */
+const CERTIFICATE_DAYS = 824;
+const RENEW_DAYS = 90;
+const DAY_MS = 86_400_000;
+
+/** `roots` may have several certificates. The key is needed only to sign. */
+export interface Signer {
+  readonly roots: string;
+  readonly key: string | undefined;
+}
+
+/**
+ * The node's certificate: the one that it has, unless that ends soon, or does not fit the host, the key or the root. A renewed one keeps
+ * the node's key. @throws SettingError
+ */
+export async function certificateFor(
+  node: string,
+  host: string,
+  { certificate, key }: Partial<Record<keyof Certified, string | undefined>>,
+  signer: Signer,
+): Promise<Certified> {
+  const root = signingRoot(signer);
+  if (certificate !== undefined && key !== undefined && fits({ certificate, key }, host, root))
+    return { certificate, key };
+  if (!root || signer.key === undefined)
+    throw new SettingError(NAMES.rootKey, `there is no such file, and ${node} needs a new certificate`);
+  const authority = { certificate: root.toString(), key: signer.key };
+  const kept = key !== undefined && orUndefined(() => createPrivateKey(key)) ? key : undefined;
+  return newNodeCertificate(authority, node, [host, 'localhost', '127.0.0.1'], CERTIFICATE_DAYS, kept);
+}
+
+function signingRoot({ roots, key }: Signer): X509Certificate | undefined {
+  if (key === undefined) return undefined;
+  const all = roots.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  const root = all.find((pem) => orUndefined(() => new X509Certificate(pem).checkPrivateKey(createPrivateKey(key))));
+  if (root === undefined) throw new SettingError(NAMES.rootKey, `is not the key of a certificate in ${NAMES.root}`);
+  return new X509Certificate(root);
+}
+
+function fits({ certificate, key }: Certified, host: string, root: X509Certificate | undefined): boolean {
+  const present = orUndefined(() => new X509Certificate(certificate));
+  if (!present || !orUndefined(() => present.checkPrivateKey(createPrivateKey(key)))) return false;
+  const isForHost = (isIP(host) ? present.checkIP(host) : present.checkHost(host)) !== undefined;
+  const lasts = Date.parse(present.validTo) - Date.now() > RENEW_DAYS * DAY_MS;
+  return isForHost && lasts && (!root || present.verify(root.publicKey));
+}
+
+/** For what is read from files that may be damaged. */
+function orUndefined<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,30 @@
+import { type Coordinates, wanPlace } from '../../config/wan-places.ts';
+
+/** Usual names of regions, and the measured place that stands for each. */
+const ALIASES: readonly (readonly [name: RegExp, place: string])[] = [
+  [/^(?:us-?west|westus)/, 'us-west'],
+  [/^(?:us-?(?:south|central)|centralus)/, 'us-south'],
+  [/^(?:us|usa|na|america|north-?america|eastus)(?![a-z])/, 'us-east'],
+  [/^(?:ca|canada)(?![a-z])/, 'ca-east'],
+  [/^(?:sa|br|brazil|south-?america|latam)(?![a-z])/, 'sa-east'],
+  [/^(?:uk|london|eu(?:rope)?-west|westeurope)(?![a-z])/, 'eu-west'],
+  [/^eu(?:rope)?-south/, 'eu-south'],
+  [/^(?:eu|europe|emea|de|frankfurt)(?![a-z])/, 'eu-central'],
+  [/^(?:au|australia|oceania|sydney|ap-southeast-2)(?![a-z])/, 'ap-southeast'],
+  [/^(?:sg|singapore|(?:ap|asia)-southeast-?1)(?![a-z])/, 'singapore'],
+  [/^(?:in|india|mumbai|(?:ap|asia)-south)(?![a-z])/, 'mumbai'],
+  [/^(?:ap|apac|asia|jp|japan|tokyo)(?![a-z])/, 'ap-northeast'],
+];
+
+const UNMEASURED: Readonly<Record<string, Coordinates>> = {
+  'us-west': { latitude: 45.52, longitude: -122.68 },
+  singapore: { latitude: 1.35, longitude: 103.82 },
+  mumbai: { latitude: 19.08, longitude: 72.88 },
+};
+
+/** About where a region of this name lies. Latitude 0 says that nobody knows. */
+export function placeOfRegion(name: string): Coordinates {
+  const [, known = ''] = ALIASES.find(([pattern]) => pattern.test(name)) ?? [];
+  const { latitude = 0, longitude = 0 } = wanPlace(name) ?? wanPlace(known) ?? UNMEASURED[known] ?? {};
+  return { latitude, longitude };
+}

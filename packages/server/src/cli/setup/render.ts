@@ -1,0 +1,98 @@
+import { isAbsolute, normalize } from 'node:path';
+import { type Document, isScalar, parseDocument, visit } from 'yaml';
+import { type ClusterFile, findNode, parseClusterFile } from '../../config/cluster-file.ts';
+import { SettingError } from '../../config/setting-error.ts';
+import { textOf } from './cluster-text.ts';
+import { unreachableByUnit } from './install-script.ts';
+import { NAMES, type NewFile, type ReadFile } from './new-files.ts';
+import { nodeFiles } from './node-folder.ts';
+import { editionOf, recordChanges } from './store-editions.ts';
+
+export interface Rendered {
+  /** Those that are missing or differ. */
+  readonly files: readonly NewFile[];
+  readonly notes: readonly string[];
+}
+
+const NO_FOLDER =
+  'there is no such file; run this in a folder that "meridian init --host ..." has written, or name it with --folder';
+
+/** @throws SettingError */
+export function needed(read: ReadFile, path: string): string {
+  const text = read(path);
+  if (text === undefined) throw new SettingError(path, NO_FOLDER);
+  return text;
+}
+
+/**
+ * Makes the folders of all nodes from the files at the top of a cluster's folder. It writes nothing. `folders` are the names of those that
+ * there are. @throws SettingError
+ */
+export async function render(read: ReadFile, folders: readonly string[]): Promise<Rendered> {
+  const copies = new Map(folders.flatMap((name) => copyIn(read, name)));
+  const [before] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
+  const written = needed(read, NAMES.cluster);
+  const [document, asWritten] = [parseDocument(written), parseClusterFile(NAMES.cluster, written)];
+  const text = before && recordChanges(document, asWritten, before) ? textOf(document) : written;
+  const file = parseClusterFile(NAMES.cluster, text);
+  const clusterFile: NewFile = { path: NAMES.cluster, text, mode: 'secret' };
+  const shared = [
+    clusterFile,
+    ...filesNamedIn(document).map((path): NewFile => ({ path, text: needed(read, path), mode: 'secret' })),
+  ];
+  const signer = { roots: needed(read, NAMES.root), key: read(NAMES.rootKey) };
+  const sources = { cluster: file.cluster, signer, shared, read };
+  const ofNodes = await Promise.all(
+    nodesOf(file).map((node) => {
+      const copy = copies.get(node.name);
+      return nodeFiles(node, copy && findNode(copy, node.name)?.node, sources);
+    }),
+  );
+  const files = [clusterFile, ...ownSettings(read, file, [...copies.values()]), ...ofNodes.flat()];
+  const notes = [
+    ...folders
+      .filter((name) => !findNode(file, name))
+      .map(
+        (name) => `${NAMES.cluster} has no node ${name}. Delete ${NAMES.nodes}/${name} when it has left the cluster.`,
+      ),
+    ...file.backupTargets.flatMap(({ name, url }) => {
+      const problem = unreachableByUnit(url);
+      return problem ? `The backup ${name} works only without install.sh: ${problem}.` : [];
+    }),
+  ];
+  return { files: files.filter(({ path, text: wanted }) => read(path) !== wanted), notes };
+}
+
+const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nodes);
+
+/** The cluster file that a node was last given. A damaged one counts as none. */
+function copyIn(read: ReadFile, node: string): readonly [node: string, ClusterFile][] {
+  try {
+    return [[node, parseClusterFile(NAMES.cluster, needed(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
+  } catch (error) {
+    if (error instanceof SettingError) return [];
+    throw error;
+  }
+}
+
+/** The files beside the cluster file that it names, such as `secretFile`. Those elsewhere are the business of each machine. */
+function filesNamedIn(document: Document): readonly string[] {
+  const paths = new Set<string>();
+  visit(document, {
+    Pair: (_index, { key, value }) => {
+      if (isScalar(key) && /^(?:secret|token|jwks|credentials)File$/.test(String(key.value)) && isScalar(value))
+        paths.add(normalize(String(value.value)));
+    },
+  });
+  return [...paths].filter((path) => !isAbsolute(path) && !path.startsWith('../'));
+}
+
+/** Commands in the folder go to another node, once theirs has moved or left. */
+function ownSettings(read: ReadFile, now: ClusterFile, earlier: readonly ClusterFile[]): readonly NewFile[] {
+  const settings = parseDocument(read(NAMES.settings) ?? '');
+  const hasEndpoint = (file: ClusterFile): boolean =>
+    nodesOf(file).some(({ http }) => settings.get('endpoint') === `https://${http}`);
+  if (settings.errors.length > 0 || hasEndpoint(now) || !earlier.some(hasEndpoint)) return [];
+  settings.set('endpoint', `https://${nodesOf(now)[0]?.http}`);
+  return [{ path: NAMES.settings, text: settings.toString() }];
+}

@@ -1,0 +1,122 @@
+import { namesText } from '@meridian/client/reports/figures';
+import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
+import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
+
+interface Region {
+  readonly name: string;
+  readonly stores: readonly { readonly name: string; readonly zone?: string | undefined }[];
+}
+
+interface Placed {
+  readonly name: string;
+  readonly mode?: string | undefined;
+  readonly placement?: Placement | undefined;
+}
+
+export interface Survival {
+  readonly line: string;
+  /** Whether it names a loss that the cluster has the stores to survive. Losing the only region is no such loss. */
+  readonly isAvoidable: boolean;
+}
+
+/** Something that can fail as a whole. */
+interface Domain {
+  readonly kind: 'store' | 'zone' | 'region';
+  readonly name: string;
+  readonly stores: readonly string[];
+}
+
+/** What a loss does, from nothing to the worst. */
+const HARMS = ['', 'stops it', 'stops it, and may lose its last writes', 'loses data'] as const;
+const NAMES_MAX = 5;
+
+/** Says which stores, zones and regions the namespaces cannot do without. Namespaces that fare alike share a line. */
+export function survivalOf(regions: readonly Region[], namespaces: readonly Placed[]): readonly Survival[] {
+  const [table, domains] = [tableOf(regions), domainsOf(regions)];
+  const alike = Map.groupBy(namespaces, ({ mode, placement }) => JSON.stringify([mode === 'strong', placement]));
+  const judged = [...alike.values()].map((members) => {
+    const { mode, placement = 'all' } = members[0] as Placed;
+    const lists = [...new Set(ALL_PARTITIONS.map((partition) => table.replicas(placement, partition)))];
+    const harmOf = (domain: Domain): number =>
+      Math.max(...lists.map((list) => harmTo(list, domain, mode === 'strong')));
+    const needed = neededOf(domains, harmOf);
+    const isAvoidable = needed.some(([{ kind }]) => kind !== 'region' || regions.length > 1);
+    return { members, text: textOf(needed), isAvoidable };
+  });
+  return [...Map.groupBy(judged, ({ text }) => text)].map(([text, groups]) => {
+    const names = groups.flatMap(({ members }) => members.map(({ name }) => name));
+    return { line: `${namesText(names, NAMES_MAX)}: ${text}`, isAvoidable: groups.some((one) => one.isAvoidable) };
+  });
+}
+
+/** Warns of stores without a zone among stores with zones. Nothing then keeps their replicas apart from the others. */
+export function zonelessOf(regions: readonly Region[]): readonly string[] {
+  return regions.flatMap(({ name, stores }) => {
+    const without = stores.filter(({ zone }) => zone === undefined).map((store) => store.name);
+    if (without.length === 0 || without.length === stores.length) return [];
+    return `${namesText(without, NAMES_MAX)} ${without.length === 1 ? 'has' : 'have'} no zone, unlike the other stores of ${name}`;
+  });
+}
+
+/** The history of a ring changes which keys a store has, but not whether some of them have all their replicas in one domain. */
+function tableOf(regions: readonly Region[]): PlacementTable {
+  const plain = regions.map(({ name: region, stores }) => ({
+    name: region,
+    nodes: [],
+    stores: stores.map(({ name, zone }) => ({ name, zone, region, capacity: 1 })),
+  }));
+  return new PlacementTable({ regions: plain } as unknown as Layout, xxh3Hashes.text);
+}
+
+/** The smaller ones come first. */
+function domainsOf(regions: readonly Region[]): readonly Domain[] {
+  const namesOf = (stores: Region['stores']): string[] => stores.map(({ name }) => name);
+  const zones = regions.flatMap((region) =>
+    [...Map.groupBy(region.stores, ({ zone }) => zone)].flatMap(([zone, stores]): Domain[] =>
+      zone === undefined ? [] : [{ kind: 'zone', name: `${region.name}/${zone}`, stores: namesOf(stores) }],
+    ),
+  );
+  return [
+    ...regions.flatMap(({ stores }) => stores.map(({ name }): Domain => ({ kind: 'store', name, stores: [name] }))),
+    ...zones,
+    ...regions.map(({ name, stores }): Domain => ({ kind: 'region', name, stores: namesOf(stores) })),
+  ];
+}
+
+/** An index into `HARMS`. Eventual writes need a majority of one region, or any replica in another. */
+function harmTo(replicas: readonly Replica[], domain: Domain, isStrong: boolean): number {
+  const lost = replicas.filter(({ store }) => domain.stores.includes(store));
+  const left = replicas.length - lost.length;
+  if (lost.length === 0) return 0;
+  if (left === 0) return 3;
+  if (left >= quorumOf(replicas.length)) return 0;
+  if (!isStrong && replicas.some(({ region }) => region !== lost[0]?.region)) return 0;
+  return lost.length >= quorumOf(replicas.length) ? 2 : 1;
+}
+
+/** Leaves out a zone or region if one of its parts does the same harm. */
+function neededOf(domains: readonly Domain[], harmOf: (domain: Domain) => number): readonly [Domain, number][] {
+  const needed: [Domain, number][] = [];
+  for (const domain of domains) {
+    const harm = harmOf(domain);
+    const isImplied = needed.some(
+      ([part, its]) => its >= harm && part.stores.every((one) => domain.stores.includes(one)),
+    );
+    if (harm > 0 && !isImplied) needed.push([domain, harm]);
+  }
+  return needed;
+}
+
+function textOf(needed: readonly [Domain, number][]): string {
+  if (needed.length === 0) return 'it survives the loss of any one store, zone or region';
+  const clauses = [...Map.groupBy(needed, ([{ kind }, harm]) => `${kind} ${harm}`).values()].map((some) => {
+    const [{ kind }, harm] = some[0] as [Domain, number];
+    const names = some.map(([{ name }]) => name);
+    const last = names.pop();
+    return `losing the ${kind} ${names.length > 0 ? `${names.join(', ')} or ` : ''}${last} ${HARMS[harm]}`;
+  });
+  return clauses.join('; ');
+}

@@ -1,0 +1,128 @@
+import type { Sequence } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { deadFromMs, decodeStored } from '@meridian/core/replication/stored-record';
+import type { DeadPlace, RecordWrite, StoredRow } from '../../ports/store.ts';
+import type { LeftoverBytes } from '../layout/rebalance/leftover-bytes.ts';
+import { inBackground, restAfter, sleep } from '../runtime/timing.ts';
+import type { ErasureService, ErasureStatus, ErasureStep } from '../service/erasure.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { GarbageCollector } from './garbage-collector.ts';
+import type { KeptRows } from './kept-rows.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'store'>;
+
+interface Parts {
+  readonly keptRows: KeptRows;
+  readonly removal: GarbageCollector;
+  readonly leftoverBytes: LeftoverBytes;
+}
+
+const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
+const LOOK_EVERY_MS = 1_000;
+/** It stops waiting for rows of which none has gone for so long. That is more than the longest pause of garbage collection. */
+const STUCK_MS = 70_000;
+
+/**
+ * Drops the bytes of deleted and expired keys from this node's store. Garbage collection removes their rows by its usual rules, only without
+ * keeping them for watchers. Then the store rewrites its files.
+ *
+ * Replicas merge their ledgers, so an erasure is complete only when every node has done it.
+ */
+export class Erasure implements ErasureService {
+  readonly #context: Dependencies;
+  readonly #parts: Parts;
+  #state: Pick<ErasureStatus, 'phase' | 'keysLeft' | 'problem'> = { phase: 'none', keysLeft: 0, problem: null };
+  /** The steps that were asked for and have not ended. They run one after the other. */
+  #open = 0;
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(context: Dependencies, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  status(): ErasureStatus {
+    const waitingFor = this.#state.keysLeft === 0 ? [] : this.#parts.removal.metrics().waitingFor;
+    const hasOwnFiles = this.#context.store.eraseRemoved !== undefined;
+    return { ...this.#state, hasOwnFiles, waitingFor: waitingFor.map(({ store }) => store) };
+  }
+
+  async begin(step: ErasureStep): Promise<ErasureStatus> {
+    if (this.#open++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
+    this.#last = this.#last.then(async () => {
+      const problem = await this.#run(step).then(
+        () => null,
+        (error: unknown) => (error as Error).message,
+      );
+      this.#state = { ...this.#state, problem, phase: --this.#open === 0 ? 'ended' : 'removing' };
+    });
+    inBackground(this.#context.log, 'erasing deleted keys', this.#last);
+    return this.status();
+  }
+
+  async #run(step: ErasureStep): Promise<void> {
+    const { keptRows, leftoverBytes } = this.#parts;
+    keptRows.isWaived = true;
+    await this.#untilRemoved().finally(() => {
+      keptRows.isWaived = false;
+    });
+    if (step === 'remove') return;
+    this.#state = { ...this.#state, phase: 'rewriting' };
+    await leftoverBytes.eraseNow();
+  }
+
+  /** Keys that die meanwhile are not waited for, so that it ends under any load. */
+  async #untilRemoved(): Promise<void> {
+    const { clock, clusterClock, store } = this.#context;
+    const atMs = Math.floor(clusterClock.wallMs());
+    await this.#eachPage(TIME_MS_MAX, (rows) => this.#dropLedgers(rows, atMs));
+    const upTo: Sequence = store.sequence;
+    let [fewest, fellAtMs] = [Number.POSITIVE_INFINITY, 0];
+    for (;;) {
+      let keysLeft = 0;
+      await this.#eachPage(atMs, async (rows) => {
+        keysLeft += rows.filter(({ sequence, record }) => sequence <= upTo || deadFromMs(record) !== 0).length;
+      });
+      this.#state = { ...this.#state, keysLeft };
+      if (keysLeft < fewest) [fewest, fellAtMs] = [keysLeft, clock.monotonicMs()];
+      if (keysLeft === 0 || clock.monotonicMs() - fellAtMs > STUCK_MS) return;
+      await sleep(clock, LOOK_EVERY_MS);
+    }
+  }
+
+  async #eachPage(atMs: number, take: (rows: readonly StoredRow[]) => Promise<void>): Promise<void> {
+    const { clock, lifecycle, store } = this.#context;
+    let place: DeadPlace | undefined;
+    do {
+      if (lifecycle.isStopping) throw new Error('the node is stopping');
+      const startedAtMs = clock.monotonicMs();
+      const page = await store.deadRows(atMs, place, PAGE);
+      await take(page.rows);
+      place = page.next;
+      await restAfter(clock, startedAtMs);
+    } while (place !== undefined);
+  }
+
+  /** A key without a value stays for as long as its ledger has values that lost. */
+  async #dropLedgers(rows: readonly StoredRow[], atMs: number): Promise<void> {
+    const keys = rows.filter(({ record }) => withoutLedger(record, atMs)).map(({ key }) => key);
+    if (keys.length === 0) return;
+    await this.#context.store.update(keys, (view) => ({
+      writes: keys.flatMap((key, at): RecordWrite[] => {
+        const record = withoutLedger(view.record(at), atMs);
+        return record ? [{ key, record }] : [];
+      }),
+      result: undefined,
+    }));
+  }
+}
+
+/** `undefined` unless the record has a ledger, and no value at that time. */
+function withoutLedger(bytes: Uint8Array | undefined, atMs: number): Uint8Array | undefined {
+  const record = bytes && !isRegisterBytes(bytes) ? decodeStored(bytes) : undefined;
+  if (!record || record.ledger.length === 0) return undefined;
+  const bare = encodeRecord({ ...record, ledger: [] });
+  return (deadFromMs(bare) ?? Number.POSITIVE_INFINITY) <= atMs ? bare : undefined;
+}

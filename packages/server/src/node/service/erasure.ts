@@ -1,0 +1,34 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import type { Caller } from './request.ts';
+import { onCluster, type Rights } from './rights.ts';
+
+/**
+ * `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has done that, all of them
+ * have got all deletes. `erase` removes in the same way, and then rewrites the store's files.
+ */
+export type ErasureStep = 'remove' | 'erase';
+
+export interface ErasureStatus {
+  /** `none` until one is asked for, also after a restart. */
+  readonly phase: 'none' | 'removing' | 'rewriting' | 'ended';
+  /** The deleted and expired keys that the store still has. */
+  readonly keysLeft: number;
+  /** The stores for which removal waits. */
+  readonly waitingFor: readonly StoreName[];
+  /** `false` for a database, which keeps removed rows in files that no node can rewrite. */
+  readonly hasOwnFiles: boolean;
+  /** Why it has failed. */
+  readonly problem: string | null;
+}
+
+/** Drops the bytes of deleted and expired keys at one node. */
+export interface ErasureService {
+  /** Resolves at once. The work goes on in the background. */
+  begin(step: ErasureStep, caller: Caller): Promise<ErasureStatus>;
+  status(caller: Caller): ErasureStatus;
+}
+
+export const ERASURE_RIGHTS: Rights<ErasureService> = {
+  begin: onCluster('admin', { act: 'erase deleted keys' }),
+  status: onCluster('monitor'),
+};

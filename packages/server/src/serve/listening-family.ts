@@ -1,0 +1,31 @@
+import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
+import { splitAddress } from '../adapters/tcp/address.ts';
+import { isLoopback } from '../config/loopback.ts';
+import type { NodeSettings } from '../config/settings.ts';
+
+const EVERY_IPV4 = '0.0.0.0:';
+const LISTENING = ['httpListen', 'peerListen', 'redisListen'] as const;
+
+type Listening = Pick<NodeSettings, (typeof LISTENING)[number]>;
+type Lookup = (host: string) => Promise<readonly { readonly address: string; readonly family: number }[]>;
+
+/**
+ * A node that is to listen on all interfaces does so with IPv6 too, if the name in its `address` has only such addresses. Whoever wrote its
+ * settings on another machine could not know that.
+ */
+export async function inOwnFamily<Settings extends Listening>(
+  settings: Settings,
+  address: string,
+  addressesOf: Lookup = (host) => lookup(host, { all: true }),
+): Promise<Settings> {
+  const { host } = splitAddress(address);
+  const everywhere = LISTENING.filter((name) => settings[name]?.startsWith(EVERY_IPV4));
+  if (everywhere.length === 0 || isIP(host)) return settings;
+  const found = await addressesOf(host).catch(() => []);
+  // Debian gives a machine's own name the address 127.0.1.1, which says nothing about how others reach it.
+  const outer = found.filter(({ address: one }) => !isLoopback(one));
+  if (outer.length === 0 || outer.some(({ family }) => family === 4)) return settings;
+  const changed = everywhere.map((name) => [name, settings[name]?.replace(EVERY_IPV4, '[::]:')]);
+  return { ...settings, ...Object.fromEntries(changed) };
+}

@@ -1,0 +1,55 @@
+// The steps of docs/operations/two-regions.md.
+
+import { readFileSync, rmSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { newCluster, type Shape } from '../../support/cluster.ts';
+import { eventually } from '../../support/eventually.ts';
+import { runMeridian } from '../../support/meridian-process.ts';
+
+const PAGE = readFileSync(new URL('../../../docs/operations/two-regions.md', import.meta.url), 'utf8');
+
+async function started(shape: Shape) {
+  const cluster = await newCluster(shape);
+  onTestFinished(() => cluster.remove());
+  await cluster.startAll();
+  const meridian = async (line: string, node = 'eu-1') => {
+    const env = { MERIDIAN_ENDPOINT: cluster.url(node) };
+    const { code, stdout, stderr } = await runMeridian(line.split(' '), { folder: cluster.folder, env });
+    return { code, text: [...stdout, ...stderr].join('\n') };
+  };
+  const until = (line: string, node?: string) =>
+    eventually(
+      async () => {
+        const { code, text } = await meridian(line, node);
+        expect(code, text).toBe(0);
+        return text;
+      },
+      { what: line, withinMs: 90_000 },
+    );
+  return { cluster, meridian, until };
+}
+
+it('with a small node at a third site, everything works while a region is away', async () => {
+  const { cluster, meridian, until } = await started({ us: ['us-1'], eu: ['eu-1'], third: ['third-1'] });
+  const said: string[] = [];
+  for (const [, line = ''] of PAGE.matchAll(/^meridian (.+)$/gm)) said.push(await until(line));
+  expect(said.at(-1)).toContain('orders: it survives the loss of any one store, zone or region');
+  await until('put order 1 --namespace orders');
+  await cluster.process('us-1').kill();
+  await until('put order 2 --namespace orders');
+  expect((await meridian('put cart tea')).code).toBe(0);
+  expect(await until('status --ring cart')).not.toMatch(/third-1/);
+});
+
+it('without one, strong requests wait for new nodes in the lost region, and no strong write is lost', async () => {
+  const { cluster, meridian, until } = await started({ us: ['us-1'], eu: ['eu-1'] });
+  expect(await until('namespace create orders --mode strong')).toContain('losing the store us-1 or eu-1 stops it');
+  await until('put order last --namespace orders', 'us-1');
+  await cluster.process('us-1').kill();
+  expect((await meridian('put cart tea')).code).toBe(0);
+  expect((await meridian('get order --namespace orders --timeout-ms 500')).code).toBe(1);
+  rmSync(cluster.storeFolder('us-1'), { recursive: true });
+  await cluster.start('us-1');
+  expect(await until('get order --namespace orders', 'us-1')).toContain('last');
+  await until('status --check');
+});

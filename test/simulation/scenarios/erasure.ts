@@ -1,0 +1,85 @@
+// `meridian erase`: what it reports as erased is on no disk, and nothing else is touched.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { plainKeyOf } from '@meridian/core/base/ids';
+import {
+  onCluster,
+  optionsOf,
+  type TestCluster,
+  THREE_REGIONS,
+} from '../../../packages/server/src/node/cluster.testing.ts';
+import { createNamespace, deleteKey, isolate, LOCKS } from './staging.testing.ts';
+
+const NODES = ['us-1', 'eu-1', 'ap-1'];
+const A_DAY = { keepDeletedSeconds: 86_400 };
+const LAST = { in: 'last' };
+
+/** As the command does it. Returns how many keys each node says that it has left. */
+async function erase(cluster: TestCluster): Promise<readonly number[]> {
+  const statuses = () => NODES.map((node) => cluster.node(node).service.erasure.status());
+  for (const step of ['remove', 'erase'] as const) {
+    for (const node of NODES) await cluster.node(node).service.erasure.begin(step);
+    while (statuses().some(({ phase }) => phase !== 'ended')) await cluster.time.sleep(500);
+  }
+  deepStrictEqual(
+    statuses().flatMap(({ problem }) => problem ?? []),
+    [],
+  );
+  return statuses().map(({ keysLeft }) => keysLeft);
+}
+
+function rowsOf(cluster: TestCluster, beginning: string): readonly string[] {
+  return NODES.flatMap((node) => [...cluster.disk(node).durableKeys()].map(plainKeyOf)).filter((key) =>
+    key.startsWith(beginning),
+  );
+}
+
+async function ledgerOf(cluster: TestCluster, node: string, key: string): Promise<number> {
+  return (await cluster.node(node).service.ledger.list(LAST.in, key, optionsOf())).items.length;
+}
+
+export function erasedKeysLeaveNoRow(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createNamespace(cluster, LAST.in, { conflict: 'lww', ...A_DAY });
+    await createNamespace(cluster, LOCKS.in, { mode: 'strong', ...A_DAY });
+    isolate(cluster, 'ap-1');
+    for (const node of ['ap-1', 'us-1']) for (const key of ['gone', 'kept']) await cluster.put(node, key, node, LAST);
+    cluster.heal();
+    await cluster.settle();
+    await cluster.put('us-1', 'kept', 'newest', LAST);
+    await cluster.put('us-1', 'gone-lock', 'secret', LOCKS);
+    for (const namespace of [LAST.in, LOCKS.in]) {
+      const value = { body: Uint8Array.of(1), contentType: 'application/octet-stream', ttlSeconds: 1 };
+      const options = optionsOf(namespace === LOCKS.in ? { level: 'strong' } : {});
+      await cluster.node('eu-1').service.keyValues.put(namespace, 'gone-soon', value, undefined, options);
+    }
+    await cluster.time.sleep(2_000);
+    await deleteKey(cluster, 'eu-1', 'gone-lock', LOCKS.in);
+    await deleteKey(cluster, 'eu-1', 'gone', LAST.in);
+    deepStrictEqual(await ledgerOf(cluster, 'eu-1', 'gone'), 1);
+
+    deepStrictEqual(await erase(cluster), [0, 0, 0]);
+    deepStrictEqual(rowsOf(cluster, 'gone'), [], 'an erased key has a row');
+    await cluster.settle();
+    deepStrictEqual(rowsOf(cluster, 'gone'), [], 'an erased key has come back');
+    for (const node of NODES)
+      deepStrictEqual([await cluster.get(node, 'kept', LAST), await ledgerOf(cluster, node, 'kept')], [['newest'], 1]);
+  });
+}
+
+/** The node that is cut off still has the value, so the others must keep the tombstone, and say so. */
+export function erasureBesideNodeThatIsCutOff(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await cluster.put('us-1', 'gone', 'secret');
+    await cluster.settle();
+    isolate(cluster, 'ap-1');
+    await deleteKey(cluster, 'eu-1', 'gone');
+    ok(
+      (await erase(cluster)).some((left) => left > 0),
+      'a value counts as erased although a replica has it',
+    );
+    cluster.heal();
+    await cluster.settle();
+    deepStrictEqual([await erase(cluster), rowsOf(cluster, 'gone')], [[0, 0, 0], []]);
+  });
+}
