@@ -13,6 +13,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  volumes: ["backups:/var/lib/meridian"]
   configs: [{ source: cluster, target: /etc/meridian/cluster.yaml }]
   healthcheck:
     test: [CMD, node, /opt/meridian/deploy/health-check.mjs, ready]
@@ -21,8 +22,9 @@ x-node: &node
     start_period: 30s
     retries: 3
 
-# For the command line in the containers: docker compose exec us-1 meridian status
-x-client: &client
+x-variables: &variables
+  MERIDIAN_REDIS_LISTEN: 0.0.0.0:11001
+  # For the command line in the containers: docker compose exec us-1 meridian status
   MERIDIAN_TOKEN_FILE: /run/secrets/admin-token
 
 x-database: &database
@@ -53,20 +55,20 @@ services:
   us-1:
     <<: *node
     build: .
-    environment: { <<: *client, MERIDIAN_NODE: us-1, MERIDIAN_ENDPOINT: "http://us-1:8001" }
+    environment: { <<: *variables, MERIDIAN_NODE: us-1, MERIDIAN_ENDPOINT: "http://us-1:8001" }
     # A node listens on its name in the cluster file. Inside its container, this name maps to all
     # addresses, so that the node can be reached on both networks and through the published port.
     extra_hosts: ["us-1:0.0.0.0"]
     networks: [between-regions, us-east]
-    ports: ["127.0.0.1:8001:8001"]
+    ports: ["127.0.0.1:8001:8001", "127.0.0.1:11001:11001"]
     secrets: [cluster, admin-token, us-database]
     depends_on: { us-database: { condition: service_healthy }, us-cache: { condition: service_started } }
   us-2:
     <<: *node
-    environment: { <<: *client, MERIDIAN_NODE: us-2, MERIDIAN_ENDPOINT: "http://us-2:8001" }
+    environment: { <<: *variables, MERIDIAN_NODE: us-2, MERIDIAN_ENDPOINT: "http://us-2:8001" }
     extra_hosts: ["us-2:0.0.0.0"]
     networks: [between-regions, us-east]
-    ports: ["127.0.0.1:8004:8001"]
+    ports: ["127.0.0.1:8004:8001", "127.0.0.1:11004:11001"]
     secrets: [cluster, admin-token, us-database]
     depends_on: { us-database: { condition: service_healthy }, us-cache: { condition: service_started } }
   us-database:
@@ -81,18 +83,18 @@ services:
 
   eu-1:
     <<: *node
-    environment: { <<: *client, MERIDIAN_NODE: eu-1, MERIDIAN_ENDPOINT: "http://eu-1:8001" }
+    environment: { <<: *variables, MERIDIAN_NODE: eu-1, MERIDIAN_ENDPOINT: "http://eu-1:8001" }
     extra_hosts: ["eu-1:0.0.0.0"]
     networks: [between-regions, eu-central]
-    ports: ["127.0.0.1:8002:8001"]
+    ports: ["127.0.0.1:8002:8001", "127.0.0.1:11002:11001"]
     secrets: [cluster, admin-token, eu-database]
     depends_on: { eu-database: { condition: service_healthy }, eu-cache: { condition: service_started } }
   eu-2:
     <<: *node
-    environment: { <<: *client, MERIDIAN_NODE: eu-2, MERIDIAN_ENDPOINT: "http://eu-2:8001" }
+    environment: { <<: *variables, MERIDIAN_NODE: eu-2, MERIDIAN_ENDPOINT: "http://eu-2:8001" }
     extra_hosts: ["eu-2:0.0.0.0"]
     networks: [between-regions, eu-central]
-    ports: ["127.0.0.1:8005:8001"]
+    ports: ["127.0.0.1:8005:8001", "127.0.0.1:11005:11001"]
     secrets: [cluster, admin-token, eu-database]
     depends_on: { eu-database: { condition: service_healthy }, eu-cache: { condition: service_started } }
   eu-database:
@@ -107,18 +109,18 @@ services:
 
   ap-1:
     <<: *node
-    environment: { <<: *client, MERIDIAN_NODE: ap-1, MERIDIAN_ENDPOINT: "http://ap-1:8001" }
+    environment: { <<: *variables, MERIDIAN_NODE: ap-1, MERIDIAN_ENDPOINT: "http://ap-1:8001" }
     extra_hosts: ["ap-1:0.0.0.0"]
     networks: [between-regions, ap-northeast]
-    ports: ["127.0.0.1:8003:8001"]
+    ports: ["127.0.0.1:8003:8001", "127.0.0.1:11003:11001"]
     secrets: [cluster, admin-token, ap-database]
     depends_on: { ap-database: { condition: service_healthy }, ap-cache: { condition: service_started } }
   ap-2:
     <<: *node
-    environment: { <<: *client, MERIDIAN_NODE: ap-2, MERIDIAN_ENDPOINT: "http://ap-2:8001" }
+    environment: { <<: *variables, MERIDIAN_NODE: ap-2, MERIDIAN_ENDPOINT: "http://ap-2:8001" }
     extra_hosts: ["ap-2:0.0.0.0"]
     networks: [between-regions, ap-northeast]
-    ports: ["127.0.0.1:8006:8001"]
+    ports: ["127.0.0.1:8006:8001", "127.0.0.1:11006:11001"]
     secrets: [cluster, admin-token, ap-database]
     depends_on: { ap-database: { condition: service_healthy }, ap-cache: { condition: service_started } }
   ap-database:
@@ -139,6 +141,7 @@ networks:
   ap-northeast:
 
 volumes:
+  backups:
   us-database:
   eu-database:
   ap-database:

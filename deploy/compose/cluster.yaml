@@ -51,3 +51,7 @@ access:
     - name: admin
       tokenFile: /run/secrets/admin-token
       roles: [admin]
+backup:
+  targets:
+    # The volume `backups`, which all nodes share. It is lost with this machine, so use a bucket for real data.
+    - { name: main, url: "file:///var/lib/meridian" }

@@ -4,7 +4,7 @@ import type { ClusterFile, ClusterNode } from '@meridian/server/config/cluster-f
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import { OTHER_VARIABLES } from '@meridian/server/config/read-settings';
 import { flagOf, SETTING_NAMES, SETTINGS, settingsOfScope, variableOf } from '@meridian/server/config/settings';
-import { parse, parseAllDocuments } from 'yaml';
+import { parse } from 'yaml';
 import { lastOf, parseDockerfile, wordsOf } from './dockerfile.ts';
 
 /** The repository. */
@@ -55,7 +55,7 @@ export function healthChecks(): readonly { readonly words: readonly string[]; re
 }
 
 interface Probe {
-  readonly httpGet?: { readonly path: string; readonly port: string };
+  readonly httpGet?: { readonly path: string; readonly port: string; readonly scheme?: string };
   readonly periodSeconds: number;
   readonly failureThreshold: number;
 }
@@ -72,8 +72,6 @@ interface Container {
   readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
 }
 interface PodSpec {
-  readonly hostname?: string;
-  readonly subdomain?: string;
   readonly enableServiceLinks: boolean;
   readonly terminationGracePeriodSeconds: number;
   readonly securityContext: { readonly runAsUser: number; readonly fsGroup: number };
@@ -88,75 +86,34 @@ export type Labels = Readonly<Record<string, string>>;
 export interface Manifest {
   readonly kind: string;
   readonly metadata: { readonly name: string };
+  readonly data?: Labels;
   readonly spec: {
+    readonly type?: string;
     readonly replicas?: number;
     readonly serviceName?: string;
     readonly clusterIP?: string;
     readonly publishNotReadyAddresses?: boolean;
-    readonly strategy?: { readonly type: string };
+    readonly updateStrategy?: { readonly type: string };
     readonly ports?: readonly { readonly name: string; readonly port: number; readonly targetPort: string }[];
     readonly selector: Labels & { readonly matchLabels?: Labels };
     readonly podSelector?: { readonly matchLabels: Labels };
     readonly template: { readonly metadata: { readonly labels: Labels }; readonly spec: PodSpec };
     readonly volumeClaimTemplates?: readonly { readonly metadata: { readonly name: string } }[];
-    readonly ingress?: readonly { readonly ports: readonly { readonly port: string }[] }[];
+    readonly ingress?: readonly {
+      readonly from: readonly object[];
+      readonly ports: readonly { readonly port: string }[];
+    }[];
   };
 }
 
 export const MANIFESTS = 'deploy/kubernetes';
-export const kustomization = parse(read(`${MANIFESTS}/kustomization.yaml`)) as {
-  readonly namespace: string;
-  readonly resources: readonly string[];
-  readonly configMapGenerator: readonly { readonly name: string; readonly files: readonly string[] }[];
-  readonly generatorOptions: { readonly disableNameSuffixHash: boolean };
-  readonly images: readonly { readonly name: string }[];
-};
-export const manifests = kustomization.resources.flatMap((name) =>
-  parseAllDocuments(read(`${MANIFESTS}/${name}`)).map((document) => document.toJS() as Manifest),
-);
-export const workloads = manifests.filter(({ kind }) => kind === 'Deployment' || kind === 'StatefulSet');
-export const ofKind = (kind: string): readonly Manifest[] => manifests.filter((manifest) => manifest.kind === kind);
-export const fits = (selector: Labels, labels: Labels): boolean =>
-  Object.entries(selector).every(([name, value]) => labels[name] === value);
-
-const tlsPatches = parse(read(`${MANIFESTS}/tls/node.yaml`)) as readonly { path: string; value: unknown }[];
-/** What the component for TLS adds at this path of each container, or else of each pod. */
-export const addedByTls = <Value>(path: string): readonly Value[] =>
-  tlsPatches.filter((patch) => patch.path.endsWith(`/spec/${path}`)).map(({ value }) => value as Value);
-/** The files that it has a node open. */
-export const tlsFiles = addedByTls<{ name: string; value: string }>('containers/0/env/-').filter(({ name }) =>
-  name.endsWith('_FILE'),
-);
-
-export interface Pod {
-  readonly name: string;
-  readonly subdomain: string;
-  readonly kind: string;
-  readonly labels: Labels;
-  readonly spec: PodSpec;
-  readonly claims: readonly string[];
-}
-
-/** The pods of nodes, as the workloads make them. */
-export const pods: readonly Pod[] = workloads
-  .filter(({ spec }) => spec.template.metadata.labels['app.kubernetes.io/component'] === 'node')
-  .flatMap(({ kind, metadata, spec: { replicas = 1, serviceName, template, volumeClaimTemplates = [] } }) =>
-    Array.from({ length: replicas }, (_none, ordinal) => ({
-      name: kind === 'StatefulSet' ? `${metadata.name}-${ordinal}` : (template.spec.hostname ?? ''),
-      subdomain: serviceName ?? template.spec.subdomain ?? '',
-      kind,
-      labels: template.metadata.labels,
-      spec: template.spec,
-      claims: volumeClaimTemplates.map((claim) => claim.metadata.name),
-    })),
-  );
 
 /** Every path that the image, compose.yaml and the manifests have a node asked for. */
 export function probedPaths(): readonly string[] {
-  const probes = pods.flatMap(({ spec: { containers } }) => {
-    const { startupProbe, livenessProbe, readinessProbe } = containers[0];
-    return [startupProbe, livenessProbe, readinessProbe].map((probe) => probe?.httpGet?.path ?? 'none');
-  });
+  const probes = Array.from(
+    read(`${MANIFESTS}/region/nodes.yaml`).matchAll(/httpGet: \{ path: ([^,]+)/g),
+    ([, path = '']) => path,
+  );
   return [...new Set([...probes, ...healthChecks().map(({ probe }) => `/health/${probe}`)])];
 }
 

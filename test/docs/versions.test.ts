@@ -9,7 +9,7 @@ const read = (file: string): string => readFileSync(join(root, file), 'utf8');
 it('has one version for all packages and the image', () => {
   for (const file of globSync('packages/*/package.json', { cwd: root }))
     expect([file, (JSON.parse(read(file)) as { version: string }).version]).toEqual([file, manifest.version]);
-  expect(read('deploy/kubernetes/kustomization.yaml')).toContain(`newTag: ${manifest.version}\n`);
+  expect(read('deploy/kubernetes/region/kustomization.yaml')).toContain(`newTag: ${manifest.version}\n`);
   expect(read('CHANGELOG.md')).toContain(`\n## ${manifest.version}\n`);
 });
 

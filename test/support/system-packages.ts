@@ -22,6 +22,7 @@ const PROGRAMS = {
   etcd: { debian: ['etcd-server'], conda: 'etcd' },
   faketime: { debian: ['faketime'], mustBeInstalled: true },
   go: { debian: ['golang-go'] },
+  kustomize: { debian: ['kustomize'], conda: 'kustomize' },
   nginx: { debian: ['nginx'] },
   openssl: { debian: ['openssl'] },
   pgbouncer: { debian: ['pgbouncer'] },

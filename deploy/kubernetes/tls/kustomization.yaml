@@ -4,5 +4,4 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
   - { path: node.yaml, target: { kind: StatefulSet } }
-  - { path: node.yaml, target: { kind: Deployment, name: ".*-[0-9]+" } }
   - { path: service.yaml, target: { kind: Service, name: ".*-http" } }

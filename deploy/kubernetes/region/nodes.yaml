@@ -1,13 +1,13 @@
-# A region with one node on PostgreSQL. To add a node, add a Deployment here and an entry to the cluster file.
+# The nodes of one region. Each folder in ../regions puts the name of its region before the names here.
 # The service for other nodes. It includes pods that are not ready, because a starting node must reach its peers first.
 apiVersion: v1
 kind: Service
 metadata:
-  name: ap-northeast
+  name: node
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node, meridian/region: ap-northeast }
+  selector: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
   ports:
     - { name: http, port: 8001, targetPort: http }
     - { name: peer, port: 9001, targetPort: peer }
@@ -16,33 +16,35 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: ap-northeast-http
+  name: http
 spec:
-  selector: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node, meridian/region: ap-northeast }
+  selector: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
   ports:
     - { name: http, port: 80, targetPort: http }
+    - { name: redis, port: 6379, targetPort: redis }
 ---
 apiVersion: apps/v1
-kind: Deployment
+kind: StatefulSet
 metadata:
-  name: ap-northeast-0
+  name: node
 spec:
+  # Must be the number of nodes that the cluster file has in this region.
   replicas: 1
-  # Never run two processes with the same node name, because peers could not tell them apart.
-  strategy: { type: Recreate }
+  serviceName: node
+  podManagementPolicy: Parallel
+  # Otherwise a new image would restart all regions at once.
+  updateStrategy: { type: OnDelete }
   selector:
-    matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node, meridian/region: ap-northeast, meridian/node: ap-northeast-0 }
+    matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node, meridian/region: ap-northeast, meridian/node: ap-northeast-0 }
+      labels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
     spec:
       automountServiceAccountToken: false
       # Kubernetes would add variables named after services, and a node refuses unknown ones that begin with MERIDIAN_.
       enableServiceLinks: false
       # Longer than preStop plus --stop-delay-ms plus --stop-timeout-ms plus the ten seconds that a node may take to close its store.
       terminationGracePeriodSeconds: 30
-      hostname: ap-northeast-0
-      subdomain: ap-northeast
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -55,18 +57,23 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node, meridian/region: ap-northeast }
+            matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
       containers:
         - name: node
           image: meridian
           args: [serve, --cluster, /etc/meridian/cluster.yaml]
           env:
-            - { name: MERIDIAN_NODE, value: ap-northeast-0 }
+            - name: MERIDIAN_NODE
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - { name: MERIDIAN_HTTP_LISTEN, value: "0.0.0.0:8001" }
+            - { name: MERIDIAN_PEER_LISTEN, value: "0.0.0.0:9001" }
+            - { name: MERIDIAN_REDIS_LISTEN, value: "0.0.0.0:11001" }
             # For the command line in the pod.
             - { name: MERIDIAN_TOKEN_FILE, value: /run/secrets/cluster/admin-token }
           ports:
             - { name: http, containerPort: 8001 }
             - { name: peer, containerPort: 9001 }
+            - { name: redis, containerPort: 11001 }
           startupProbe:
             httpGet: { path: /health/live, port: http }
             periodSeconds: 2
@@ -86,7 +93,7 @@ spec:
           # Proxies and load balancers notice a deleted pod some seconds after the Services.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
           resources:
-            requests: { cpu: 500m, memory: 384Mi }
+            requests: { cpu: 500m, memory: 512Mi }
             limits: { memory: 2Gi }
           securityContext:
             allowPrivilegeEscalation: false
@@ -95,12 +102,18 @@ spec:
           volumeMounts:
             - { name: cluster, mountPath: /etc/meridian, readOnly: true }
             - { name: secret, mountPath: /run/secrets/cluster, readOnly: true }
-            - { name: database, mountPath: /run/secrets/database, readOnly: true }
+            - { name: data, mountPath: /var/lib/meridian }
       volumes:
         - name: cluster
           configMap: { name: cluster }
         - name: secret
           # 256 is octal 0400. For fsGroup, Kubernetes also lets the group read.
           secret: { secretName: cluster, defaultMode: 256 }
-        - name: database
-          secret: { secretName: ap-northeast-database, defaultMode: 256 }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        # Use a disk, not a network file system: the store relies on fsync.
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 20Gi }

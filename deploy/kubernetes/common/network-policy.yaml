@@ -8,27 +8,13 @@ spec:
     matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
   policyTypes: [Ingress]
   ingress:
-    # Other nodes of the cluster.
+    # Other nodes of the cluster, and `meridian doctor` in their pods.
     - from:
         - podSelector:
             matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
-      ports: [{ port: peer }]
+      ports: [{ port: peer }, { port: http }]
     # Applications and monitoring, in namespaces with this label.
     - from:
         - namespaceSelector:
             matchLabels: { meridian/client: "true" }
-      ports: [{ port: http }]
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: caches
-spec:
-  podSelector:
-    matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: cache }
-  policyTypes: [Ingress]
-  ingress:
-    - from:
-        - podSelector:
-            matchLabels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
-      ports: [{ port: redis }]
+      ports: [{ port: http }, { port: redis }]

@@ -1,0 +1,7 @@
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources: [nodes.yaml]
+images:
+  - name: meridian
+    newName: registry.example/meridian
+    newTag: 0.6.0
