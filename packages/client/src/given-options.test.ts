@@ -80,13 +80,13 @@ const LASTING: readonly Call[] = [
 ];
 const ABOUT_THE_CLUSTER: readonly Call[] = [
   ...(['namespaces', 'droppedNamespaces', 'health', 'regions', 'slowRequests', 'grants', 'tokens', 'roles'] as const),
-  ...(['busiestKeys', 'machine', 'sendTestAlert', 'acceptLoss'] as const),
+  ...(['busiestKeys', 'machine', 'erasure', 'sendTestAlert', 'acceptLoss'] as const),
   ...(['upgradeStatus', 'finishUpgrade', 'layout', 'layoutChange', 'metrics', 'history', 'backups'] as const),
 ]
   .map((method): Call => [method])
   .concat(
     (['namespace', 'dropNamespace', 'createToken', 'revokeToken', 'deleteRole'] as const).map((one) => [one, 'a']),
-    (['retireStore', 'steerLayoutChange', 'startBackup'] as const).map((one) => [one, 'a']),
+    (['retireStore', 'beginErasure', 'steerLayoutChange', 'startBackup'] as const).map((one) => [one, 'a']),
     (['planLayout', 'restoreAccess', 'wan', 'replicate', 'sync'] as const).map((one) => [one, {}]),
     (['putNamespace', 'putRole', 'prepareRestore', 'restoreRecords'] as const).map((one) => [one, 'a', []]),
     [

@@ -109,6 +109,7 @@ us      1 → 2   50 KiB → 50 KiB  4% → 4%
 ap      – → 1   – → 50 KiB       – → 4%
 
 Afterwards, 512 partitions of default have 1 replica instead of 2.
+default: losing the store us-1 or us-3 loses data.
 Every old replica sends its copy: 2,000 keys, 200 KiB in all. The change takes about 1 min 50 s, and longer under load.
 Meanwhile all present copies stay in use, so none is missing. A store that fails holds up the change, but no requests.
 `);

@@ -33,13 +33,21 @@ const createShop = () =>
 const meridian = (...args: readonly string[]) =>
   runCommand(['namespace', ...args], { env: { MERIDIAN_ENDPOINT: node.endpoint } });
 const lastRequest = () => {
-  const { method = '', path = '', body = '' } = node.requests.at(-1) ?? {};
+  const {
+    method = '',
+    path = '',
+    body = '',
+  } = node.requests.findLast((request) => request.path !== '/admin/layout') ?? {};
   return [method, path, body && (JSON.parse(body) as unknown)];
 };
 
 describe('meridian namespace', () => {
   it('creates a namespace with the settings given', async () => {
-    expect(await meridian('create', 'shop')).toEqual({ code: 0, out: 'Created shop.\n', err: '' });
+    expect(await meridian('create', 'shop')).toEqual({
+      code: 0,
+      out: 'Created shop.\n',
+      err: 'shop: it survives the loss of any one store, zone or region.\n',
+    });
     expect(lastRequest()).toEqual(['PUT', '/namespaces/shop', {}]);
     await node.reset();
     const settings = ['--conflict', 'lww', '--placement', 'us-east=1,eu-central=2', '--default-ttl', '86400'];
@@ -80,7 +88,8 @@ describe('meridian namespace', () => {
 
   it('says that data moves if the placement changes', async () => {
     await createShop();
-    const { out } = await meridian('create', 'shop', '--placement', 'eu-central=1', '--update');
+    const { out, err } = await meridian('create', 'shop', '--placement', 'eu-central=1', '--update');
+    expect(err).toBe('shop: losing the store eu-central-1 or eu-central-2 loses data.\n');
     expect(out).toBe('Changed shop. Its data moves while requests are served: see "meridian status".\n');
   });
 

@@ -259,6 +259,8 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'GET /admin/upgrade': [{ path: '/admin/upgrade', tells: false }],
   'GET /admin/layout': [{ path: '/admin/layout', tells: false }],
   'POST /admin/layout': [{ path: '/admin/layout', body: { action: 'retire', store: 'eu-1' }, tells: false }],
+  'GET /admin/erasure': [{ path: '/admin/erasure', tells: false }],
+  'POST /admin/erasure': [{ path: '/admin/erasure', body: { step: 'remove' }, tells: false }],
   'POST /admin/loss': [{ path: '/admin/loss', body: { action: 'accept' }, tells: false }],
   'PUT /admin/layout': [
     { path: '/admin/layout', headers: 'If-Match: "1"\r\n', body: CHANGED_LAYOUT, tells: false },

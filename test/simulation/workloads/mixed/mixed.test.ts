@@ -17,6 +17,7 @@ const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   drops: 'It hides whole namespaces, whatever their keys hold. `drops.ts` does that.',
   demand: 'It only reports.',
   layout: 'It moves whole records. `layout-changes.ts` and `retirement.ts` do that in some seeds of this run.',
+  erasure: 'It changes no live key, and drops ledger entries that this run expects. `scenarios/erasure.ts` judges it.',
   storeComparison: 'It merges whole records. Nodes do the same by themselves after a lost disk.',
   upgrade: 'Nodes write the forms of 0.4.0 until it is finished. `upgrades.ts` does that.',
   watches:

@@ -61,15 +61,11 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
   const after = await client.putNamespace(name, settings);
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests are served: see "meridian status".' : '';
+  await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, after, flags, dependencies);
   // The right to create a namespace does not include that to see the layout.
   const layout = flags.json ? undefined : await client.layout().catch(() => undefined);
-  const survival = layout ? survivalOf(layout.regions, [after]).map(({ line }) => `\n${line}.`) : [];
-  await printOutcome(
-    `${before ? 'Changed' : 'Created'} ${name}.${moving}${survival.join('')}`,
-    after,
-    flags,
-    dependencies,
-  );
+  for (const { line } of layout ? survivalOf(layout.regions, [after]) : [])
+    await printLine(dependencies.stderr, `${line}.`);
 }
 
 export async function list(flags: ClientFlags & { dropped?: boolean }, dependencies: Dependencies): Promise<void> {

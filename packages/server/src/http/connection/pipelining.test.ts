@@ -209,6 +209,8 @@ describe('pipelined requests', () => {
     const open = shut();
     const large = 'x'.repeat(1_000_000);
     const first = send(put('a', '1') + put('b', large) + get('b'));
+    // Connections that are opened together can be accepted in any order.
+    await expect.poll(begun).toEqual(['put a']);
     const second = send(put('a', '1') + LARGE_REMOVE.repeat(1000));
     await pause(2000);
     expect([first.text(), second.text()]).toEqual(['', '']);

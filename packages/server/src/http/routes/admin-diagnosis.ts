@@ -12,7 +12,8 @@ const MachineFigures = model('MachineFigures', {
   openFilesMax: Figure,
   certificateExpiresAtMs: Figure,
   hasAlertWebhook: Type.Boolean(),
-  files: Type.Object(
+  files: model(
+    'FileDigests',
     { settings: Type.String(), secret: Type.String(), layout: Type.String() },
     { description: 'Digests of the settings and the secret in use, and of the layout in the cluster file.' },
   ),

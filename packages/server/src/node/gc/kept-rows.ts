@@ -79,9 +79,9 @@ export class KeptRows {
 
   #isYoung({ id, sequence, expiredAtMs }: Age): boolean {
     const keepMs = this.#keepMsOf(id);
-    if (keepMs === 0 || this.isWaived) return false;
-    // Space matters more than a reset of watchers.
-    if (this.#context.localStore.isFull) return false;
+    if (keepMs === 0) return false;
+    // Erasing and space matter more than a reset of watchers.
+    if (this.isWaived || this.#context.localStore.isFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[1] ?? NO_SEQUENCE)) return true;
     return expiredAtMs > sinceMs;
