@@ -116,6 +116,10 @@ function condaPrograms(...packages: readonly string[]): string {
 }
 
 function canRun(program: string): boolean {
-  const version = /\b(?:openssl|go)$/.test(program) ? 'version' : program.endsWith('nginx') ? '-v' : '--version';
+  const version = /\b(?:openssl|go|kustomize)$/.test(program)
+    ? 'version'
+    : program.endsWith('nginx')
+      ? '-v'
+      : '--version';
   return spawnSync(program, [version], { stdio: 'ignore' }).status === 0;
 }

@@ -30,11 +30,11 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   const findings = async (...args: string[]) =>
     (await meridian('doctor', '--json', ...args)).stdout.map((line) => JSON.parse(line));
   const ofCluster = ({ check }: { check: string }) => !['disks', 'open files'].includes(check);
-  const untilWell = () =>
+  const untilWell = (...advice: string[]) =>
     eventually(
       async () => {
         const found = (await findings()).filter(ofCluster);
-        expect(found.filter(({ verdict }) => verdict !== 'ok')).toEqual([]);
+        expect(found.filter(({ verdict }) => verdict !== 'ok').map(({ text }) => text)).toEqual(advice);
         return found.some(({ check }) => check === 'survival');
       },
       { what: 'a cluster that is well', everyMs: 1_000, withinMs: 90_000 },
@@ -67,7 +67,7 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   await nodes.get('eu-2')?.waitFor('a first line', () => nodes.get('eu-2')?.events().length !== 0);
   const applied = await meridian('layout', 'apply', 'cluster.yaml', '--yes');
   expect(applied.code, applied.stderr.join('\n')).toBe(0);
-  await untilWell();
+  await untilWell("the cluster's definitions: losing the region eu stops it");
   expect((await meridian('get', 'private-key', '--consistency', 'quorum')).stdout.join()).toContain('private-value');
 
   await meridian('token', 'create', 'cart', '--role', 'admin', '--expires', '2d');

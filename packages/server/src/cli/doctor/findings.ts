@@ -260,7 +260,11 @@ function zoneFindings({ agreed }: Examination): readonly Found[] {
   if (typeof agreed === 'string') return [];
   const { regions } = agreed.layout;
   const remedy = 'Give each node a "zone", spread them over three, and run "meridian layout apply".';
-  const unknown = regions.filter(({ stores }) => stores.length > 1 && stores.every(({ zone }) => zone === undefined));
+  const unknown = regions.filter(
+    ({ name, stores }) =>
+      stores.every(({ zone }) => zone === undefined) &&
+      agreed.namespaces.some(({ placement = 'all' }) => placement !== 'all' && (placement[name] ?? 0) > 1),
+  );
   const texts = [...zonelessOf(regions), ...unknown.map(({ name }) => `the stores of ${name} may share a zone`)];
   return texts.map((text) => advice(text, remedy));
 }
@@ -279,7 +283,8 @@ function survivalFindings({ agreed }: Examination): readonly Found[] {
   } = agreed;
   const placement = Object.fromEntries(regions.map(({ name, stores }) => [name, stores.length]));
   const definitions = { name: "the cluster's definitions", mode: 'strong', placement };
-  const remedy = 'Keep three copies: run three regions, or three zones of one with --placement REGION=3.';
+  const remedy =
+    'Run three regions, or three zones of one with --placement REGION=3. None should have half of the stores.';
   return survivalOf(regions, [...namespaces, definitions]).map(({ line, isAvoidable }) =>
     isAvoidable ? advice(line, remedy) : ok(line),
   );

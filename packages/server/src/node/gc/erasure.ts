@@ -1,4 +1,5 @@
 import type { Sequence } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
@@ -83,7 +84,9 @@ export class Erasure implements ErasureService {
     for (;;) {
       let keysLeft = 0;
       await this.#eachPage(atMs, async (rows) => {
-        keysLeft += rows.filter(({ sequence, record }) => sequence <= upTo || deadFromMs(record) !== 0).length;
+        // The catalog has no client's data, and keeps its rows.
+        const ofClients = rows.filter(({ key }) => !isInCatalog(key));
+        keysLeft += ofClients.filter(({ sequence, record }) => sequence <= upTo || deadFromMs(record) !== 0).length;
       });
       this.#state = { ...this.#state, keysLeft };
       if (keysLeft < fewest) [fewest, fellAtMs] = [keysLeft, clock.monotonicMs()];
