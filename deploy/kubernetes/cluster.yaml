@@ -9,7 +9,7 @@ regions:
       - name: us-east-node-0
         http: us-east-node-0.us-east-node.meridian.svc.cluster.local:8001
         peer: us-east-node-0.us-east-node.meridian.svc.cluster.local:9001
-        store: /var/lib/meridian/store
+        store: /var/lib/meridian/us-east-node-0
   - name: eu-central
     latitude: 50.1
     longitude: 8.7
@@ -17,7 +17,7 @@ regions:
       - name: eu-central-node-0
         http: eu-central-node-0.eu-central-node.meridian.svc.cluster.local:8001
         peer: eu-central-node-0.eu-central-node.meridian.svc.cluster.local:9001
-        store: /var/lib/meridian/store
+        store: /var/lib/meridian/eu-central-node-0
   - name: ap-northeast
     latitude: 35.7
     longitude: 139.7
@@ -25,7 +25,7 @@ regions:
       - name: ap-northeast-node-0
         http: ap-northeast-node-0.ap-northeast-node.meridian.svc.cluster.local:8001
         peer: ap-northeast-node-0.ap-northeast-node.meridian.svc.cluster.local:9001
-        store: /var/lib/meridian/store
+        store: /var/lib/meridian/ap-northeast-node-0
 access:
   tokens:
     - name: admin

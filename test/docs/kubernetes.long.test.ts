@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { parseClusterFile } from '@meridian/server/config/cluster-file';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { requireSystemPackage } from '../support/system-packages.ts';
+import { condaProgram } from '../support/system-packages.ts';
 import {
   filesOf,
   hostOf,
@@ -33,8 +33,7 @@ const fits = (selector: Labels, labels: Labels) =>
 
 /** What the real `kustomize` makes of a folder. */
 function build(folder: string) {
-  requireSystemPackage('kustomize');
-  const text = execFileSync('kustomize', ['build', folder], { encoding: 'utf8' });
+  const text = execFileSync(condaProgram('kustomize', 'kustomize'), ['build', folder], { encoding: 'utf8' });
   const manifests = parseAllDocuments(text).map((document) => document.toJS() as Manifest);
   const ofKind = (kind: string) => manifests.filter((manifest) => manifest.kind === kind);
   const file = parseClusterFile('/etc/meridian/cluster.yaml', ofKind('ConfigMap')[0]?.data?.['cluster.yaml'] ?? '');
@@ -156,7 +155,7 @@ it('the components work together, as the manual describes them', () => {
   let databases = 0;
   const text = readFileSync(join(copy, 'cluster.yaml'), 'utf8')
     .replaceAll(/^# (?=backup:| {2})/gm, '')
-    .replaceAll('/var/lib/meridian/store', () => DATABASE.replace('database.', `database-${++databases}.`));
+    .replaceAll(/\/var\/lib\/meridian\/.+/g, () => DATABASE.replace('database.', `database-${++databases}.`));
   writeFileSync(join(copy, 'cluster.yaml'), text);
   const built = build(copy);
   expect([built.pods.length, built.file.backupTargets.length]).toEqual([3, 1]);

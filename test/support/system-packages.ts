@@ -22,7 +22,6 @@ const PROGRAMS = {
   etcd: { debian: ['etcd-server'], conda: 'etcd' },
   faketime: { debian: ['faketime'], mustBeInstalled: true },
   go: { debian: ['golang-go'] },
-  kustomize: { debian: ['kustomize'], conda: 'kustomize' },
   nginx: { debian: ['nginx'] },
   openssl: { debian: ['openssl'] },
   pgbouncer: { debian: ['pgbouncer'] },
@@ -116,10 +115,6 @@ function condaPrograms(...packages: readonly string[]): string {
 }
 
 function canRun(program: string): boolean {
-  const version = /\b(?:openssl|go|kustomize)$/.test(program)
-    ? 'version'
-    : program.endsWith('nginx')
-      ? '-v'
-      : '--version';
+  const version = /\b(?:openssl|go)$/.test(program) ? 'version' : program.endsWith('nginx') ? '-v' : '--version';
   return spawnSync(program, [version], { stdio: 'ignore' }).status === 0;
 }

@@ -5,7 +5,7 @@ import { survivalOf } from './survival.ts';
 function regionsOf(zones: Record<string, string>) {
   return Object.entries(zones).map(([name, letters]) => ({
     name,
-    stores: [...letters].map((zone, at) => ({ name: `${name}-${at + 1}`, zone: zone === '-' ? undefined : zone })),
+    stores: Array.from(letters, (zone, at) => ({ name: `${name}-${at + 1}`, zone: zone === '-' ? undefined : zone })),
   }));
 }
 

@@ -42,12 +42,12 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
     Promise.all(nodes.map(({ name, at }) => run(at, step, (line) => say(`${name}: ${line}`))));
   await say('Waiting until every node has removed the deleted and expired keys.');
   const removed = await everywhere('remove');
-  // A node that was missing at first may bring deletes or ledger entries that the others have not had.
-  const missed = nodes.filter((_node, at) => typeof removed[at] === 'string').map(({ name }) => name);
   await say('Rewriting the stores.');
   const reports = (await everywhere('erase')).map((end, at): Report => {
     const node = nodes[at]?.name ?? '';
-    const failure = failureIn(end) ?? (missed.includes(node) ? `${removed[at]}` : undefined);
+    // A node that was missing at first may bring deletes or ledger entries that the others have not had.
+    const first = removed[at];
+    const failure = failureIn(end) ?? (typeof first === 'string' ? first : undefined);
     const done = (end as ErasureStatus).hasOwnFiles ? 'erased' : 'removed from the database, but not from its files';
     return { node, isErased: failure === undefined, outcome: failure === undefined ? done : `not erased: ${failure}` };
   });

@@ -42,10 +42,11 @@ export async function nodeFiles(
     { path: CERTIFICATE, text: certificate },
     { path: NAMES.settings, text: isKept ? written : settings.toString() },
   ];
+  const listening = settings.get('http-listen');
   const installed: Installed = {
     cluster,
     node: node.name,
-    endpoint: ownEndpoint(String(settings.get('http-listen') ?? node.http)),
+    endpoint: ownEndpoint(typeof listening === 'string' ? listening : node.http),
     files: files.map(({ path }) => path),
     secrets: [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY],
   };
