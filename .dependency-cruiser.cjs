@@ -24,6 +24,8 @@ const CONSOLE = '^packages/console/src';
 const CODINGS = `${S}/adapters/compression/codings`;
 /** A restore sorts its rows in a LevelDB too. */
 const LEVEL_HANDLE = `${S}/adapters/leveldb/level-handle`;
+/** An import connects to Redis as the cache does. */
+const REDIS_LOGIN = `${S}/adapters/(redis/redis-connection|system/tls-files)`;
 const TAR = 'node_modules/nanotar/';
 /** Each folder imports only those before it, so that folders form no cycle. */
 const LAYERS = {
@@ -169,6 +171,9 @@ module.exports = {
           // An import says ahead which keys and values a node would refuse.
           `${S}/admission/check-key`,
           `${CORE}/record/(objects/collection-text|edits/edit-refusals)`,
+          // A plan says what a layout would survive.
+          `${CORE}/cluster/placement/`,
+          REDIS_LOGIN,
           '^packages/server/package.json$',
         ],
         libraries: true,
@@ -209,7 +214,7 @@ module.exports = {
       severity: 'error',
       comment: 'only serve/ and main.ts choose the adapters',
       from: { path: '^packages/', pathNot: [`${S}/(adapters|serve|main)`, '\\.test\\.ts$', '\\.testing\\.ts$'] },
-      to: { path: `${S}/adapters`, pathNot: [CODINGS, LEVEL_HANDLE] },
+      to: { path: `${S}/adapters`, pathNot: [CODINGS, LEVEL_HANDLE, REDIS_LOGIN] },
     },
     never(
       'one-module-calls-leveldb',

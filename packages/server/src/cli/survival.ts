@@ -1,9 +1,9 @@
+import { createHash } from 'node:crypto';
 import { namesText } from '@meridian/client/reports/figures';
 import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 
 interface Region {
   readonly name: string;
@@ -61,14 +61,16 @@ export function zonelessOf(regions: readonly Region[]): readonly string[] {
   });
 }
 
-/** The history of a ring changes which keys a store has, but not whether some of them have all their replicas in one domain. */
+/** The hash and the history of a ring change which keys a store has, but not whether some of them have all their replicas in one domain. */
 function tableOf(regions: readonly Region[]): PlacementTable {
   const plain = regions.map(({ name: region, stores }) => ({
     name: region,
     nodes: [],
     stores: stores.map(({ name, zone }) => ({ name, zone, region, capacity: 1 })),
   }));
-  return new PlacementTable({ regions: plain } as unknown as Layout, xxh3Hashes.text);
+  return new PlacementTable({ regions: plain } as unknown as Layout, (text) =>
+    createHash('sha256').update(text).digest().readBigUInt64BE(),
+  );
 }
 
 /** The smaller ones come first. */

@@ -35,6 +35,11 @@ export function addressOf(host: string, port: number): string {
   return isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
+export function splitAddress(address: string): Pick<NewNode, 'host' | 'port'> {
+  const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+  return { host, port: Number(port) };
+}
+
 /** Gives the nodes of each `--host REGION[/ZONE]=HOST` the next free names and ports. @throws SettingError */
 export function nodesOn(
   { host: given = [], nodesPerHost = '1', basePort = String(BASE_PORT) }: HostFlags,

@@ -1,10 +1,9 @@
 import { isIP } from 'node:net';
 import { type Document, parseDocument } from 'yaml';
-import { splitAddress } from '../../adapters/tcp/address.ts';
 import type { ClusterNode } from '../../config/cluster-file.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { addressOf, REDIS_PORT_OFFSET } from './hosts.ts';
+import { addressOf, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
 import { type Installed, installText, unitName, unitText } from './install-script.ts';
 import { NAMES, type NewFile, type ReadFile } from './new-files.ts';
 import { certificateFor, type Signer } from './node-certificate.ts';

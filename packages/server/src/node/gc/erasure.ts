@@ -5,7 +5,6 @@ import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { deadFromMs, decodeStored } from '@meridian/core/replication/stored-record';
 import type { DeadPlace, RecordWrite, StoredRow } from '../../ports/store.ts';
-import type { LeftoverBytes } from '../layout/rebalance/leftover-bytes.ts';
 import { inBackground, restAfter, sleep } from '../runtime/timing.ts';
 import type { ErasureService, ErasureStatus, ErasureStep } from '../service/erasure.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -17,7 +16,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'lifecycle' | '
 interface Parts {
   readonly keptRows: KeptRows;
   readonly removal: GarbageCollector;
-  readonly leftoverBytes: LeftoverBytes;
+  readonly leftoverBytes: { eraseNow(): Promise<void> };
 }
 
 const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
