@@ -216,6 +216,7 @@ export interface ErasureStatus {
   readonly waitingFor: readonly string[];
   /** False for a database, whose files no node can rewrite. */
   readonly hasOwnFiles: boolean;
+  readonly answersUntilMs: number | null;
   readonly problem: string | null;
 }
 

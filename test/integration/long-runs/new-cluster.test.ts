@@ -67,7 +67,9 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   await nodes.get('eu-2')?.waitFor('a first line', () => nodes.get('eu-2')?.events().length !== 0);
   const applied = await meridian('layout', 'apply', 'cluster.yaml', '--yes');
   expect(applied.code, applied.stderr.join('\n')).toBe(0);
-  await untilWell("the cluster's definitions: losing the region eu stops it");
+  await untilWell(
+    "the cluster's definitions: it survives the loss of any one store or zone, but losing the region eu stops it",
+  );
   expect((await meridian('get', 'private-key', '--consistency', 'quorum')).stdout.join()).toContain('private-value');
 
   await meridian('token', 'create', 'cart', '--role', 'admin', '--expires', '2d');

@@ -64,6 +64,12 @@ it('takes a cluster of 0.5.0 through an upgrade, a renewal, a leak, a dead machi
   await eventually(() => done(meridian('upgrade', 'finish')), { what: 'the end of the upgrade' });
   expect(await untilWell()).toContain('all nodes agree with this folder');
 
+  // A slip in the cluster file.
+  const sound = read('cluster.yaml');
+  writeFileSync(join(folder, 'cluster.yaml'), `${sound}alert: {}\n`);
+  expect(await meridian('doctor')).toMatchObject({ code: 1, text: expect.stringMatching(/files .*cluster\.yaml/) });
+  writeFileSync(join(folder, 'cluster.yaml'), sound);
+
   // A certificate that ends soon.
   const authority = { certificate: read('ca.pem'), key: read('ca.key') };
   const old = await newNodeCertificate(authority, 'eu-1', ['127.0.0.1', 'localhost'], 5, read('nodes/eu-1/node.key'));

@@ -118,6 +118,11 @@ describe('an import from a running Redis', () => {
     expect([named, (await inEurope()).length]).toEqual([ended.map((key) => `"${key}"\n`).join(''), 6]);
     expect((await run('--replace', '--prune'))[0]).toBe(0);
     expect(await inEurope()).toEqual(['stays']);
+    const mistyped = await runMeridian(
+      ['import', `redis://127.0.0.1:${source.port}/5`, '--endpoint', two.url('us-1'), '--prune'],
+      { folder: two.folder },
+    );
+    expect([mistyped.code, await inEurope()]).toEqual([1, ['stays']]);
     await two.process('eu-1').kill();
     expect(await run('--replace')).toEqual([1, expect.stringContaining('the region eu could not be asked')]);
   });

@@ -67,6 +67,33 @@ export function erasedKeysLeaveNoRow(): Promise<void> {
   });
 }
 
+/** A transaction can be repeated for an hour, and must then get its answer again. */
+export function erasureSaysThatAnswersStay(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    const untilMs = () => cluster.node('eu-1').service.erasure.status().answersUntilMs;
+    await createNamespace(cluster, LOCKS.in, { mode: 'strong' });
+    await cluster.put('us-1', 'gone', 'secret', LOCKS);
+    await erase(cluster);
+    deepStrictEqual(untilMs(), null);
+    const value = { body: Uint8Array.of(1), contentType: 'application/octet-stream', ttlSeconds: null };
+    const operations = [
+      { key: 'gone', action: 'get' },
+      { key: 'other', action: { kind: 'put', value } },
+    ] as const;
+    const options = optionsOf({ level: 'strong', conditions: { idempotencyKey: 'once' } });
+    await cluster.node('us-1').service.transactions.run(LOCKS.in, { operations }, options);
+    await deleteKey(cluster, 'eu-1', 'gone', LOCKS.in);
+    await cluster.put('us-1', 'gone-too', 'secret', LOCKS);
+    const deletes = ['gone-too', 'other'].map((key) => ({ key, action: { kind: 'delete' } }) as const);
+    await cluster
+      .node('us-1')
+      .service.transactions.run(LOCKS.in, { operations: deletes }, optionsOf({ level: 'strong' }));
+    await erase(cluster);
+    deepStrictEqual(rowsOf(cluster, 'gone'), [], 'a key that a transaction has deleted has a row');
+    ok(untilMs() !== null, 'an answer stays, and the erasure does not say so');
+  });
+}
+
 /** The node that is cut off still has the value, so the others must keep the tombstone, and say so. */
 export function erasureBesideNodeThatIsCutOff(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {

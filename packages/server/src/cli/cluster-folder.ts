@@ -8,14 +8,10 @@ import { type ClientFlags, clientAt, clientOf, endpointOf } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 import { errorLine } from './failure-text.ts';
-import { printNote } from './output/print.ts';
 import { NAMES } from './setup/new-files.ts';
 
-/** The cluster file in the working folder, if commands go to one of its nodes. One that cannot be read is named and left aside. */
-export async function clusterFileHere(
-  flags: ClientFlags,
-  dependencies: Dependencies,
-): Promise<ClusterFile | undefined> {
+/** The cluster file in the working folder, if commands go to one of its nodes. If it cannot be read, the reason. */
+export function clusterFileHere(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
   const path = join(dependencies.folder, NAMES.cluster);
   if (!existsSync(path)) return undefined;
   try {
@@ -23,8 +19,7 @@ export async function clusterFileHere(
     return file.regions.some(({ nodes }) => nodes.some(({ http }) => http === address)) ? file : undefined;
   } catch (error) {
     if (!(error instanceof SettingError)) throw error;
-    await printNote(dependencies.stderr, error.message, flags);
-    return undefined;
+    return error.message;
   }
 }
 
@@ -33,12 +28,12 @@ export async function clusterFileHere(
  * has no substitute. @throws CommandFailure if no node of the file answers
  */
 export async function answeringEndpoint(
-  file: ClusterFile | undefined,
+  file: ClusterFile | string | undefined,
   flags: ClientFlags,
   dependencies: Dependencies,
 ): Promise<string> {
   const usual = endpointOf(flags, dependencies);
-  const nodes = file?.regions.flatMap((region) => region.nodes) ?? [];
+  const nodes = typeof file === 'object' ? file.regions.flatMap((region) => region.nodes) : [];
   if (nodes.length < 2 || (flags.endpoint ?? dependencies.env.MERIDIAN_ENDPOINT)) return usual;
   if ((await silenceOf(clientOf(flags, dependencies))) === undefined) return usual;
   const asked = await Promise.all(

@@ -68,6 +68,16 @@ describe('meridian render', () => {
     expect((await render()).written).toEqual([]);
   });
 
+  it('leaves no trace of a removal that is taken back', async () => {
+    const before = read('cluster.yaml');
+    edit(/.*name: us-2.*\n/, '');
+    await render();
+    expect(read('cluster.yaml')).toContain('formerStores');
+    writeFileSync(join(folder, 'cluster.yaml'), before);
+    await render();
+    expect([read('cluster.yaml'), read('nodes/us-1/cluster.yaml')]).toEqual([before, before]);
+  });
+
   it('leaves no trace of a node that was added by mistake', async () => {
     const before = read('cluster.yaml');
     await run('add-node', 'us=us3.example');

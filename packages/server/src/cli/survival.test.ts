@@ -11,7 +11,13 @@ function regionsOf(zones: Record<string, string>) {
 
 it.each([
   [{ us: 'abc' }, 'strong', 'all', 'losing the store us-1, us-2 or us-3 loses data', true],
-  [{ us: 'abc' }, 'strong', { us: 3 }, 'losing the region us loses data', false],
+  [
+    { us: 'abc' },
+    'strong',
+    { us: 3 },
+    'it survives the loss of any one store or zone, but losing the region us loses data',
+    false,
+  ],
   [
     { us: 'aab' },
     'eventual',
@@ -21,12 +27,18 @@ it.each([
   ],
   [{ us: '-', eu: '-' }, 'strong', 'all', 'losing the store us-1 or eu-1 stops it', true],
   [{ us: '-', eu: '-' }, 'eventual', 'all', 'it survives the loss of any one store, zone or region', false],
-  [{ us: '--', eu: '--' }, 'strong', { us: 2, eu: 2 }, 'losing the region us or eu stops it', true],
+  [
+    { us: '--', eu: '--' },
+    'strong',
+    { us: 2, eu: 2 },
+    'it survives the loss of any one store or zone, but losing the region us or eu stops it',
+    true,
+  ],
   [
     { us: '--', eu: '-' },
     'strong',
     { us: 2, eu: 1 },
-    'losing the region us stops it, and may lose its last writes',
+    'it survives the loss of any one store or zone, but losing the region us stops it, and may lose its last writes',
     true,
   ],
   [{ us: 'ab', eu: '-', ap: '-' }, 'strong', 'all', 'it survives the loss of any one store, zone or region', false],

@@ -120,5 +120,6 @@ function textOf(needed: readonly [Domain, number][]): string {
     const last = names.pop();
     return `losing the ${kind} ${names.length > 0 ? `${names.join(', ')} or ` : ''}${last} ${HARMS[harm]}`;
   });
-  return clauses.join('; ');
+  const isOnlyRegions = needed.every(([{ kind }]) => kind === 'region');
+  return `${isOnlyRegions ? 'it survives the loss of any one store or zone, but ' : ''}${clauses.join('; ')}`;
 }

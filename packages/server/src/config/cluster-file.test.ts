@@ -155,7 +155,7 @@ describe('a cluster file', () => {
       [
         'joined: 2',
         '{ name: us-1, left: 3 }',
-        "regions[0].formerStores[0]: regions[0].nodes[0] has the store 'us-1' in layout version 2 too; if the store came back, its 'joined' must say when",
+        "regions[0].formerStores[0]: regions[0].nodes[0] has the store 'us-1' in layout version 2 too; if the store came back, its 'joined' must say when, and if it never left, delete this entry",
       ],
       [
         'joined: 9',

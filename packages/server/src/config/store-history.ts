@@ -36,7 +36,7 @@ export function checkStoreHistory(regions: readonly RegionStores[], complain: Co
       const version = Math.max(joined, twice.joined);
       throw complain(
         at,
-        `${twice.at} has the store '${name}' in layout version ${version} too; if the store came back, its 'joined' must say when`,
+        `${twice.at} has the store '${name}' in layout version ${version} too; if the store came back, its 'joined' must say when, and if it never left, delete this entry`,
       );
     }
   }

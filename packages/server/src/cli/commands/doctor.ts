@@ -30,11 +30,18 @@ const CHECK_WIDTH = 14;
 /** Asks every node, and says what is wrong or missing. Only what is wrong makes it fail. */
 export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
   const { stdout, stderr, folder, version } = dependencies;
-  const file = await clusterFileHere(flags, dependencies);
+  const file = clusterFileHere(flags, dependencies);
   const clientFor = (endpoint: string): MeridianClient => clientAt(endpoint, flags, dependencies);
   const client = clientFor(await answeringEndpoint(file, flags, dependencies));
-  const seen = await examine(client, clientFor, file);
+  const seen = await examine(client, clientFor, typeof file === 'string' ? undefined : file);
   const findings = findingsIn(seen).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
+  if (typeof file === 'string')
+    findings.push({
+      check: 'files',
+      verdict: 'wrong',
+      text: file,
+      remedy: 'Correct it, so that the nodes can be compared with it.',
+    });
   if (flags.testAlert) findings.push(await testAlert(client));
   const lines = flags.json
     ? findings.map((finding) => JSON.stringify(finding))

@@ -43,7 +43,9 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   await say('Waiting until every node has removed the deleted and expired keys.');
   const removed = await everywhere('remove');
   await say('Rewriting the stores.');
-  const reports = (await everywhere('erase')).map((end, at): Report => {
+  const ends = await everywhere('erase');
+  const answersUntilMs = Math.max(0, ...ends.map((end) => (typeof end === 'string' ? 0 : (end.answersUntilMs ?? 0))));
+  const reports = ends.map((end, at): Report => {
     const node = nodes[at]?.name ?? '';
     // A node that was missing at first may bring deletes or ledger entries that the others have not had.
     const first = removed[at];
@@ -54,6 +56,11 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   const rows = reports.map(({ node, outcome }) => [node, outcome]);
   await printAll(reports, [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }], rows, flags, dependencies);
   await say('Out of reach are backups and exports, disks of nodes that have left, and free blocks of the file system.');
+  await say('Keys that are alive were left alone. They can have the names of removed fields and members.');
+  if (answersUntilMs > 0)
+    await say(
+      `Strong namespaces keep answers to recent transactions and idempotent writes, which can have deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`,
+    );
   if (removed.some((end) => typeof end !== 'string' && !end.hasOwnFiles))
     await say("So are PostgreSQL's own files until VACUUM FULL, its logs and backups, and a cache until its TTL ends.");
   if (dropped.length > 0)
@@ -83,6 +90,7 @@ async function run(client: MeridianClient, step: 'remove' | 'erase', say: Say): 
     }
     return status.phase === 'ended' ? status : 'the node has restarted';
   } catch (error) {
+    await say(errorLine(error));
     return errorLine(error);
   }
 }

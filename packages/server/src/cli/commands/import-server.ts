@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { isWell } from '@meridian/client/reports/attention';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
+import type { NamespaceInfo } from '@meridian/client/types';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, clientAt, settingsFor, withClient } from '../client.ts';
 import { type ConfirmFlags, confirmOnTerminal } from '../confirm.ts';
@@ -49,14 +50,14 @@ export async function importServer(
   const rules = { prefix: flags.prefix ?? '', valueBytesMax };
   await withClient({ consistency: 'session', ...flags }, dependencies, async (client) => {
     // A wrong namespace or token should not show only after a long look at the source.
-    const mode = flags.dryRun ? undefined : (await client.namespace(namespace)).mode;
+    const target = flags.dryRun ? undefined : await client.namespace(namespace);
     const source = await open(url, rules, dependencies);
     try {
       const survey = await report(source, flags, dependencies);
       const sending = { written: 0, replaced: 0, expired: 0, inFlightMax, pause: sleep, onLimit: () => {} };
       const bookmark = new Bookmark(dependencies.folder, [source.identity, client.endpoint, namespace, rules.prefix]);
       // Every region reads a strong namespace as this one does.
-      const regions = mode === 'eventual' ? await otherRegions(client, namespace, flags, dependencies) : [];
+      const regions = target?.mode === 'eventual' ? await otherRegions(client, target, flags, dependencies) : [];
       const copying = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
       const extra = flags.prune ? await keysHere(copying, false) : [];
       if (extra.length > 0)
@@ -87,14 +88,14 @@ async function open(url: string, rules: Rules, dependencies: Dependencies): Prom
 /** `undefined` if the client may not see the regions. */
 async function otherRegions(
   client: MeridianClient,
-  namespace: string,
+  { name: namespace, placement = 'all' }: NamespaceInfo,
   flags: ServerImportFlags,
   dependencies: Dependencies,
 ): Promise<readonly OtherRegion[] | undefined> {
   const [regions, health] = await Promise.all([client.regions().catch(() => undefined), client.health()]);
   const { protocol } = new URL(client.endpoint);
   return regions
-    ?.filter(({ name }) => name !== health.region)
+    ?.filter(({ name }) => name !== health.region && (placement === 'all' || placement[name]))
     .map(({ name, nodes }) => {
       const { http } = nodes.find(isWell) ?? nodes[0] ?? {};
       return new OtherRegion(name, clientAt(`${protocol}//${http}`, flags, dependencies, namespace), sleep);
@@ -144,9 +145,15 @@ async function move(
   if (reached) await say(`Going on after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
   else if (!flags.replace) await refuseToReplace(copying);
   if (extra.length > 0) {
+    if (survey.keys === 0 && !flags.yes)
+      throw new CommandFailure(
+        EXIT.failed,
+        'The source is empty, so nothing was deleted. If that is right, add --yes.',
+      );
     await confirmOnTerminal(`Delete ${plural(extra.length, 'key')}?`, flags, dependencies);
     const deleting = startProgress(dependencies, 'deleted', extra.length, flags);
     await prune(copying, extra, (done) => deleting.update(done, done)).finally(() => deleting.stop());
+    await say(`deleted ${plural(extra.length, 'key')}`);
   }
   const before = reached?.written ?? 0;
   let progress = startProgress(dependencies, 'import', total, flags);

@@ -19,7 +19,7 @@ interface StatusFlags extends ClientFlags {
 }
 
 export async function status(flags: StatusFlags, dependencies: Dependencies): Promise<void> {
-  const endpoint = await answeringEndpoint(await clusterFileHere(flags, dependencies), flags, dependencies);
+  const endpoint = await answeringEndpoint(clusterFileHere(flags, dependencies), flags, dependencies);
   await withClient({ ...flags, endpoint }, dependencies, async (client) => {
     if (flags.ring !== undefined) return showRing(client, flags.ring, flags, dependencies);
     if (flags.watch !== undefined) return watch(client, flags, dependencies);

@@ -4,8 +4,8 @@ import { SettingError } from '../../config/setting-error.ts';
 import { NAMES } from './new-files.ts';
 
 const HEADING = '# The secrets and the data of a Meridian cluster.';
-/** They also cover the tokens, keys and secrets that the manual has an operator make later. */
-const SECRETS = ['/*.key', '/*.token', '/*.secret', '/*.credentials'];
+/** They also cover the tokens, keys and secrets that the manual has an operator make later, and the keys that an import names. */
+const SECRETS = ['/*.key', '/*.token', '/*.secret', '/*.credentials', '/meridian-import-*'];
 
 /** What git must not take from the folder of a cluster on this machine. */
 export const PRIVATE_ON_THIS_MACHINE = [...SECRETS, '/data/'];

@@ -9,6 +9,7 @@ const ErasureStatus = model('ErasureStatus', {
   keysLeft: Type.Integer({ description: 'The deleted and expired keys that the store still has.' }),
   waitingFor: Type.Array(Type.String(), { description: 'The stores for which their removal waits.' }),
   hasOwnFiles: Type.Boolean({ description: 'False for a database, whose files no node can rewrite.' }),
+  answersUntilMs: nullable(Type.Number({ description: 'Until when answers to requests with idempotency keys stay.' })),
   problem: nullable(Type.String({ description: 'Why it has failed.' })),
 });
 

@@ -3,7 +3,7 @@ import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-defini
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { deadFromMs, decodeStored } from '@meridian/core/replication/stored-record';
+import { deadFromMs, decodeStored, unseenFromMs } from '@meridian/core/replication/stored-record';
 import type { DeadPlace, RecordWrite, StoredRow } from '../../ports/store.ts';
 import { inBackground, restAfter, sleep } from '../runtime/timing.ts';
 import type { ErasureService, ErasureStatus, ErasureStep } from '../service/erasure.ts';
@@ -11,11 +11,12 @@ import type { NodeContext } from '../store/context.ts';
 import type { GarbageCollector } from './garbage-collector.ts';
 import type { KeptRows } from './kept-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'store'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'peers' | 'store'>;
 
 interface Parts {
   readonly keptRows: KeptRows;
   readonly removal: GarbageCollector;
+  readonly traceSweep: { watchPresent(): () => boolean };
   readonly leftoverBytes: { eraseNow(): Promise<void> };
 }
 
@@ -23,6 +24,10 @@ const PAGE = { rowsMax: 256, bytesMax: 4 * 1024 * 1024 };
 const LOOK_EVERY_MS = 1_000;
 /** It stops waiting for rows of which none has gone for so long. That is more than the longest pause of garbage collection. */
 const STUCK_MS = 70_000;
+/** The same while some rows wait for a store that is down. That is one usual pause. */
+const ABSENT_MS = 12_000;
+/** The traces of a transaction are tidied within this time. A key that has some for longer is in ever new transactions. */
+const TRACES_MS = 30_000;
 
 /**
  * Drops the bytes of deleted and expired keys from this node's store. Garbage collection removes their rows by its usual rules, only without
@@ -36,6 +41,7 @@ export class Erasure implements ErasureService {
   #state: Pick<ErasureStatus, 'phase' | 'keysLeft' | 'problem'> = { phase: 'none', keysLeft: 0, problem: null };
   /** The steps that were asked for and have not ended. They run one after the other. */
   #open = 0;
+  #answersUntilMs: number | null = null;
   #last: Promise<void> = Promise.resolve();
 
   constructor(context: Dependencies, parts: Parts) {
@@ -46,7 +52,12 @@ export class Erasure implements ErasureService {
   status(): ErasureStatus {
     const waitingFor = this.#state.keysLeft === 0 ? [] : this.#parts.removal.metrics().waitingFor;
     const hasOwnFiles = this.#context.store.eraseRemoved !== undefined;
-    return { ...this.#state, hasOwnFiles, waitingFor: waitingFor.map(({ store }) => store) };
+    return {
+      ...this.#state,
+      hasOwnFiles,
+      answersUntilMs: this.#answersUntilMs,
+      waitingFor: waitingFor.map(({ store }) => store),
+    };
   }
 
   async begin(step: ErasureStep): Promise<ErasureStatus> {
@@ -75,9 +86,19 @@ export class Erasure implements ErasureService {
 
   /** Keys that die meanwhile are not waited for, so that it ends under any load. */
   async #untilRemoved(): Promise<void> {
-    const { clock, clusterClock, store } = this.#context;
+    const { clock, clusterClock, peers, store } = this.#context;
     const atMs = Math.floor(clusterClock.wallMs());
-    await this.#eachPage(TIME_MS_MAX, (rows) => this.#dropLedgers(rows, atMs));
+    // A key that a transaction has deleted is not among the dead rows while it has traces, and may still have its value.
+    const [areTidied, endMs] = [this.#parts.traceSweep.watchPresent(), clock.monotonicMs() + TRACES_MS];
+    while (!areTidied() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_EVERY_MS);
+    let answersUntilMs = 0;
+    await this.#eachPage(TIME_MS_MAX, (rows) => {
+      for (const { record } of rows)
+        if (isRegisterBytes(record) && unseenFromMs(record) === 0)
+          answersUntilMs = Math.max(answersUntilMs, deadFromMs(record) ?? 0);
+      return this.#dropLedgers(rows, atMs);
+    });
+    this.#answersUntilMs = answersUntilMs > atMs ? answersUntilMs : null;
     const upTo: Sequence = store.sequence;
     let [fewest, fellAtMs] = [Number.POSITIVE_INFINITY, 0];
     for (;;) {
@@ -89,7 +110,8 @@ export class Erasure implements ErasureService {
       });
       this.#state = { ...this.#state, keysLeft };
       if (keysLeft < fewest) [fewest, fellAtMs] = [keysLeft, clock.monotonicMs()];
-      if (keysLeft === 0 || clock.monotonicMs() - fellAtMs > STUCK_MS) return;
+      const isHeldUp = this.status().waitingFor.some((name) => !peers.isStoreLive(name));
+      if (keysLeft === 0 || clock.monotonicMs() - fellAtMs > (isHeldUp ? ABSENT_MS : STUCK_MS)) return;
       await sleep(clock, LOOK_EVERY_MS);
     }
   }

@@ -17,6 +17,8 @@ export interface ErasureStatus {
   readonly waitingFor: readonly StoreName[];
   /** `false` for a database, which keeps removed rows in files that no node can rewrite. */
   readonly hasOwnFiles: boolean;
+  /** Until when strong namespaces keep answers to requests with idempotency keys, which can have deleted values. */
+  readonly answersUntilMs: number | null;
   /** Why it has failed. */
   readonly problem: string | null;
 }

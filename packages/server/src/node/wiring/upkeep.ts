@@ -30,7 +30,7 @@ export function connectUpkeep(
   context: NodeContext,
   options: NodeOptions,
   { identity, linkOwner }: Streams,
-  { registers, chosenFlags, absentRecords, knownStores }: RegisterParts,
+  { registers, chosenFlags, absentRecords, knownStores, traceSweep }: RegisterParts,
   { namespaces, leftoverBytes }: LayoutParts,
 ) {
   const { clock, peers, catalog } = context;
@@ -83,7 +83,7 @@ export function connectUpkeep(
     removedKeys,
     tombstoneQuestions: questions,
     removal,
-    erasure: new Erasure(context, { keptRows, removal, leftoverBytes }),
+    erasure: new Erasure(context, { keptRows, removal, traceSweep, leftoverBytes }),
     purge: new Purge(context),
   };
 }

@@ -58,6 +58,15 @@ export class TraceSweep {
     return !this.#hasMore;
   }
 
+  /** Returns a check of whether each row that has traces now has been without them at some call since. */
+  watchPresent(): () => boolean {
+    let keys = [...this.#traced.keys()];
+    return () => {
+      keys = keys.filter((key) => this.#traced.has(key));
+      return keys.length === 0;
+    };
+  }
+
   *keysWithIntents(): Generator<RecordKey> {
     for (const [key, { hasIntent }] of this.#traced) if (hasIntent) yield key;
   }
