@@ -22,7 +22,7 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'leftMs > hadMs',
       },
     ],
-    foundBy: scenario('slow-parts', 'busyTransactionsRecoverFromHiccup'),
+    foundBy: scenario('slow-parts', 'transactionsOfTwoRegionsRecoverFromHiccup'),
   },
   'busy-keys-cool-down': {
     rule: 'a key stays hot while its transactions overlap',

@@ -34,6 +34,11 @@ export function busyTransactionsRecoverFromHiccup(): Promise<void> {
   return recoversFromHiccup((cluster) => transact(cluster, 'ap-1', [add('a', 1), add('b', 1)]));
 }
 
+export function transactionsOfTwoRegionsRecoverFromHiccup(): Promise<void> {
+  let sent = 0;
+  return recoversFromHiccup((cluster) => transact(cluster, sent++ % 2 ? 'eu-1' : 'ap-1', [add('a', 1), add('b', 1)]));
+}
+
 export function busyKeyRecoversFromHiccup(): Promise<void> {
   return recoversFromHiccup((cluster) => cluster.put('ap-1', 'key', 'value', STRONG));
 }
