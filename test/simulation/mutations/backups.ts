@@ -1,4 +1,4 @@
-import { type Mutation, seeds } from './mutation.ts';
+import { type Mutation, scenario, seeds } from './mutation.ts';
 
 /** Bugs in copying stores to a backup, and in restoring them. */
 export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -153,7 +153,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'past.version',
       },
     ],
-    foundBy: seeds('restores'),
+    foundBy: scenario('registers', 'fencingTokensRiseAfterRestoreIntoNewCluster'),
   },
   'restore-swaps-winner': {
     rule: 'the winner among concurrent values stays the winner',

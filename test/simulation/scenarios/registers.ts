@@ -1,7 +1,9 @@
 // Keys of a strong namespace that one replica has missed or lost.
 
 import { deepStrictEqual, ok } from 'node:assert';
+import type { StoreId } from '@meridian/core/base/ids';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { onCluster, optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
@@ -117,5 +119,26 @@ export function fencingTokensRiseInNamespaceMadeAnew(): Promise<void> {
       highest = version;
       await cluster.node('us-1').service.drops.drop(LOCKS.in, optionsOf());
     }
+  });
+}
+
+/** The backup is of another cluster, which went on giving out versions after it. */
+export function fencingTokensRiseAfterRestoreIntoNewCluster(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    const past = {
+      version: 5,
+      writer: cluster.storeId('us-1') as StoreId,
+      timeMs: 1,
+      expiresAtMs: null,
+      requests: [],
+      body: null,
+      contentType: '',
+      session: EMPTY_VECTOR,
+    };
+    const record = { key: 'lock', values: [{ body: Uint8Array.of(1), contentType: 'application/octet-stream' }], past };
+    await cluster.node('us-1').service.backupRestore.write(LOCKS.in, [record], { replace: false }, optionsOf());
+    const { version = 0 } = (await cluster.put('eu-1', 'lock', 'mine', LOCKS)).head;
+    ok(version > 1_000_000, `the former cluster may have given out the token ${version}`);
   });
 }
