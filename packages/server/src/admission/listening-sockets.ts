@@ -22,7 +22,7 @@ interface Listening {
 /**
  * Has a server listen with several sockets on one port. Node accepts one connection for each socket in a turn of the event loop, and the
  * turns of a busy node are long. With one socket, new clients and health checks would wait in the kernel, where nobody can answer or refuse
- * them. Only Linux spreads connections over such sockets (`SO_REUSEPORT`), so there is just one elsewhere.
+ * them. Only Linux spreads connections over such sockets (`SO_REUSEPORT`), so there is just one elsewhere, and on Node 20.
  */
 export class ListeningSockets {
   readonly #server: Server;
@@ -40,7 +40,14 @@ export class ListeningSockets {
     while (reusePort && this.#others.length + 1 < LISTENING_SOCKETS && this.#server.listening) {
       const other = createServer(CLIENT_SOCKETS, (socket) => this.#server.emit('connection', socket));
       this.#others.push(other);
-      await once(other.listen({ host: bound.address, port: bound.port, reusePort }), 'listening');
+      try {
+        await once(other.listen({ host: bound.address, port: bound.port, reusePort }), 'listening');
+      } catch (error) {
+        this.#others.pop();
+        // Node before 22.12 ignores `reusePort`, so the first socket has the port to itself.
+        if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') break;
+        throw error;
+      }
       other.on('error', (error) => this.#server.emit('error', error));
     }
     return bound;
