@@ -35,6 +35,8 @@ it('with a small node at a third site, everything works while a region is away',
   for (const [, line = ''] of PAGE.matchAll(/^meridian (.+)$/gm)) said.push(await until(line));
   expect(said.at(-1)).toContain('orders: it survives the loss of any one store, zone or region');
   await until('put order 1 --namespace orders');
+  const hasMoved = async () => (await cluster.client('eu-1').layoutChange()).phase === 'stable';
+  await eventually(hasMoved, { what: 'the end of the move', withinMs: 90_000 });
   await cluster.process('us-1').kill();
   await until('put order 2 --namespace orders');
   expect((await meridian('put cart tea')).code).toBe(0);
