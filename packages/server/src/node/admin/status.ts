@@ -249,9 +249,10 @@ export class Status implements StatusService {
     return near.sort((one, other) => share(other) - share(one));
   }
 
-  /** The number of keys to report. It leaves out the catalog's row for the layout, which would appear as a key in an empty cluster. */
+  /** The number of keys to report. It leaves out the catalog's rows for the layout and `default`, so that an empty cluster has none. */
   #keysIn({ records }: StoreMetrics): number {
-    return records - this.#context.catalog.layout.rows;
+    const { layout, rowsOfDefault } = this.#context.catalog;
+    return records - layout.rows - rowsOfDefault;
   }
 
   #removalHealth(): GcHealth {

@@ -32,6 +32,7 @@ import { pagesOf } from './pages.ts';
 import { definitionIn } from './stored-definition.ts';
 
 export const CATALOG_PREFIX = `${CATALOG_NAMESPACE}\0`;
+const DEFAULT_KEY = definitionKey(DEFAULT_NAMESPACE);
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 
@@ -74,6 +75,8 @@ export class KnownDefinitions {
   mayHaveQuotas = false;
   /** Set while this node does not know which definition of the namespace `default` holds. `get` then finds none. */
   isDefaultWithheld = false;
+  /** How many rows this node's store has for the definition of `default`. */
+  rowsOfDefault = 0;
   #onPlacementChange: (namespace: Namespace) => void = () => {};
   #onDrop: (id: NamespaceId) => void = () => {};
   /** The layout that the nodes agreed on, and the retired stores. */
@@ -133,6 +136,7 @@ export class KnownDefinitions {
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
       if (!key.startsWith(CATALOG_PREFIX)) continue;
+      if (key === DEFAULT_KEY) this.rowsOfDefault = 1;
       const definition = this.#learnRow(key, record);
       if (definition && key === LAYOUT_KEY) this.layout.saved(definitionIn<LayoutDefinition>(definition));
     }
