@@ -163,7 +163,8 @@ describe('a region with two nodes that have their own stores', () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await newCluster({ 'us-east': NODES, 'eu-central': ['eu-1'] });
+    // With three regions, `default` has one copy in each.
+    cluster = await newCluster({ 'us-east': NODES, 'eu-central': ['eu-1'], 'ap-northeast': ['ap-1'] });
     await cluster.startAll();
     const response = await Promise.all(
       keys.map((key, at) =>
@@ -213,9 +214,8 @@ describe('a region with two nodes that have their own stores', () => {
       const rings = await Promise.all(NODES.map((node) => cluster.client(node).ring(key)));
       expect(rings[0]?.partition).toBe(rings[1]?.partition);
       for (const ring of rings) {
-        const [near, far] = ring.preferenceList;
-        expect(ring.preferenceList.length).toBe(2);
-        expect([near?.region, far?.region, far?.store]).toEqual(['us-east', 'eu-central', 'eu-1']);
+        const [near, ...far] = ring.preferenceList;
+        expect([near?.region, ...far.map(({ store }) => store).sort()]).toEqual(['us-east', 'ap-1', 'eu-1']);
         const holder = near?.store === 'us-1' ? us1 : us2;
         expect(holder?.records.has(`default/${key}`)).toBe(true);
         expect(near?.why).toContain(`one of 2 stores of us-east, next on its ring from partition ${ring.partition}`);
