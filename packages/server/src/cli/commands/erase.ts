@@ -62,7 +62,9 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
       `Strong namespaces keep answers to recent transactions and idempotent writes, which can have deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`,
     );
   if (removed.some((end) => typeof end !== 'string' && !end.hasOwnFiles))
-    await say("So are PostgreSQL's own files until VACUUM FULL, its logs and backups, and a cache until its TTL ends.");
+    await say(
+      'PostgreSQL keeps removed rows until VACUUM FULL, and in its logs and backups. A cache has them until its TTL ends.',
+    );
   if (dropped.length > 0)
     await say(
       `Dropped namespaces keep their data while they can be restored: ${dropped.map(({ name }) => name).join(', ')}.`,
