@@ -1,14 +1,10 @@
 import { type Document, isMap, type YAMLSeq } from 'yaml';
 import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
+import { layoutOf } from '../../config/cluster-layout.ts';
 
 /** The first cluster file is edition 1, and each one with other stores adds one. */
-export function editionOf({ regions }: ClusterFile): number {
-  return Math.max(
-    ...regions.flatMap(({ nodes, formerStores }) => [
-      ...nodes.map(({ joined }) => joined),
-      ...formerStores.map(({ left }) => left),
-    ]),
-  );
+export function editionOf(file: ClusterFile): number {
+  return layoutOf(file).version;
 }
 
 /**
