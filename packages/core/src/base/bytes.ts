@@ -220,14 +220,20 @@ export class ByteReader {
     return length;
   }
 
-  /** Whether the texts at these two offsets are the same. Both must have been read or skipped before. */
-  isSameText(at: number, other: number): boolean {
-    const end = at + 1 + (this.#bytes[at] as number);
-    while (at < end && this.#bytes[at] === this.#bytes[other]) {
-      at++;
-      other++;
+  /** Checks and skips a text, and returns a hash of it. That is 0 only for an empty text. */
+  hashText(): number {
+    const length = this.uint8();
+    const end = this.#at + length;
+    if (end > this.#bytes.length) throw new MalformedBytes('the bytes end too early');
+    const bytes = this.#bytes;
+    let hash = 0;
+    for (let at = this.#at; at < end; at++) {
+      const code = bytes[at] as number;
+      if (!isPrintable(code)) throw new MalformedBytes('a text has characters other than printable ASCII');
+      hash = Math.imul(hash ^ code, 0x01000193);
     }
-    return at === end;
+    this.#at = end;
+    return length === 0 ? 0 : hash || 1;
   }
 
   /** Skips a text without any check. If it is cut off, the next call throws. */

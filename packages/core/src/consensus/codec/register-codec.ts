@@ -3,7 +3,6 @@ import type { Sequence, StoreId } from '../../base/ids.ts';
 import { rememberedUntilMs } from '../paxos/applied-requests.ts';
 import { type Ballot, compareBallots, sameBallot } from '../paxos/ballot.ts';
 import type { Proposal, RegisterState, RegisterValue } from '../paxos/register.ts';
-import { hasTraces } from '../transactions/traces.ts';
 import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import {
   addSessionOfValue,
@@ -289,7 +288,7 @@ export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
     deadFromMs = Math.max(deadFromMs, value.expiresAtMs);
   }
   // A tombstone with traces of a transaction is still needed. A value that expires is listed all the same, for watchers.
-  return deadFromMs === 0 && hasTraces(accepted?.value ?? null) ? undefined : deadFromMs;
+  return deadFromMs === 0 && hasTracesInRegister(bytes) ? undefined : deadFromMs;
 }
 
 /** Until when a register remembers idempotency keys of clients; 0 if it has none. @throws MalformedBytes */

@@ -53,10 +53,11 @@ const REQUEST_FLAGS =
   REQUEST_COUNTED |
   REQUEST_ANSWERED;
 
-/** Up to this many requests are checked for duplicate ids by comparing every pair, which needs no decoding. */
+/** Up to this many requests are checked for duplicate ids by comparing every pair. */
 const FEW_REQUESTS = 4;
-/** Scratch space for `skipRequests`: the offsets of the request ids that it has passed, to find duplicates. */
-const skippedNames = new Array<number>(FEW_REQUESTS).fill(0);
+const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
+/** Scratch space for `skipRequests`: a hash table of the ids that it has passed, with two places for each request. */
+const skippedIds = new Int32Array(2 * LISTED_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
 export type ShownValue = Omit<RegisterValue, 'requests' | 'traces'>;
@@ -146,7 +147,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     (contentType === COMPRESSED ? FLAG_COMPRESSED : 0) |
     (traces ? FLAG_TRANSACTED : 0) |
     (hasTraces(value) ? FLAG_TRACES : 0);
-  if (!isNamed(flags, version, value.writer.length)) writer.refuse('a value has no version or no writer');
+  if (!isNamed(flags, version, value.writer !== '')) writer.refuse('a value has no version or no writer');
   writer.uint8(flags);
   writer.varint(version);
   writer.shortText(value.writer);
@@ -187,8 +188,8 @@ function isKnownKind(flags: number): boolean {
 }
 
 /** Every value has a version and a writer, except for the tombstone that stands for none (`blank`). */
-function isNamed(flags: number, version: number, writerLength: number): boolean {
-  if (writerLength > 0) return version > 0;
+function isNamed(flags: number, version: number, hasWriter: boolean): boolean {
+  if (hasWriter) return version > 0;
   return (flags & ~FLAG_TRACES) === (VALUE | FLAG_TOMBSTONE | FLAG_TRANSACTED);
 }
 
@@ -226,7 +227,7 @@ function writeRequests(writer: ByteWriter, value: RegisterValue): void {
 
 /** Why a value's list of recently applied requests is not valid, or `undefined` if it is valid. */
 function wrongRequests({ requests, version, writer, timeMs, expiresAtMs }: RegisterValue): string | undefined {
-  if (requests.length > REQUESTS_MAX + OWN_REQUEST_VERSIONS) return 'a value has too many requests';
+  if (requests.length > LISTED_MAX) return 'a value has too many requests';
   let last = 0;
   for (const request of requests) {
     const { id } = request;
@@ -273,18 +274,14 @@ export function readValue(reader: ByteReader): RegisterValue | null {
 function readShown(reader: ByteReader): ShownValue {
   const flags = reader.uint8();
   const head = readHead(reader, flags);
-  const from = reader.at;
-  if (flags & FLAG_REQUESTS && !skipRequests(reader, head.version)) {
-    reader.rewind(from);
-    readRequests(reader, head);
-  }
+  if (flags & FLAG_REQUESTS) passRequests(reader);
   return { ...head, body: readBody(reader, flags) };
 }
 
 function readHead(reader: ByteReader, flags: number): Omit<ShownValue, 'body'> {
   const version = reader.varint();
   const writer = reader.shortText() as StoreId;
-  if (!isNamed(flags, version, writer.length)) throw new MalformedBytes('a value has no version or no writer');
+  if (!isNamed(flags, version, writer !== '')) throw new MalformedBytes('a value has no version or no writer');
   const timeMs = readTime(reader);
   const type = reader.shortText();
   if (flags & FLAG_COMPRESSED && type !== '') throw new MalformedBytes('a packed value has a type');
@@ -381,12 +378,13 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
   const flags = reader.uint8();
   if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
   const version = reader.varint();
-  if (!isNamed(flags, version, reader.skipText())) throw new MalformedBytes('a value has no version or no writer');
+  const writerHash = reader.hashText();
+  if (!isNamed(flags, version, writerHash !== 0)) throw new MalformedBytes('a value has no version or no writer');
   readTime(reader);
   reader.skipText();
   if (flags & FLAG_EXPIRES) readTime(reader);
   if (flags & FLAG_SESSION && readVector(reader).size === 0) throw new MalformedBytes('a session is missing');
-  if (flags & FLAG_COMPRESSED || (flags & FLAG_REQUESTS && !skipRequests(reader, version))) {
+  if (flags & FLAG_COMPRESSED || (flags & FLAG_REQUESTS && !skipRequests(reader, version, writerHash))) {
     reader.rewind(from);
     return readValue(reader) as RegisterValue;
   }
@@ -396,45 +394,59 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
 }
 
 /**
- * Validates and skips a value's list of recent requests without decoding it. This fast path handles only short lists of plain requests. It
- * returns `false` if the list is long or invalid, or if a request stores its proposing store or the result of an increment. The caller must
- * then rewind and use `readRequests`.
+ * Validates and skips a value's list of recent requests without decoding it. Texts are compared by their hashes, and `writerHash` is that
+ * of the value's writer. Returns `false` if the list may be invalid. The caller must then rewind and use `readRequests`.
  *
  * @throws MalformedBytes
  */
-function skipRequests(reader: ByteReader, valuesVersion: number): boolean {
+function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: number): boolean {
   const count = reader.varint();
-  if (count === 0 || count > FEW_REQUESTS) return false;
-  let last = 0;
-  for (let index = 0; index < count; index++) {
+  if (count === 0 || count > LISTED_MAX || writerHash === 0) return false;
+  for (let place = 0; place < 2 * count; place++) skippedIds[place] = 0;
+  for (let left = count, last = 0, writerBefore = writerHash; left > 0; left--) {
     const flags = reader.uint8();
     const isOfValue = (flags & REQUEST_OF_VALUE) !== 0;
-    if (
-      flags > REQUEST_FLAGS ||
-      flags & (REQUEST_WRITER | REQUEST_COUNTED | REQUEST_ANSWERED) ||
-      (isOfValue && flags & REQUEST_NOT_OF_VALUE)
-    )
-      return false;
-    if (!skipName(reader, index)) return false;
+    if (flags > REQUEST_FLAGS || (isOfValue && flags & REQUEST_NOT_OF_VALUE)) return false;
+    if (flags & (REQUEST_WRITER | REQUEST_COUNTED) && !(flags & REQUEST_HAS_KEY)) return false;
+    if (!skipId(reader, 2 * count) || (flags & REQUEST_COUNTED && reader.skipText() === 0)) return false;
+    if (flags & REQUEST_ANSWERED) reader.skipBlob();
     const version = isOfValue ? valuesVersion : reader.varint();
     if (version <= last || version > valuesVersion || (version === valuesVersion && !isOfValue)) return false;
     last = version;
     if (isOfValue) continue;
     readTime(reader);
     if (flags & REQUEST_EXPIRES) readTime(reader);
+    const writer = flags & REQUEST_WRITER ? reader.hashText() : 0;
+    if (writer === writerBefore) return false;
+    writerBefore = writer || writerBefore;
   }
   return true;
 }
 
-/** Skips the id of the request at `index`. Returns whether it is valid and differs from those before. */
-function skipName(reader: ByteReader, index: number): boolean {
-  const at = reader.at;
-  const length = reader.skipText();
-  if (length === 0 || length > REQUEST_ID_LENGTH_MAX) return false;
-  for (let before = 0; before < index; before++)
-    if (reader.isSameText(skippedNames[before] as number, at)) return false;
-  skippedNames[index] = at;
+/** Skips the id of a request. Returns whether it is valid and surely differs from those in the first `places` of `skippedIds`. */
+function skipId(reader: ByteReader, places: number): boolean {
+  const from = reader.at + 1;
+  const hash = reader.hashText();
+  if (hash === 0 || reader.at - from > REQUEST_ID_LENGTH_MAX) return false;
+  let place = (hash >>> 1) % places;
+  for (; skippedIds[place] !== 0; place = (place + 1) % places) if (skippedIds[place] === hash) return false;
+  skippedIds[place] = hash;
   return true;
+}
+
+/** Skips a list of requests that has been validated before. */
+function passRequests(reader: ByteReader): void {
+  for (let left = reader.count(); left > 0; left--) {
+    const flags = reader.uint8();
+    reader.passText(); // id
+    if (flags & REQUEST_COUNTED) reader.passText();
+    if (flags & REQUEST_ANSWERED) reader.skipBlob();
+    if (flags & REQUEST_OF_VALUE) continue;
+    reader.varint(); // version
+    reader.varint(); // time
+    if (flags & REQUEST_EXPIRES) reader.varint();
+    if (flags & REQUEST_WRITER) reader.passText();
+  }
 }
 
 function readRequests(

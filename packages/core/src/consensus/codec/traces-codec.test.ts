@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../../base/bytes.ts';
+import type { StoreId } from '../../base/ids.ts';
 import { applied, ballot, P, state, value } from '../paxos/register.testing.ts';
 import type { RegisterValue, Traces } from '../paxos/register.ts';
 import {
@@ -17,6 +18,16 @@ const traced = (traces: Traces | undefined): RegisterValue => value(3, { traces 
 const WRITING = traced({ intent: { attempt, next }, commitMarkers: [attempt] });
 const READING = traced({ intent: { attempt, next: undefined }, commitMarkers: [] });
 const NOTED = traced({ intent: undefined, commitMarkers: [attempt] });
+const LISTING = value(9, {
+  writer: 'A' as StoreId,
+  requests: [
+    applied('A', 1, { writer: 'B' as StoreId, counter: '7' }),
+    applied('B', 2, { writer: 'C' as StoreId, expiresAtMs: 5 }),
+    applied('C', 3, { hasIdempotencyKey: false, writer: null }),
+    applied('D', 4, { writer: 'C' as StoreId, answer: Uint8Array.of(1, 2) }),
+    applied('E', 5, { writer: 'A' as StoreId }),
+  ],
+});
 
 function isRefused(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): boolean {
   try {
@@ -28,14 +39,15 @@ function isRefused(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): b
   }
 }
 
-describe('traces that are not decoded', () => {
+describe('traces and requests that are not decoded', () => {
   it('are refused exactly if decoding would refuse them', () => {
-    for (const one of [WRITING, READING, NOTED]) {
+    for (const one of [WRITING, READING, NOTED, LISTING]) {
       const bytes = encodeRegisterValue(one);
       expect(decodeEncodedValue(bytes)?.traces).toEqual(one.traces);
+      expect(decodeEncodedValue(bytes)?.body).toEqual(one.body);
       const damaged = [...bytes.keys()].flatMap((at) => [
         bytes.subarray(0, at),
-        ...[0, 1, 2, 3, 0x41, 0x81, 0xc1, 0xff].map((byte) => bytes.with(at, byte)),
+        ...[0, 1, 2, 3, 0x10, 0x30, 0x41, 0x42, 0x81, 0xc1, 0xff].map((byte) => bytes.with(at, byte)),
       ]);
       const differing = damaged.filter(
         (some) => isRefused(decodeEncodedValue, some) !== isRefused(decodeRegisterValue, some),

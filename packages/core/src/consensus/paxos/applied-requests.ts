@@ -3,6 +3,7 @@
 // retries, and stay until the register has had a fixed number of further changes. If a proposer cannot tell whether its request was
 // dropped from the list, it reports the outcome as unknown and does not apply the request again.
 
+import { unitAt } from '../../base/key-map.ts';
 import { type ProposerId, splitProposerId } from './ballot.ts';
 import type { Floor } from './floor.ts';
 import type { AppliedRequest, RegisterValue } from './register.ts';
@@ -33,10 +34,16 @@ export const OWN_REQUEST_VERSIONS = 2_048;
 
 /** Finds the remembered request that has the same idempotency key as one of `ids`, if there is one. */
 export function appliedUnderKey(current: RegisterValue | null, ids: readonly string[]): AppliedRequest | undefined {
+  if (ids.length === 0) return undefined;
   const keys = ids.map((id) => id.slice(0, IDEMPOTENCY_KEY_LENGTH));
   return current?.requests.find(
-    ({ id, hasIdempotencyKey }) => hasIdempotencyKey && keys.includes(id.slice(0, IDEMPOTENCY_KEY_LENGTH)),
+    ({ id, hasIdempotencyKey }) => hasIdempotencyKey && keys.some((key) => hasKey(id, key)),
   );
+}
+
+/** The first character rules out most ids, without making a string. */
+function hasKey(id: string, key: string): boolean {
+  return unitAt(id, 0) === unitAt(key, 0) && id.slice(0, IDEMPOTENCY_KEY_LENGTH) === key;
 }
 
 /**
