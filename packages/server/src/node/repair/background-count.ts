@@ -14,6 +14,11 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lo
  */
 const COUNT_EVERY_MS = 500;
 const COUNT_FOR_MS = 10;
+/**
+ * A run finishes its last chunk, which can take several times as long. The next pause then grows by as much, up to this factor. The work
+ * that is put off cannot pile up, because a chunk needs one scan however often it has changed.
+ */
+const OVERRUN_MAX = 6;
 /** A namespace that was not counted since the start gets about 15% of the time, because its size is only an estimate until then. */
 const FIRST_COUNT_FOR_MS = 90;
 const SAVE_EVERY_MS = 30_000;
@@ -54,18 +59,28 @@ export class BackgroundCount {
     this.#savedAtMs = context.clock.monotonicMs();
   }
 
-  start(): void {
-    this.#cancelTimer = this.#context.clock.timer(COUNT_EVERY_MS, () => {
-      const counted = this.#countSome().then(
+  start(pauseMs = COUNT_EVERY_MS): void {
+    const { catalog, clock } = this.#context;
+    this.#cancelTimer = clock.timer(pauseMs, () => {
+      const [startedAtMs, forMs] = [clock.monotonicMs(), this.#isFirstCount ? FIRST_COUNT_FOR_MS : COUNT_FOR_MS];
+      const counted = this.#countSome(startedAtMs + forMs).then(
         () => {
           this.#hasFailed = false;
         },
         (error: unknown) => this.#onFailure(error as Error),
       );
       void counted.finally(() => {
-        if (!this.#isStopped) this.start();
+        // Only a scan gives a quota the room of expired values back.
+        const overrun = catalog.mayHaveQuotas ? 1 : (clock.monotonicMs() - startedAtMs) / forMs;
+        if (!this.#isStopped) this.start(COUNT_EVERY_MS * Math.min(Math.max(1, overrun), OVERRUN_MAX));
       });
     });
+  }
+
+  get #isFirstCount(): boolean {
+    const { catalog, storeChunks } = this.#context;
+    const [first] = this.#left;
+    return first !== undefined && storeChunks.of(first)?.list.isCounted === false && !catalog.layout.isChanging;
   }
 
   /** The sizes are saved once more, unless the store takes no write at once. */
@@ -86,17 +101,13 @@ export class BackgroundCount {
     this.#hasFailed = true;
   }
 
-  async #countSome(): Promise<void> {
-    const { catalog, clock, storeChunks } = this.#context;
+  async #countSome(untilMs: number): Promise<void> {
+    const { clock, storeChunks } = this.#context;
     if (clock.monotonicMs() - this.#savedAtMs >= SAVE_EVERY_MS) {
       this.#savedAtMs = clock.monotonicMs();
       // A full disk is reported elsewhere, and the next attempt follows.
       storeChunks.save().catch(() => undefined);
     }
-    const [first] = this.#left;
-    const isFirstCount =
-      first !== undefined && storeChunks.of(first)?.list.isCounted === false && !catalog.layout.isChanging;
-    const untilMs = clock.monotonicMs() + (isFirstCount ? FIRST_COUNT_FOR_MS : COUNT_FOR_MS);
     if (this.#left.length === 0) this.#beginRound();
     for (let looked = 0; looked < LOOKED_AT_MAX && !this.#isStopped; looked++) {
       const id = this.#left[0];

@@ -215,7 +215,7 @@ export class StoreChunks {
 
   /**
    * The keys and bytes of a namespace in this store. Stale chunks make the figures lag behind the writes by a few seconds. In a large store with
-   * a flood of writes all over the key space, they lag by a few minutes for each million keys.
+   * a flood of writes all over the key space, they can lag by ten minutes or more for each million keys.
    */
   usage(id: NamespaceId): Usage {
     const chunks = this.of(id);
