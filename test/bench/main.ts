@@ -9,6 +9,7 @@ import { bytesPart } from './parts/bytes.ts';
 import { catchUpPart } from './parts/catch-up.ts';
 import { comparePart } from './parts/compare.ts';
 import { compressionPart } from './parts/compression.ts';
+import { expiryPart } from './parts/expiry.ts';
 import { farPart } from './parts/far.ts';
 import { getPart } from './parts/get.ts';
 import { growthPart } from './parts/growth.ts';
@@ -39,7 +40,7 @@ import { ycsbPart } from './parts/ycsb.ts';
 import { reportLines } from './report.ts';
 import { Session } from './session.ts';
 
-const RUN_MS_MAX = 180 * 60_000;
+const RUN_MS_MAX = 300 * 60_000;
 const EXIT = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const PART: Readonly<Record<PartName, Part>> = {
   get: getPart,
@@ -69,6 +70,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   compare: comparePart,
   memory: memoryPart,
   ycsb: ycsbPart,
+  expiry: expiryPart,
   postgres: postgresPart,
   growth: growthPart,
   size: sizePart,

@@ -28,6 +28,7 @@ export const PARTS = [
   'compare',
   'memory',
   'ycsb',
+  'expiry',
   'postgres',
   'growth',
   'size',
@@ -67,12 +68,13 @@ export interface Options {
   readonly backupKeys: number;
   readonly ycsbKeys: number;
   readonly ycsbSeconds: number;
+  readonly expiryMinutes: number;
   readonly isJson: boolean;
 }
 
 export const HELP = `Compares Meridian with a bare Fastify route, with Garage and Valkey, and with etcd and pgbench if they are installed, and prints the ratios.
 
-  npm run bench                    run all parts, in about two hours
+  npm run bench                    run all parts, in about three hours
   npm run bench -- --quick         run all parts faster, and less precisely
   npm run bench -- --only put      run one part, or several: --only get --only put
                                    (${PARTS.join(', ')})
@@ -102,6 +104,7 @@ const FULL = {
   backupKeys: 1_000_000,
   ycsbKeys: 1_000_000,
   ycsbSeconds: 60,
+  expiryMinutes: 60,
 };
 const QUICK = {
   rounds: 2,
@@ -121,6 +124,7 @@ const QUICK = {
   backupKeys: 100_000,
   ycsbKeys: 100_000,
   ycsbSeconds: 5,
+  expiryMinutes: 4,
 };
 
 /**
