@@ -6,6 +6,7 @@ const NOT_BUNDLED = [
   'classic-level',
   'lmdb',
   'msgpackr',
+  '@node-rs/crc32',
   '@node-rs/xxhash',
   'fs-native-extensions',
   'pino',
