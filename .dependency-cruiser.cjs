@@ -30,6 +30,10 @@ const TAR = 'node_modules/nanotar/';
 /** Each folder imports only those before it, so that folders form no cycle. */
 const LAYERS = {
   core: [CORE, ['base', 'cluster', 'record', 'consensus', 'replication', 'protocol']],
+  record: [
+    `${CORE}/record`,
+    ['values', 'causality', 'entries', 'legacy', 'merge', 'objects', 'view', 'codec', 'edits', 'write'],
+  ],
   node: [
     `${S}/node`,
     [

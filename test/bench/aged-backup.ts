@@ -1,7 +1,7 @@
 import { type NamespaceId, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { segmentName } from '@meridian/core/protocol/backup-names';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { runsToPack, writePack } from '@meridian/server/node/backup/pack-segments';

@@ -8,15 +8,15 @@ import {
   READ_VALUES_KEPT_BYTES_MAX,
 } from '@meridian/core/consensus/transactions/evaluate';
 import * as transaction from '@meridian/core/consensus/transactions/transaction';
-import * as ledger from '@meridian/core/record/causality/ledger';
-import { SIBLINGS_MAX } from '@meridian/core/record/causality/update';
-import { CHANGES_BYTES_MAX, SCANNED_BYTES_MAX } from '@meridian/core/record/crdt/edit-record';
-import { AMOUNT_DIGITS_MAX, AMOUNT_PLACES } from '@meridian/core/record/edits/amount';
 import { PLAN_PATHS_LENGTH_MAX } from '@meridian/core/record/edits/field-plan';
-import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '@meridian/core/record/edits/merge-json';
 import { FIELD_ENTRIES_MAX } from '@meridian/core/record/legacy/field-map';
+import * as ledger from '@meridian/core/record/merge/ledger';
+import { SIBLINGS_MAX } from '@meridian/core/record/merge/update';
+import { AMOUNT_DIGITS_MAX, AMOUNT_PLACES } from '@meridian/core/record/values/amount';
+import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/record/view/contexts';
 import { CONFLICTS_NAMED_MAX } from '@meridian/core/record/view/object-versions';
+import { CHANGES_BYTES_MAX, SCANNED_BYTES_MAX } from '@meridian/core/record/write/edit-record';
 import { KEYS_KEPT_MS } from '@meridian/server/adapters/jwt/issuer-keys';
 import { LONG_THREADS_MAX, SPARE_THREADS } from '@meridian/server/adapters/lua/long-runs';
 import { SCRIPT_HEAP_BYTES } from '@meridian/server/adapters/lua/lua-module';

@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { SeededRandom } from '../simulation/ports/seeded-random.ts';
 
 /** They hold about 25 MB. LevelDB's first sorted level has room for 10 MB, so tables keep moving down. */

@@ -14,7 +14,7 @@ import {
   startRead,
 } from '@meridian/core/consensus/paxos/proposer';
 import { request as someChange } from '@meridian/core/consensus/paxos/register.testing';
-import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { type Interned, intern, memoized } from './interning.ts';
 import { NAMES } from './members.ts';
 import { type Action, mutationOf, numberIn, type Seen } from './serial-order.ts';

@@ -10,7 +10,7 @@ import { onAnswers, outcomeIfStopped, retry, startChanges, startRead } from '@me
 import { request as someChange } from '@meridian/core/consensus/paxos/register.testing';
 import { isReadOnly, type Transaction } from '@meridian/core/consensus/transactions/transaction';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { Deadline } from '@meridian/server/node/runtime/deadline';
 import { Decisions } from '@meridian/server/node/strong/registers/intents/decisions';
 import { IntentProposer } from '@meridian/server/node/strong/registers/intents/intent-proposer';

@@ -18,6 +18,7 @@ const LAYERS = [
     NODE,
     'service runtime rate-limits links cluster store routing eventual strong namespaces access replication backup gc repair layout kv admin watch pubsub wiring',
   ],
+  ['record', 'packages/core/src/record', 'values causality entries legacy merge objects view codec edits write'],
   ['strong', `${NODE}/strong`, 'busy-keys registers transactions'],
 ].map(([name, parent, folders]) => ({ name, parent, folders: folders!.split(' ') }));
 
@@ -108,7 +109,7 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
   ],
   'client-imports-base': [
     'packages/client/src/deep.ts',
-    `import { record } from '../../core/src/record/causality/record.ts';\nexport const deep = record;`,
+    `import { record } from '../../core/src/record/entries/record.ts';\nexport const deep = record;`,
   ],
   'no-cycles': ['packages/server/src/node/ring-a.ts', `import { b } from './ring-b.ts';\nexport const a = () => b;`],
   'adapters-are-chosen-in-serve': [
@@ -143,7 +144,7 @@ const BYSTANDERS: Readonly<Record<string, string>> = {
   'packages/server/src/http/routes/kv/route.ts': `export const route = 'route';`,
   'packages/server/src/cli/cli.ts': `export const cli = 'cli';`,
   'packages/server/src/serve/start.ts': `export const start = 'start';`,
-  'packages/core/src/record/causality/record.ts': `export const record = 'record';`,
+  'packages/core/src/record/entries/record.ts': `export const record = 'record';`,
   'packages/server/src/node/ring-b.ts': `import { a } from './ring-a.ts';\nexport const b = () => a;`,
 };
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { type Store, StoreFullError } from '@meridian/server/ports/store';
 
 const EXPIRED_MS = 1_000;

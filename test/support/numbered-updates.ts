@@ -1,6 +1,6 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import type { RecordWrite, Store } from '@meridian/server/ports/store';
 import { SeededRandom } from '../simulation/ports/seeded-random.ts';
 

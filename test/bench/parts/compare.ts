@@ -15,8 +15,8 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 import type { Call } from '@meridian/core/protocol/calls';
 import * as asked from '@meridian/core/protocol/calls';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
-import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';

@@ -1,7 +1,7 @@
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
-import type { Sibling } from '@meridian/core/record/causality/record';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { Sibling } from '@meridian/core/record/entries/record';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { deadPlaceOf } from '@meridian/server/ports/dead-place';
 import type { PageLimits, Store } from '@meridian/server/ports/store';
 import fc from 'fast-check';

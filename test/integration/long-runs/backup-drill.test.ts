@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Sequence } from '@meridian/core/base/ids';
 import { BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
 import { openFolderTarget } from '@meridian/server/adapters/backup/folder-target';
 import { runCommand } from '@meridian/server/cli/command-line.testing';

@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/base/ids';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { HIDDEN } from '@meridian/server/adapters/postgres/dead-statements';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';

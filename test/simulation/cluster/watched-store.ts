@@ -2,7 +2,7 @@ import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import type { Decide, RecordWrite, Store, UpdateView } from '@meridian/server/ports/store';
 import { decodedRecord } from './decoded.ts';
 import type { Member } from './member.ts';

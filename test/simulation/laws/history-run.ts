@@ -1,12 +1,12 @@
 import type { Context } from '@meridian/core/record/causality/context';
-import type { Sibling } from '@meridian/core/record/causality/record';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import type { RecordWriter } from '@meridian/core/record/crdt/record-writer';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import { mediaOf } from '@meridian/core/record/objects/object-types';
+import type { Sibling } from '@meridian/core/record/entries/record';
+import { mediaOf } from '@meridian/core/record/values/object-types';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/record/view/contexts';
 import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { WholeValue } from '@meridian/core/record/view/whole-values';
+import type { RecordWriter } from '@meridian/core/record/write/record-writer';
 import { FIELDS, type History, type Step } from './histories.ts';
 import { begins, holds, Judge, type Law, type Value, type View, type Write } from './laws.ts';
 import { complaintsOfOverruled } from './overruled.ts';

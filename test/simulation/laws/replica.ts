@@ -1,17 +1,17 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Context } from '@meridian/core/record/causality/context';
-import { mergeRecords } from '@meridian/core/record/causality/merge';
-import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import { decodeRecord, encodeRecord, recordDeadFromMs } from '@meridian/core/record/codec/record-codec';
-import { checkChanges } from '@meridian/core/record/crdt/check-changes';
-import { RecordWriter } from '@meridian/core/record/crdt/record-writer';
-import { namesIn } from '@meridian/core/record/objects/paths';
+import { checkChanges } from '@meridian/core/record/entries/check-changes';
+import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
+import { mergeRecords } from '@meridian/core/record/merge/merge';
+import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
+import { namesIn } from '@meridian/core/record/values/paths';
 import { contextAfter, contextOfAll, contextOfValue } from '@meridian/core/record/view/contexts';
 import { overruledIn } from '@meridian/core/record/view/overruled';
 import { ShownKey } from '@meridian/core/record/view/shown-key';
 import { hiddenValues, shownValues, type WholeValue } from '@meridian/core/record/view/whole-values';
+import { RecordWriter } from '@meridian/core/record/write/record-writer';
 import { recordBefore } from '@meridian/core/replication/gc';
 
 /** One store's copy of a key. It is the only part of this check that touches records and contexts. */

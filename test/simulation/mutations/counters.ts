@@ -5,7 +5,11 @@ export const COUNTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'mark-of-earlier-subtotal': {
     rule: 'a mark counts only for the subtotal that it has seen',
     edits: [
-      { file: 'packages/core/src/record/crdt/counts.ts', find: 'mark && mark.upTo >= start ?', replacement: 'mark ?' },
+      {
+        file: 'packages/core/src/record/entries/counts.ts',
+        find: 'mark && mark.upTo >= start ?',
+        replacement: 'mark ?',
+      },
     ],
     foundBy: seeds('counter-model'),
   },

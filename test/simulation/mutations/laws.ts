@@ -26,13 +26,17 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'life-by-clock-alone': {
     rule: 'a new life follows the former one, whatever the clock says',
-    edits: [{ file: 'packages/core/src/record/crdt/write-notes.ts', find: 'former.lastMs + 1', replacement: '0' }],
+    edits: [{ file: 'packages/core/src/record/write/write-notes.ts', find: 'former.lastMs + 1', replacement: '0' }],
     foundBy: seeds('laws', 60),
   },
   'notes-wait-for-own-upgrade': {
     rule: 'a record with notes gets notes, also at a node that has not heard of the upgrade',
     edits: [
-      { file: 'packages/core/src/record/crdt/record-writer.ts', find: '&& hasNotes(current)', replacement: '&& false' },
+      {
+        file: 'packages/core/src/record/write/record-writer.ts',
+        find: '&& hasNotes(current)',
+        replacement: '&& false',
+      },
     ],
     foundBy: seeds('laws', 60),
   },
@@ -50,7 +54,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'field-set-back-is-left-alone': {
     rule: 'a put that sets its own earlier change back has not left the field alone',
     edits: [
-      { file: 'packages/core/src/record/crdt/write-notes.ts', find: 'unseen.filter(isDisputed)', replacement: '[]' },
+      { file: 'packages/core/src/record/write/write-notes.ts', find: 'unseen.filter(isDisputed)', replacement: '[]' },
     ],
     foundBy: seeds('laws', 60),
   },
@@ -58,7 +62,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the values that a write keeps also keep their dots',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/other-values.ts',
+        file: 'packages/core/src/record/write/other-values.ts',
         find: 'isSaved && value.sources.length > 0',
         replacement: 'false',
       },
@@ -69,7 +73,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that cannot find the version that a client has read keeps all',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/other-values.ts',
+        file: 'packages/core/src/record/write/other-values.ts',
         find: 'vector) ? [] : undefined',
         replacement: 'vector) ? [] : []',
       },
@@ -79,7 +83,11 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'early-marks-ignored': {
     rule: 'a write replaces the increments that its client has read in another region',
     edits: [
-      { file: 'packages/core/src/record/crdt/early-marks.ts', find: 'return isNews ?', replacement: 'return false ?' },
+      {
+        file: 'packages/core/src/record/entries/early-marks.ts',
+        find: 'return isNews ?',
+        replacement: 'return false ?',
+      },
     ],
     foundBy: seeds('laws', 60),
   },
@@ -87,7 +95,7 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a delete is refused if it would take increments that its client has not seen',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/record-writer.ts',
+        file: 'packages/core/src/record/write/record-writer.ts',
         find: 'const isUnknown = ',
         replacement: 'const isUnknown = value.body && ',
       },

@@ -6,7 +6,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a merge drops a change that the other side has seen and replaced',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/merge-changes.ts',
+        file: 'packages/core/src/record/merge/merge-changes.ts',
         find: '(own && theirs) || !(own ? incoming : local).hasSeen(change)',
         replacement: "(own && theirs) || !(own ? incoming : local).hasSeen(change) || change.kind === 'lifetime'",
       },
@@ -15,19 +15,21 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'ended-changes-stay': {
     rule: 'a write drops the changes that the key no longer shows',
-    edits: [{ file: 'packages/core/src/record/crdt/draft.ts', find: '    this.#dropEndedChanges();', replacement: '' }],
+    edits: [
+      { file: 'packages/core/src/record/write/draft.ts', find: '    this.#dropEndedChanges();', replacement: '' },
+    ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'ended-values-stay': {
     rule: 'a write drops the values that the key no longer shows',
-    edits: [{ file: 'packages/core/src/record/crdt/draft.ts', find: '    this.#dropEndedValues();', replacement: '' }],
+    edits: [{ file: 'packages/core/src/record/write/draft.ts', find: '    this.#dropEndedValues();', replacement: '' }],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
   'hidden-value-not-in-ledger': {
     rule: 'an edit moves the values that have lost to the ledger',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/draft.ts',
+        file: 'packages/core/src/record/write/draft.ts',
         find: 'if (key.showing.isLww) this.hide(hiddenSiblings(key));',
         replacement: '',
       },
@@ -38,7 +40,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the losers of a field go to the ledger when it is written again',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/field-writes.ts',
+        file: 'packages/core/src/record/write/field-writes.ts',
         find: 'hideLosersAt(draft, object.type, sets);',
         replacement: 'void 0;',
       },
@@ -48,7 +50,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'members-outlive-their-object': {
     rule: 'setting a field replaces the changes below it',
     edits: [
-      { file: 'packages/core/src/record/crdt/field-writes.ts', find: 'draft.drop(below);', replacement: 'void 0;' },
+      { file: 'packages/core/src/record/write/field-writes.ts', find: 'draft.drop(below);', replacement: 'void 0;' },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
@@ -56,7 +58,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a put replaces only the changes that its context has seen',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/overwrite.ts',
+        file: 'packages/core/src/record/write/overwrite.ts',
         find: 'covers(seen.vector, change.dot) || (',
         replacement: "covers(seen.vector, change.dot) || change.kind === 'field' || (",
       },
@@ -67,7 +69,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'whoever replaces the count of another store leaves a mark',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/draft.ts',
+        file: 'packages/core/src/record/write/draft.ts',
         find: "change.kind === 'count' && store !== this.writing.dot.store",
         replacement: 'false',
       },
@@ -78,7 +80,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write replaces just the part of a count that its context has seen',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/seen-counts.ts',
+        file: 'packages/core/src/record/write/seen-counts.ts',
         find: 'path === KEY_PATH ? totals :',
         replacement: 'path === KEY_PATH ? undefined :',
       },
@@ -88,7 +90,11 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'mark-of-earlier-count': {
     rule: 'a mark is subtracted only from the count that it has seen',
     edits: [
-      { file: 'packages/core/src/record/crdt/counts.ts', find: 'mark && mark.upTo >= start ?', replacement: 'mark ?' },
+      {
+        file: 'packages/core/src/record/entries/counts.ts',
+        find: 'mark && mark.upTo >= start ?',
+        replacement: 'mark ?',
+      },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
@@ -96,7 +102,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a delete wins over a plain merge',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/edit-record.ts',
+        file: 'packages/core/src/record/write/edit-record.ts',
         find: "createsKey(edit) ? 'creation' : 'stamp'",
         replacement: "'creation'",
       },
@@ -107,7 +113,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an edit that may create a key outlives a delete, even if the key was there',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/edit-record.ts',
+        file: 'packages/core/src/record/write/edit-record.ts',
         find: "createsKey(edit) ? 'creation' : 'stamp'",
         replacement: "winner ? 'stamp' : 'creation'",
       },
@@ -151,7 +157,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'what outlives a delete ends when the deleted key would have ended',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/overwrite.ts',
+        file: 'packages/core/src/record/write/overwrite.ts',
         find: 'value.body ? value.expiresAtMs : formerExpiryOf(key)',
         replacement: 'value.expiresAtMs',
       },
@@ -190,7 +196,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write with the context of one version keeps the others',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/record-writer.ts',
+        file: 'packages/core/src/record/write/record-writer.ts',
         find: 'ofOthers, folded);',
         replacement: 'ofOthers, []);',
       },
@@ -201,7 +207,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the fields bound the changes of a record',
     edits: [
       {
-        file: 'packages/core/src/record/crdt/edit-record.ts',
+        file: 'packages/core/src/record/write/edit-record.ts',
         find: "(one.kind === 'stamp' || stamp.kind === 'creation')",
         replacement: "one.kind === 'stamp'",
       },

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { vector } from '../record/causality/record.testing.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
+import { vector } from '../record/entries/record.testing.ts';
 import { afterUpdate, type ClaimUpdate, type HeardClaims, ToldClaims } from './claim-updates.ts';
 
 /** A sender, a receiver, and the messages between them. */

@@ -1,6 +1,6 @@
-import { checkCompressed } from '../record/codec/compressed-value.ts';
 import { sentEdit } from '../record/edits/edit-fields.ts';
 import { DELETE, editsOf, type Mutation, type UpdateSteps, valueIn } from '../record/mutation.ts';
+import { checkCompressed } from '../record/values/compressed-value.ts';
 import { detailedEditEntries, detailedEditOf, editOf } from './edit-entries.ts';
 import { EXTRA, type Extras, type ExtraTag, extraOf, sentDetails } from './extra-fields.ts';
 import type { Request } from './messages.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { anyVector, vector } from '../record/causality/record.testing.ts';
 import { EMPTY_VECTOR } from '../record/causality/version-vector.ts';
+import { anyVector, vector } from '../record/entries/record.testing.ts';
 import type { VectorEntries } from './message-fields.ts';
 import { vectorEntries, vectorOf, vectorSince } from './vector-entries.ts';
 

@@ -2,8 +2,8 @@ import type { Sequence, StoreId } from '../base/ids.ts';
 import { BY_DOT, type Context, type SeenLife } from '../record/causality/context.ts';
 import type { Totals } from '../record/causality/totals.ts';
 import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
-import { NEVER } from '../record/crdt/crdt-entry.ts';
-import { amountOf, amountText } from '../record/edits/amount.ts';
+import { NEVER } from '../record/entries/crdt-entry.ts';
+import { amountOf, amountText } from '../record/values/amount.ts';
 import type { SentFieldContext, SentLife, SentTotals } from './calls.ts';
 import type { ContextEntries, VectorEntries } from './message-fields.ts';
 

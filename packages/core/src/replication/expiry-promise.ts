@@ -1,5 +1,5 @@
-import { type VersionedRecord, withChanges } from '../record/causality/record.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
+import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
 import { endsIn } from '../record/view/key-parts.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { StoreId } from '../base/ids.ts';
-import { type VersionedRecord, withChanges } from '../record/causality/record.ts';
 import { covers, descends, type VersionVector } from '../record/causality/version-vector.ts';
+import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
 
 /**
  * The rules by which a store removes a record that has only tombstones or expired values. They rest on *claims*: for each store,

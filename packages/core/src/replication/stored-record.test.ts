@@ -4,9 +4,9 @@ import type { StoreId } from '../base/ids.ts';
 import { encodeRegister } from '../consensus/codec/register-codec.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import type { Proposal, RegisterValue } from '../consensus/paxos/register.ts';
-import { anyRecord, dot, record, sibling, vector } from '../record/causality/record.testing.ts';
-import type { Sibling, VersionedRecord } from '../record/causality/record.ts';
 import { encodeRecord } from '../record/codec/record-codec.ts';
+import { anyRecord, dot, record, sibling, vector } from '../record/entries/record.testing.ts';
+import type { Sibling, VersionedRecord } from '../record/entries/record.ts';
 import { deadFromMs } from './stored-record.ts';
 
 const written = (sequence: number, changes: Partial<Sibling> = {}) =>

@@ -13,10 +13,10 @@ import {
 } from '../consensus/codec/register-codec.ts';
 import { registerRecord } from '../consensus/paxos/register.ts';
 import { isIdempotencyRecordKey } from '../consensus/transactions/idempotency-records.ts';
-import type { Sibling, VersionedRecord } from '../record/causality/record.ts';
-import { plainBytesOf } from '../record/codec/compressed-value.ts';
 import { decodeInFull, decodeRecord, mayHaveKinds, recordDeadFromMs } from '../record/codec/record-codec.ts';
+import type { Sibling, VersionedRecord } from '../record/entries/record.ts';
 import { plainOf } from '../record/legacy/sibling-kinds.ts';
+import { plainBytesOf } from '../record/values/compressed-value.ts';
 
 /**
  * Decodes a row into the record that readers see. For a register, this holds the last value that is known to be chosen, and is

@@ -1,10 +1,10 @@
 import { type RecordKey, type Sequence, type StoreId, type StoreName, storeNameOf } from '../base/ids.ts';
 import { dotText } from '../record/causality/dot.ts';
-import { mergeRecords } from '../record/causality/merge.ts';
-import type { VersionedRecord } from '../record/causality/record.ts';
-import { updateRecord } from '../record/causality/update.ts';
 import { EMPTY_VECTOR, join, meet, type VersionVector } from '../record/causality/version-vector.ts';
 import { decodeRecord, decodeVector, encodeRecord } from '../record/codec/record-codec.ts';
+import type { VersionedRecord } from '../record/entries/record.ts';
+import { mergeRecords } from '../record/merge/merge.ts';
+import { updateRecord } from '../record/merge/update.ts';
 import {
   isWanted,
   joinsOn,

@@ -8,8 +8,8 @@ import {
   type StoreId,
 } from '../base/ids.ts';
 import { type Dot, dotText } from '../record/causality/dot.ts';
-import type { Sibling } from '../record/causality/record.ts';
 import { covers, EMPTY_VECTOR, join, type VersionVector } from '../record/causality/version-vector.ts';
+import type { Sibling } from '../record/entries/record.ts';
 import { showingAt } from '../record/view/showing.testing.ts';
 import { shownValues } from '../record/view/whole-values.ts';
 import { type Batch, type Follow, type ModelOptions, ModelStore, type Rule } from './stream-model.testing.ts';

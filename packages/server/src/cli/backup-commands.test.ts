@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { BACKUP_FORMAT, BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CodedBackup } from '../adapters/backup/coded-backup.ts';

@@ -1,4 +1,4 @@
-import type { Decompress, Frame } from '@meridian/core/record/codec/compressed-value';
+import type { Decompress, Frame } from '@meridian/core/record/values/compressed-value';
 
 /** As HTTP names them (RFC 9110, 8.4.1). */
 export type Coding = 'zstd' | 'gzip';

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { type Collection, collectionOf } from '@meridian/core/record/objects/object-types';
+import { type Collection, collectionOf } from '@meridian/core/record/values/object-types';
 import { checkKey, KEY_BYTES_MAX } from '../admission/check-key.ts';
 import type { SeenValue } from '../node/service/key-values.ts';
 import { LARGE_BYTES } from './limits.ts';

@@ -1,9 +1,9 @@
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
-import { type Amount, amountText } from '@meridian/core/record/edits/amount';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { FIELD_ENTRIES_MAX } from '@meridian/core/record/legacy/field-map';
 import { DELETE } from '@meridian/core/record/mutation';
-import type { Collection } from '@meridian/core/record/objects/object-types';
+import { type Amount, amountText } from '@meridian/core/record/values/amount';
+import type { Collection } from '@meridian/core/record/values/object-types';
 import type { PutValue, SeenValue, Updated } from '../node/service/key-values.ts';
 import type { RespLimits } from './limits.ts';
 import { tooLarge } from './parser.ts';

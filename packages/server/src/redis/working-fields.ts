@@ -1,10 +1,10 @@
 import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
-import { type Amount, amountOf, bodyOfAmount, isInRange } from '@meridian/core/record/edits/amount';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import { JSON_NULL, objectOfMembers } from '@meridian/core/record/edits/json-members';
 import type { CollectionFields } from '@meridian/core/record/objects/collection-fields';
-import { jsonOfEntry, quotedOfBinary } from '@meridian/core/record/objects/collection-text';
-import type { Collection } from '@meridian/core/record/objects/object-types';
+import { type Amount, amountOf, bodyOfAmount, isInRange } from '@meridian/core/record/values/amount';
+import { jsonOfEntry, quotedOfBinary } from '@meridian/core/record/values/collection-text';
+import { JSON_NULL, objectOfMembers } from '@meridian/core/record/values/json-members';
+import type { Collection } from '@meridian/core/record/values/object-types';
 import { tooLarge } from './parser.ts';
 
 /** What the commands have made of one entry. */

@@ -3,8 +3,8 @@ import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
 import { type Dot, dotText, sameDot } from '@meridian/core/record/causality/dot';
-import { isLive, type Sibling, type VersionedRecord } from '@meridian/core/record/causality/record';
 import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { isLive, type Sibling, type VersionedRecord } from '@meridian/core/record/entries/record';
 import { renewedIn } from '@meridian/core/record/legacy/sibling-kinds';
 import type { Store } from '@meridian/server/ports/store';
 import { deadFrom, decodedRecord, remembered } from '../../cluster/decoded.ts';

@@ -1,7 +1,7 @@
 import { type RecordKey, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Member } from '../../cluster/member.ts';
 import { Oracle } from './oracle.ts';

@@ -1,9 +1,9 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { type Dot, dotText } from '@meridian/core/record/causality/dot';
-import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
 import { covers } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { expiryOfEnd } from '@meridian/core/record/crdt/crdt-entry';
+import { expiryOfEnd } from '@meridian/core/record/entries/crdt-entry';
+import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
 import { LIFETIME, lifetimeBody, renewedIn } from '@meridian/core/record/legacy/sibling-kinds';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';

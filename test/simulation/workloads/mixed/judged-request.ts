@@ -1,6 +1,5 @@
 import { hasSeen } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import {
   covers,
   descends,
@@ -8,8 +7,9 @@ import {
   sequenceIn,
   type VersionVector,
 } from '@meridian/core/record/causality/version-vector';
-import { digestOfText, UNKNOWN_DIGEST } from '@meridian/core/record/objects/digests';
-import { pathOf } from '@meridian/core/record/objects/paths';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
+import { digestOfText, UNKNOWN_DIGEST } from '@meridian/core/record/values/digests';
+import { pathOf } from '@meridian/core/record/values/paths';
 import type { ListAnswer, ReadAnswer, WriteAnswer } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { type Route, UNKNOWN } from './front.ts';

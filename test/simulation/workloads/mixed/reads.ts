@@ -1,7 +1,7 @@
 import { BY_DOT, type Context } from '@meridian/core/record/causality/context';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { digestOfText } from '@meridian/core/record/objects/digests';
-import { pathOf } from '@meridian/core/record/objects/paths';
+import { digestOfText } from '@meridian/core/record/values/digests';
+import { pathOf } from '@meridian/core/record/values/paths';
 import type { SeenValue } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { describeShown, describeVector, type KeyHistory, SHOWN } from './key-history.ts';

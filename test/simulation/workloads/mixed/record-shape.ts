@@ -1,7 +1,7 @@
 import { dotText } from '@meridian/core/record/causality/dot';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
-import { changesIn } from '@meridian/core/record/crdt/crdt-table';
+import { changesIn } from '@meridian/core/record/entries/crdt-table';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { describeVector } from './key-history.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { Collection } from '@meridian/core/record/objects/object-types';
+import type { Collection } from '@meridian/core/record/values/object-types';
 import { type Expected, like, type Reply } from './operation.ts';
 import { type Draft, Refusal } from './oracle/draft.ts';
 import { canonical, type Fields, NEVER, numberIn, text } from './oracle/values.ts';

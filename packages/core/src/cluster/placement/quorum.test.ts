@@ -3,7 +3,7 @@ import type { RegionName, StoreId, StoreName } from '../../base/ids.ts';
 import type { Answer, Held, Member } from '../../consensus/paxos/messages.ts';
 import { onAnswers, startRead as startRegisterRead } from '../../consensus/paxos/proposer.ts';
 import { ballot, holding, P, proposal } from '../../consensus/paxos/register.testing.ts';
-import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import {
   addReadFailure,
   addReply,

@@ -4,8 +4,8 @@ import { runs } from '../../../../../test/support/runs.ts';
 import { MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
-import { anyVector } from '../../record/causality/record.testing.ts';
 import { EMPTY_VECTOR, join } from '../../record/causality/version-vector.ts';
+import { anyVector } from '../../record/entries/record.testing.ts';
 import { commit } from '../paxos/acceptor.ts';
 import { type Ballot, compareBallots, type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/ballot.ts';
 import {

@@ -1,9 +1,9 @@
 import { ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
+import { readTime, readVector, writeTime, writeVector } from '../../record/causality/vector-codec.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
-import { COMPRESSED, checkCompressed } from '../../record/codec/compressed-value.ts';
 import { addVector } from '../../record/codec/record-codec.ts';
-import { readTime, readVector, writeTime, writeVector } from '../../record/codec/vector-codec.ts';
+import { COMPRESSED, checkCompressed } from '../../record/values/compressed-value.ts';
 import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
 import type { AppliedRequest, RegisterValue, Traces } from '../paxos/register.ts';
 import { hasTraces, NO_TRACES } from '../transactions/traces.ts';

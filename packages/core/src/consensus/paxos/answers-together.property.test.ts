@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId, StoreName } from '../../base/ids.ts';
-import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import { type Ballot, ZERO_BALLOT } from './ballot.ts';
 import type { Member, Reply } from './messages.ts';
 import type { Attempt, Transition } from './operation.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
-import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import {
   IDEMPOTENCY_KEY_LENGTH,
   mayBeForgotten,

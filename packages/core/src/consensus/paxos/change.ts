@@ -4,11 +4,11 @@
 import type { StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
-import type { Compression } from '../../record/codec/compressed-value.ts';
-import { amountIn, amountText } from '../../record/edits/amount.ts';
 import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
 import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value.ts';
 import type { Mutation } from '../../record/mutation.ts';
+import { amountIn, amountText } from '../../record/values/amount.ts';
+import type { Compression } from '../../record/values/compressed-value.ts';
 import { unlessBlank } from '../transactions/traces.ts';
 import { appliedUnderKey, keptRequests, mayBeSame, versionBefore } from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';

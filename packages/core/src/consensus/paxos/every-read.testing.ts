@@ -1,4 +1,4 @@
-import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import { accept, commit, prepare, query, replay } from './acceptor.ts';
 import type { Held } from './messages.ts';
 import { onAnswers, startRead } from './proposer.ts';

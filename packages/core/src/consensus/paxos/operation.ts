@@ -3,7 +3,7 @@
 
 import type { StoreName } from '../../base/ids.ts';
 import type { Quorum } from '../../cluster/placement/quorum.ts';
-import type { Compression } from '../../record/codec/compressed-value.ts';
+import type { Compression } from '../../record/values/compressed-value.ts';
 import type { StatusOf } from '../transactions/traces.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { CacheEntry, Reservation } from './cache-entry.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
-import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import type { CacheEntry } from './cache-entry.ts';
 import type { Accept, Reply } from './messages.ts';
 import type { Attempt, Operation, OperationResult, Proposer, Transition } from './operation.ts';

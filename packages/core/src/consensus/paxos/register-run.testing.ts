@@ -1,5 +1,5 @@
 import type { StoreId, StoreName } from '../../base/ids.ts';
-import { NO_COMPRESSION } from '../../record/codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import { randomSource } from '../../replication/stream-run.testing.ts';
 import { commit } from './acceptor.ts';
 import { ballotText, type ProposerId, proposerIdFor, Rounds } from './ballot.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { vector } from '../../record/causality/record.testing.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
+import { vector } from '../../record/entries/record.testing.ts';
 import { ballot, proposal, value } from './register.testing.ts';
 import { isAbsent, registerRecord } from './register.ts';
 

@@ -1,6 +1,6 @@
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import type { VersionedRecord } from '../../record/causality/record.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
+import type { VersionedRecord } from '../../record/entries/record.ts';
 import type { ProposerId } from './ballot.ts';
 import { type Ballot, ZERO_BALLOT } from './ballot.ts';
 

@@ -3,7 +3,7 @@
 
 import { invariant } from '../../base/invariant.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { plainBytesOf } from '../../record/codec/compressed-value.ts';
+import { plainBytesOf } from '../../record/values/compressed-value.ts';
 import { decodeResults, encodeResults } from '../codec/transaction-codec.ts';
 import { appliedUnderKey } from '../paxos/applied-requests.ts';
 import { proposerStoreOf } from '../paxos/ballot.ts';

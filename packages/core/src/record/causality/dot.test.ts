@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { dot } from '../entries/record.testing.ts';
 import { compareDots, sameDot } from './dot.ts';
-import { dot } from './record.testing.ts';
 
 describe('a dot', () => {
   it('stands in one total order', () => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyRecord, dot, record, sibling } from '../entries/record.testing.ts';
 import { nextTimeMs, TIME_MS_MAX } from './hybrid-clock.ts';
-import { anyRecord, dot, record, sibling } from './record.testing.ts';
 
 describe('nextTimeMs', () => {
   it('is the wall clock where the record holds nothing later, in whole milliseconds', () => {

@@ -1,7 +1,7 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { readAmount, writeAmount } from '../codec/vector-codec.ts';
-import type { Amount } from '../edits/amount.ts';
+import type { Amount } from '../values/amount.ts';
+import { readAmount, writeAmount } from './vector-codec.ts';
 
 /** How much of one store's share of a counter somebody has seen: the share was `total` after that store's write `sequence`. */
 export interface Total {

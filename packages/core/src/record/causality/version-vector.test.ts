@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
-import { dot, vector } from './record.testing.ts';
+import { dot, vector } from '../entries/record.testing.ts';
 import { covers, descends, EMPTY_VECTOR, join, meet, sameVector, sequenceIn, withDot } from './version-vector.ts';
 
 const any = fc.dictionary(fc.constantFrom('a', 'b', 'c', 'd'), fc.integer({ min: 1, max: 5 })).map(vector);

@@ -5,10 +5,10 @@ import { MalformedBytes } from '../../base/bytes.ts';
 import { tokenAfterRead } from '../../replication/quorums/session.ts';
 import { dotText } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
-import { compareEntries } from '../causality/ledger.ts';
-import { anyRecord, anyVector } from '../causality/record.testing.ts';
-import { compareSiblings, type Sibling, type VersionedRecord } from '../causality/record.ts';
 import { covers, type VersionVector } from '../causality/version-vector.ts';
+import { anyRecord, anyVector } from '../entries/record.testing.ts';
+import { compareSiblings, type Sibling, type VersionedRecord } from '../entries/record.ts';
+import { compareEntries } from '../merge/ledger.ts';
 import { addSeen, decodeRecord, decodeVector, encodeRecord } from './record-codec.ts';
 
 /** Takes a few seconds. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../../base/bytes.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
-import { dot, record, sibling, vector } from '../causality/record.testing.ts';
-import type { VersionedRecord } from '../causality/record.ts';
+import { dot, record, sibling, vector } from '../entries/record.testing.ts';
+import type { VersionedRecord } from '../entries/record.ts';
 import { decodeRecord, encodeRecord } from './record-codec.ts';
 
 const golden: VersionedRecord = record(

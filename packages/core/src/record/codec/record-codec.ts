@@ -2,17 +2,17 @@ import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { dotText } from '../causality/dot.ts';
-import { compareEntries } from '../causality/ledger.ts';
-import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '../causality/record.ts';
+import { readNotes, writeNotes } from '../causality/notes-codec.ts';
+import { readTime, readVector, writeTime, writeVector } from '../causality/vector-codec.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
-import { expiryOfEnd } from '../crdt/crdt-entry.ts';
-import { CrdtPage } from '../crdt/crdt-page.ts';
-import { CrdtTable, changesIn } from '../crdt/crdt-table.ts';
+import { expiryOfEnd } from '../entries/crdt-entry.ts';
+import { CrdtPage } from '../entries/crdt-page.ts';
+import { CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import { compareSiblings, type LedgerEntry, type Sibling, type VersionedRecord } from '../entries/record.ts';
 import { checkKind, LIFETIME, OVERWRITE, SUBTOTAL } from '../legacy/sibling-kinds.ts';
+import { compareEntries } from '../merge/ledger.ts';
+import { COMPRESSED } from '../values/compressed-value.ts';
 import { lastEndOf } from '../view/key-parts.ts';
-import { COMPRESSED } from './compressed-value.ts';
-import { readNotes, writeNotes } from './notes-codec.ts';
-import { readTime, readVector, writeTime, writeVector } from './vector-codec.ts';
 
 /**
  * The first byte of an encoded record. Disk and network use the same bytes, so replication sends records as they are stored. The

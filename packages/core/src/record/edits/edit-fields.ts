@@ -1,5 +1,5 @@
 import { bytes, flag, list, nullable, text, tuple, type ValueOf, whole } from '../../base/shape.ts';
-import type { ObjectType } from '../objects/object-types.ts';
+import type { ObjectType } from '../values/object-types.ts';
 import type { Edit } from './edit.ts';
 
 /**

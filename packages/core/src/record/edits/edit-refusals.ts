@@ -1,6 +1,6 @@
 import { MeridianError } from '../../base/errors.ts';
-import { AMOUNT_DIGITS_MAX } from './amount.ts';
-import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from './merge-json.ts';
+import { AMOUNT_DIGITS_MAX } from '../values/amount.ts';
+import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
 
 /** The most entries to which an edit lets a hash or set grow. Regions that add at the same time can leave more. */
 export const COLLECTION_ENTRIES_MAX = 10_000;

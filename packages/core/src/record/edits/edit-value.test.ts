@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
-import { NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
+import { MERGE_BYTES_MAX } from '../values/merge-json.ts';
 import type { Edit } from './edit.ts';
 import { editValue, type PlainValue } from './edit-value.ts';
-import { MERGE_BYTES_MAX } from './merge-json.ts';
 
 const NOW = 1_000.5;
 const value = (text: string, more: Partial<PlainValue> = {}): PlainValue => ({

@@ -4,18 +4,8 @@ import type { Sequence, StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
 import { asciiBytesOf, textOfUtf8 } from '../../base/texts.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
-import {
-  type Compression,
-  type Decompress,
-  decompressed,
-  plainBytesOf,
-  typeOfValue,
-} from '../codec/compressed-value.ts';
-import { CrdtTable } from '../crdt/crdt-table.ts';
+import { CrdtTable } from '../entries/crdt-table.ts';
 import { collectionBaseOf } from '../objects/collection-base.ts';
-import { fieldOfAmount } from '../objects/field-amounts.ts';
-import { JsonBase, MembersBase } from '../objects/object-base.ts';
-import { collectionOf, mediaOf, type ObjectType } from '../objects/object-types.ts';
 import { ShownObject } from '../objects/shown-object.ts';
 import {
   AMOUNT_LENGTH_MAX,
@@ -26,13 +16,23 @@ import {
   bodyOfAmount,
   isInRange,
   wholeAmountIn,
-} from './amount.ts';
+} from '../values/amount.ts';
+import {
+  type Compression,
+  type Decompress,
+  decompressed,
+  plainBytesOf,
+  typeOfValue,
+} from '../values/compressed-value.ts';
+import { fieldOfAmount } from '../values/field-amounts.ts';
+import { EMPTY_OBJECT, isValidObject } from '../values/json-members.ts';
+import { MERGE_BYTES_MAX, mergeJson } from '../values/merge-json.ts';
+import { JsonBase, MembersBase } from '../values/object-base.ts';
+import { collectionOf, mediaOf, type ObjectType } from '../values/object-types.ts';
 import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge, type Touch } from './edit.ts';
 import type { EditRefusal } from './edit-refusals.ts';
 import { readFieldPatch, withLeaves } from './field-patch.ts';
 import { type FieldPlan, planFields, sumsOf } from './field-plan.ts';
-import { EMPTY_OBJECT, isValidObject } from './json-members.ts';
-import { MERGE_BYTES_MAX, mergeJson } from './merge-json.ts';
 
 /** A value with its content type and expiry time. The body may be compressed. */
 export interface PlainValue {

@@ -1,4 +1,4 @@
-import type { ObjectType } from '../objects/object-types.ts';
+import type { ObjectType } from '../values/object-types.ts';
 
 /**
  * A change of a key's value in place. The client need not read the value first, so it cannot overwrite what others write

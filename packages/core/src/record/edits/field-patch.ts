@@ -1,8 +1,8 @@
 // The fields that a merge or an increment of fields names, as a tree.
 
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
-import type { QuotedName } from '../objects/paths.ts';
-import { objectOfMembers, readObject, readQuotedName, readValue } from './json-members.ts';
+import { objectOfMembers, readObject, readQuotedName, readValue } from '../values/json-members.ts';
+import type { QuotedName } from '../values/paths.ts';
 
 /** Each member is a nested patch, the JSON of any other value, or `null`. */
 export type FieldPatch = ReadonlyMap<QuotedName, FieldPatch | Uint8Array | null>;

@@ -1,14 +1,14 @@
 import { textOfUtf8 } from '../../base/texts.ts';
 import { hasMoreThan } from '../objects/collection-size.ts';
-import { amountInField } from '../objects/field-amounts.ts';
-import type { Path } from '../objects/paths.ts';
 import type { FieldValue, ObjectNode, ShownObject } from '../objects/shown-object.ts';
-import { type Amount, amountOf, isInRange } from './amount.ts';
+import { type Amount, amountOf, isInRange } from '../values/amount.ts';
+import { amountInField } from '../values/field-amounts.ts';
+import { EMPTY_OBJECT } from '../values/json-members.ts';
+import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
+import type { Path } from '../values/paths.ts';
 import type { FieldIncrement, Merge } from './edit.ts';
 import { COLLECTION_ENTRIES_MAX, type EditRefusal } from './edit-refusals.ts';
 import { type FieldPatch, readFieldPatch } from './field-patch.ts';
-import { EMPTY_OBJECT } from './json-members.ts';
-import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from './merge-json.ts';
 
 /** Each field of an edit is stored with its whole path, so a long name counts once for every field below it. */
 export const PLAN_PATHS_LENGTH_MAX = 4 * 1024 * 1024;

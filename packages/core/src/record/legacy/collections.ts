@@ -3,10 +3,10 @@
 import { completed } from '../../base/coroutine.ts';
 import { binaryOfBytes } from '../../base/texts.ts';
 import type { Dot } from '../causality/dot.ts';
-import { type Decompress, decompressed, type TypedBytes } from '../codec/compressed-value.ts';
-import { jsonOfEntry, quotedOfBinary } from '../objects/collection-text.ts';
-import type { Members } from '../objects/object-base.ts';
-import type { Collection } from '../objects/object-types.ts';
+import { jsonOfEntry, quotedOfBinary } from '../values/collection-text.ts';
+import { type Decompress, decompressed, type TypedBytes } from '../values/compressed-value.ts';
+import type { Members } from '../values/object-base.ts';
+import type { Collection } from '../values/object-types.ts';
 import { FieldMap } from './field-map.ts';
 
 /**

@@ -6,7 +6,8 @@ import type { StoreId } from '../../base/ids.ts';
 import { type Context, hasSeen } from '../causality/context.ts';
 import { sameDot } from '../causality/dot.ts';
 import { nextTimeMs } from '../causality/hybrid-clock.ts';
-import { type LedgerPolicy, mergeLedgers } from '../causality/ledger.ts';
+import type { Total, Totals } from '../causality/totals.ts';
+import { covers, join, type VersionVector, withDot } from '../causality/version-vector.ts';
 import {
   compareSiblings,
   EMPTY_RECORD,
@@ -14,11 +15,10 @@ import {
   type LedgerEntry,
   type Sibling,
   type VersionedRecord,
-} from '../causality/record.ts';
-import type { Total, Totals } from '../causality/totals.ts';
-import { hiddenBy, type NewValue, seenOf, type Writing } from '../causality/update.ts';
-import { covers, join, type VersionVector, withDot } from '../causality/version-vector.ts';
-import type { Amount } from '../edits/amount.ts';
+} from '../entries/record.ts';
+import { type LedgerPolicy, mergeLedgers } from '../merge/ledger.ts';
+import { hiddenBy, type NewValue, seenOf, type Writing } from '../merge/update.ts';
+import type { Amount } from '../values/amount.ts';
 import { totalsIn } from '../view/contexts.ts';
 import { heldValues, marksIn } from './held-values.ts';
 import {

@@ -1,8 +1,8 @@
 // Decodes the internal siblings of release 0.3.0 (sibling-kinds.ts).
 
 import { type Dot, sameDot } from '../causality/dot.ts';
-import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import type { Total, Totals } from '../causality/totals.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import {
   LIFETIME,
   OVERWRITE,

@@ -2,24 +2,24 @@
 // They serve its records, and all writes until the upgrade from it is finished.
 
 import type { Context } from '../causality/context.ts';
-import type { NewValue } from '../causality/update.ts';
 import { covers } from '../causality/version-vector.ts';
-import { type Compression, decompressed, typeOfValue } from '../codec/compressed-value.ts';
-import { standingCounts } from '../crdt/counts.ts';
-import { byPath, type CrdtEntry, type FieldEntry } from '../crdt/crdt-entry.ts';
-import { type CrdtTable, changesIn } from '../crdt/crdt-table.ts';
-import { isObject, isValidObject } from '../edits/json-members.ts';
-import { digestOfJson, NO_DIGEST } from '../objects/digests.ts';
-import { JsonBase } from '../objects/object-base.ts';
-import { collectionOf } from '../objects/object-types.ts';
-import { type Path, rootOf } from '../objects/paths.ts';
-import { storedAt, withStored } from '../objects/stored-fields.ts';
+import { standingCounts } from '../entries/counts.ts';
+import { byPath, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
+import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import type { Sibling } from '../entries/record.ts';
+import { type Compression, decompressed, typeOfValue } from '../values/compressed-value.ts';
+import { digestOfJson, NO_DIGEST } from '../values/digests.ts';
+import { isObject, isValidObject } from '../values/json-members.ts';
+import { JsonBase } from '../values/object-base.ts';
+import { collectionOf } from '../values/object-types.ts';
+import { type Path, rootOf } from '../values/paths.ts';
+import { storedAt, withStored } from '../values/stored-fields.ts';
 
 /**
  * Brings the value of a put up to date in the fields that its client has left alone while others changed them several times. Readers could
  * not tell that from a conflict, because only the write knows the context. After a single change they can, by its `was`.
  */
-export function withUnseenFields(
+export function withUnseenFields<NewValue extends Pick<Sibling, 'body' | 'contentType'>>(
   value: NewValue,
   seen: Context,
   changes: CrdtTable,

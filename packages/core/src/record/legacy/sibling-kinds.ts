@@ -4,11 +4,11 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
-import type { Sibling } from '../causality/record.ts';
 import { readTotals, type Totals, writeTotals } from '../causality/totals.ts';
-import { COMPRESSED, checkCompressed } from '../codec/compressed-value.ts';
-import { readAmount, writeAmount } from '../codec/vector-codec.ts';
-import type { Amount } from '../edits/amount.ts';
+import { readAmount, writeAmount } from '../causality/vector-codec.ts';
+import type { Sibling } from '../entries/record.ts';
+import type { Amount } from '../values/amount.ts';
+import { COMPRESSED, checkCompressed } from '../values/compressed-value.ts';
 
 /**
  * The content type of a *subtotal*: one store's share of a counter. A counter is the sum of its subtotals, and an increment
@@ -121,7 +121,7 @@ export function plainOf(sibling: Sibling): Sibling {
   return { ...sibling, body, contentType };
 }
 
-/** Whether the value of a sibling is compressed, that is, stored compressed (`record/codec/compressed-value.ts`). */
+/** Whether the value of a sibling is compressed, that is, stored compressed (`record/values/compressed-value.ts`). */
 export function isCompressed(sibling: Sibling): boolean {
   return (sibling.contentType === OVERWRITE ? overwriteIn(sibling) : sibling).contentType === COMPRESSED;
 }

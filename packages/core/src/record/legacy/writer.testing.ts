@@ -1,12 +1,12 @@
 import type { Context } from '../causality/context.ts';
-import { EMPTY_RECORD, type VersionedRecord } from '../causality/record.ts';
-import { type NewValue, updateRecord, type Writing } from '../causality/update.ts';
-import type { WriteSetting } from '../crdt/record-writer.ts';
-import { amountOf } from '../edits/amount.ts';
 import type { Edit } from '../edits/edit.ts';
 import { expiryAfter } from '../edits/edit-value.ts';
+import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
+import { type NewValue, updateRecord, type Writing } from '../merge/update.ts';
+import { amountOf } from '../values/amount.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { shownValues } from '../view/whole-values.ts';
+import type { WriteSetting } from '../write/record-writer.ts';
 import { incrementRecord, overwriteCounter, touchRecord } from './counter.testing.ts';
 
 /** Stands in for a `RecordWriter`, and makes one put, delete, increment or touch as release 0.3.0 did. */

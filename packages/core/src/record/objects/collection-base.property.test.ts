@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
+import { MembersBase } from '../values/object-base.ts';
+import { mediaOf } from '../values/object-types.ts';
 import { collectionBaseOf, membersOfCollection } from './collection-base.ts';
-import { MembersBase } from './object-base.ts';
-import { mediaOf } from './object-types.ts';
 
 const quoted = fc.constantFrom('a', 'b', 'é', '"', '\n', '\ud800', 'long').map((name) => JSON.stringify(name));
 /** A client can store any JSON as a hash: with spaces, needless escapes, and names that come twice. */

@@ -3,21 +3,21 @@
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { textIfUtf8 } from '../../base/texts.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
+import { fieldMapOf, membersOfFieldMap } from '../legacy/collections.ts';
+import { FIELD_ENTRIES_MAX } from '../legacy/field-map.ts';
 import {
   type Decompress,
   decompressed,
   plainBytesOf,
   type TypedBytes,
   typeOfValue,
-} from '../codec/compressed-value.ts';
-import { nameOfQuoted, readName, readObject, readQuotedName, readValue, skipValue } from '../edits/json-members.ts';
-import { MemberTable } from '../edits/member-table.ts';
-import { fieldMapOf, membersOfFieldMap } from '../legacy/collections.ts';
-import { FIELD_ENTRIES_MAX } from '../legacy/field-map.ts';
+} from '../values/compressed-value.ts';
+import { nameOfQuoted, readName, readObject, readQuotedName, readValue, skipValue } from '../values/json-members.ts';
+import { MemberTable } from '../values/member-table.ts';
+import { JsonBase, type MemberChanges, type Members, MembersBase } from '../values/object-base.ts';
+import { releasedCollectionOf } from '../values/object-types.ts';
+import type { QuotedName } from '../values/paths.ts';
 import { Memo } from './memo.ts';
-import { JsonBase, type MemberChanges, type Members, MembersBase } from './object-base.ts';
-import { releasedCollectionOf } from './object-types.ts';
-import type { QuotedName } from './paths.ts';
 
 export interface StoredCollection extends TypedBytes {
   readonly dot: Dot;

@@ -1,10 +1,10 @@
-import { plainBytesOf, type TypedBytes } from '../codec/compressed-value.ts';
+import { binaryOfQuoted, entryOfJson, quotedOfBinary } from '../values/collection-text.ts';
+import { plainBytesOf, type TypedBytes } from '../values/compressed-value.ts';
+import type { MembersBase } from '../values/object-base.ts';
+import { type Collection, mediaOf } from '../values/object-types.ts';
+import type { QuotedName } from '../values/paths.ts';
 import type { StoredCollection } from './collection-base.ts';
 import { hasMoreThan, sizeOf } from './collection-size.ts';
-import { binaryOfQuoted, entryOfJson, quotedOfBinary } from './collection-text.ts';
-import type { MembersBase } from './object-base.ts';
-import { type Collection, mediaOf } from './object-types.ts';
-import type { QuotedName } from './paths.ts';
 import type { ShownObject } from './shown-object.ts';
 
 /** A hash or set as Redis's commands see it: names and values are binary strings. Looking up one entry does not read the others. */

@@ -1,7 +1,7 @@
 // The number of entries in a hash or set. The summaries of its pages give it, unless changes lie on top of a stored value.
 
-import { totalOf } from '../crdt/crdt-table.ts';
-import type { MembersBase } from './object-base.ts';
+import { totalOf } from '../entries/crdt-table.ts';
+import type { MembersBase } from '../values/object-base.ts';
 import type { ShownObject } from './shown-object.ts';
 
 export function sizeOf(collection: ShownObject): number {

@@ -1,19 +1,19 @@
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { compareDots, type Dot, dotText, sameDot } from '../causality/dot.ts';
-import type { Sibling } from '../causality/record.ts';
 import { covers, EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
-import { lastMarkOf, standingCounts, sumOf } from '../crdt/counts.ts';
-import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../crdt/crdt-entry.ts';
-import type { CrdtTable } from '../crdt/crdt-table.ts';
-import type { Amount } from '../edits/amount.ts';
-import { isObject } from '../edits/json-members.ts';
+import { lastMarkOf, standingCounts, sumOf } from '../entries/counts.ts';
+import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
+import type { CrdtTable } from '../entries/crdt-table.ts';
+import type { Sibling } from '../entries/record.ts';
 import { guessedRead } from '../legacy/left-alone.ts';
-import { digestOfJson, digestOfText, NO_DIGEST, UNKNOWN_DIGEST } from './digests.ts';
-import { amountInField, fieldOfAmount } from './field-amounts.ts';
-import { JsonBase, type MemberChanges, MembersBase, type ObjectBase } from './object-base.ts';
-import type { ObjectType } from './object-types.ts';
-import { nameBelow, type Path, type QuotedName, rootOf } from './paths.ts';
+import type { Amount } from '../values/amount.ts';
+import { digestOfJson, digestOfText, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
+import { amountInField, fieldOfAmount } from '../values/field-amounts.ts';
+import { isObject } from '../values/json-members.ts';
+import { JsonBase, type MemberChanges, MembersBase, type ObjectBase } from '../values/object-base.ts';
+import type { ObjectType } from '../values/object-types.ts';
+import { nameBelow, type Path, type QuotedName, rootOf } from '../values/paths.ts';
 
 /** The put that wrote the base of an object. */
 export type BaseWrite = Pick<Sibling, 'dot' | 'timeMs' | 'notes'>;

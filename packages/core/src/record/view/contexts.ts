@@ -10,19 +10,19 @@ import {
   type SeenLife,
 } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
-import { hasNotes, type VersionedRecord } from '../causality/record.ts';
 import type { Total, Totals } from '../causality/totals.ts';
 import { descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
-import { type Decompress, decompressed } from '../codec/compressed-value.ts';
-import { type CrdtEntry, endOfExpiry } from '../crdt/crdt-entry.ts';
-import { type CrdtTable, changesIn, totalOf } from '../crdt/crdt-table.ts';
-import { digestOfPath, isEarlyPath } from '../crdt/early-marks.ts';
-import { amountIn } from '../edits/amount.ts';
-import { isObject } from '../edits/json-members.ts';
+import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
+import { type CrdtTable, changesIn, totalOf } from '../entries/crdt-table.ts';
+import { digestOfPath, isEarlyPath } from '../entries/early-marks.ts';
+import { hasNotes, type VersionedRecord } from '../entries/record.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
-import { digestOfBytes } from '../objects/digests.ts';
-import { collectionOf } from '../objects/object-types.ts';
-import { KEY_PATH, type Path, rootOf } from '../objects/paths.ts';
+import { amountIn } from '../values/amount.ts';
+import { type Decompress, decompressed } from '../values/compressed-value.ts';
+import { digestOfBytes } from '../values/digests.ts';
+import { isObject } from '../values/json-members.ts';
+import { collectionOf } from '../values/object-types.ts';
+import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
 import { isPlainRecord, KeyParts } from './key-parts.ts';
 import type { WholeValue } from './whole-values.ts';
 

@@ -3,9 +3,7 @@
 
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { beginningsOf, EARLIEST_LIFE, type Life, lifeOf, sameLife } from '../causality/notes.ts';
-import type { Sibling, VersionedRecord } from '../causality/record.ts';
-import { plainBytesOf } from '../codec/compressed-value.ts';
-import { givesValue, standingCounts } from '../crdt/counts.ts';
+import { givesValue, standingCounts } from '../entries/counts.ts';
 import {
   byPath,
   type Count,
@@ -16,13 +14,15 @@ import {
   type Mark,
   NEVER,
   type Stamp,
-} from '../crdt/crdt-entry.ts';
-import type { CrdtPage } from '../crdt/crdt-page.ts';
-import { CrdtTable, changesIn } from '../crdt/crdt-table.ts';
-import { impliedMarks, resolvedMarks } from '../crdt/early-marks.ts';
+} from '../entries/crdt-entry.ts';
+import type { CrdtPage } from '../entries/crdt-page.ts';
+import { CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import { impliedMarks, resolvedMarks } from '../entries/early-marks.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import { heldValues } from '../legacy/held-values.ts';
 import { isPlain, OVERWRITE, overwriteIn, plainOf } from '../legacy/sibling-kinds.ts';
-import { KEY_PATH, rootOf } from '../objects/paths.ts';
+import { plainBytesOf } from '../values/compressed-value.ts';
+import { KEY_PATH, rootOf } from '../values/paths.ts';
 
 /** A count or a mark that release 0.3.0 has stored as a sibling. It stays a sibling until a write replaces it. */
 export type Lifted = (Count | Mark) & { readonly isReleased: true };

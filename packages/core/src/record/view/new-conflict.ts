@@ -1,6 +1,6 @@
 import { sameDot } from '../causality/dot.ts';
-import type { VersionedRecord } from '../causality/record.ts';
-import type { Decompress } from '../codec/compressed-value.ts';
+import type { VersionedRecord } from '../entries/record.ts';
+import type { Decompress } from '../values/compressed-value.ts';
 import { shownValues } from './whole-values.ts';
 
 /**

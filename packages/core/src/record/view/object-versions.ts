@@ -1,10 +1,10 @@
 import type { StoreId } from '../../base/ids.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
-import { plainBytesOf } from '../codec/compressed-value.ts';
-import { digestOfJson, digestOfText, NO_DIGEST } from '../objects/digests.ts';
 import { Memo } from '../objects/memo.ts';
-import { namesIn, type Path } from '../objects/paths.ts';
 import { type Choose, PUT_PARTY, type Removal, type Rival, type ShownObject } from '../objects/shown-object.ts';
+import { plainBytesOf } from '../values/compressed-value.ts';
+import { digestOfJson, digestOfText, NO_DIGEST } from '../values/digests.ts';
+import { namesIn, type Path } from '../values/paths.ts';
 import type { ShownValue } from './shown-key.ts';
 
 /** An object with changes, written out as JSON. */

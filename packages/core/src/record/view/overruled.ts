@@ -1,10 +1,10 @@
 // A delete or a removal that loses has no value that could be a sibling. So readers are told of it apart from the values.
 
 import { sameDot } from '../causality/dot.ts';
-import type { Sibling, VersionedRecord } from '../causality/record.ts';
-import type { CrdtEntry } from '../crdt/crdt-entry.ts';
-import { KEY_PATH } from '../objects/paths.ts';
+import type { CrdtEntry } from '../entries/crdt-entry.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import type { Removal } from '../objects/shown-object.ts';
+import { KEY_PATH } from '../values/paths.ts';
 import { CONFLICTS_NAMED_MAX } from './object-versions.ts';
 import { type Showing, ShownKey } from './shown-key.ts';
 import type { WholeValue } from './whole-values.ts';

@@ -1,5 +1,5 @@
 import type { ConflictRule } from '../../cluster/placement/namespace.ts';
-import { NO_COMPRESSION } from '../codec/compressed-value.testing.ts';
+import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import type { Showing } from './shown-key.ts';
 
 /** How a namespace shows records whose values are not compressed. */

@@ -2,19 +2,19 @@ import type { StoreId } from '../../base/ids.ts';
 import { JSON_MEDIA } from '../../base/media-types.ts';
 import { compareDots, type Dot } from '../causality/dot.ts';
 import { type Life, lifeOf } from '../causality/notes.ts';
-import type { Sibling, VersionedRecord } from '../causality/record.ts';
 import { EMPTY_VECTOR } from '../causality/version-vector.ts';
-import { type Decompress, decompressed, typeOfValue } from '../codec/compressed-value.ts';
-import { sumOf } from '../crdt/counts.ts';
-import { type Count, endOfExpiry, expiryOfEnd } from '../crdt/crdt-entry.ts';
-import { type Amount, amountIn, bodyOfAmount, wholeAmountIn } from '../edits/amount.ts';
-import { EMPTY_OBJECT, isObject, isValidObject } from '../edits/json-members.ts';
+import { sumOf } from '../entries/counts.ts';
+import { type Count, endOfExpiry, expiryOfEnd } from '../entries/crdt-entry.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import { collectionBaseOf, type Unreadable } from '../objects/collection-base.ts';
 import { hasMoreThan } from '../objects/collection-size.ts';
-import { JsonBase, MembersBase } from '../objects/object-base.ts';
-import { collectionOf, mediaOf, type ObjectType, releasedCollectionOf } from '../objects/object-types.ts';
-import { OBJECT_TYPES, rootOf } from '../objects/paths.ts';
 import { ShownObject } from '../objects/shown-object.ts';
+import { type Amount, amountIn, bodyOfAmount, wholeAmountIn } from '../values/amount.ts';
+import { type Decompress, decompressed, typeOfValue } from '../values/compressed-value.ts';
+import { EMPTY_OBJECT, isObject, isValidObject } from '../values/json-members.ts';
+import { JsonBase, MembersBase } from '../values/object-base.ts';
+import { collectionOf, mediaOf, type ObjectType, releasedCollectionOf } from '../values/object-types.ts';
+import { OBJECT_TYPES, rootOf } from '../values/paths.ts';
 import { isLifted, KeyParts } from './key-parts.ts';
 
 /** What readers need to know besides the record. */

@@ -2,10 +2,10 @@
 
 import type { StoreId } from '../../base/ids.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
-import { isLive, type Sibling, type VersionedRecord } from '../causality/record.ts';
-import { typeOfValue } from '../codec/compressed-value.ts';
-import { mediaOf, releasedCollectionOf } from '../objects/object-types.ts';
+import { isLive, type Sibling, type VersionedRecord } from '../entries/record.ts';
 import { AS_PUT, type Removal, type ShownObject } from '../objects/shown-object.ts';
+import { typeOfValue } from '../values/compressed-value.ts';
+import { mediaOf, releasedCollectionOf } from '../values/object-types.ts';
 import { isPlainRecord } from './key-parts.ts';
 import { type ObjectVersions, writtenOut } from './object-versions.ts';
 import { type Showing, ShownKey, type ShownValue, type StoredValue } from './shown-key.ts';

@@ -10,8 +10,8 @@ import {
 } from '../../base/ids.ts';
 import type { Replica } from '../../cluster/placement/by-distance.ts';
 import { testHash } from '../../cluster/placement/hash.testing.ts';
-import { dot, record, sibling } from '../../record/causality/record.testing.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
+import { dot, record, sibling } from '../../record/entries/record.testing.ts';
 import { type CountRules, countRow, endsChunk } from './chunk-count.ts';
 import { type Chunk, ChunkList, emptyChunk } from './chunk-list.ts';
 import { decodeRanges, differingRanges, encodeRanges, type Pair, rangesOf } from './range-digests.ts';

@@ -4,8 +4,8 @@ import type { Sequence, StoreId, StoreName } from '../../base/ids.ts';
 import { encodeRegister } from '../../consensus/codec/register-codec.ts';
 import { ballot, proposal, state, value } from '../../consensus/paxos/register.testing.ts';
 import type { Proposal, RegisterState } from '../../consensus/paxos/register.ts';
-import type { VersionedRecord } from '../../record/causality/record.ts';
 import { encodeRecord } from '../../record/codec/record-codec.ts';
+import type { VersionedRecord } from '../../record/entries/record.ts';
 import { mayBeLeftOut, type Proven, provenBy } from './listing-proof.ts';
 
 const TWO = { required: 2 };

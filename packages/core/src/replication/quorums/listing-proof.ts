@@ -12,8 +12,8 @@ import {
 } from '../../consensus/codec/register-codec.ts';
 import { compareBallots } from '../../consensus/paxos/ballot.ts';
 import { type Proposal, registerRecord } from '../../consensus/paxos/register.ts';
-import type { VersionedRecord } from '../../record/causality/record.ts';
 import { decodeRecord } from '../../record/codec/record-codec.ts';
+import type { VersionedRecord } from '../../record/entries/record.ts';
 import { addReply, staleReplicas, startRead } from './read.ts';
 
 /** The rows that the replicas returned for one key of a listing, by replica. A replica that returned no row for the key has no entry. */

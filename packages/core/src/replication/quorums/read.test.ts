@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreName } from '../../base/ids.ts';
 import { dotText } from '../../record/causality/dot.ts';
-import { dot, record, sibling, vector } from '../../record/causality/record.testing.ts';
+import { dot, record, sibling, vector } from '../../record/entries/record.testing.ts';
 import { addReadFailure, addReply, isReadDecided, isReadImpossible, staleReplicas, startRead } from './read.ts';
 
 const names = (...list: string[]) => list as StoreName[];

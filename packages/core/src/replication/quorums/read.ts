@@ -1,8 +1,8 @@
 import type { StoreName } from '../../base/ids.ts';
 import { isEnough, type Quorum } from '../../cluster/placement/quorum.ts';
-import { mergeRecords } from '../../record/causality/merge.ts';
-import type { VersionedRecord } from '../../record/causality/record.ts';
 import { descends } from '../../record/causality/version-vector.ts';
+import type { VersionedRecord } from '../../record/entries/record.ts';
+import { mergeRecords } from '../../record/merge/merge.ts';
 
 /** The state of a quorum read of one eventual key: which replicas have replied or failed, and the merge of their records. Immutable. */
 export interface QuorumRead {

@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { anyRecord, anyVector, dot, record, sibling, vector } from '../../record/causality/record.testing.ts';
 import {
   covers,
   descends,
@@ -11,6 +10,7 @@ import {
   type VersionVector,
   withDot,
 } from '../../record/causality/version-vector.ts';
+import { anyRecord, anyVector, dot, record, sibling, vector } from '../../record/entries/record.testing.ts';
 import { coversSession, type SessionToken, tokenAfterRead } from './session.ts';
 
 const all = () => true;

@@ -1,6 +1,6 @@
 import { type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
-import type { VersionedRecord } from '../../record/causality/record.ts';
 import { join, type VersionVector } from '../../record/causality/version-vector.ts';
+import type { VersionedRecord } from '../../record/entries/record.ts';
 
 /**
  * A session token is a version vector over all keys. It maps a store to a sequence: the session has seen, or depends on, that store's

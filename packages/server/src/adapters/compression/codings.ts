@@ -1,5 +1,5 @@
 import * as zlib from 'node:zlib';
-import type { Frame } from '@meridian/core/record/codec/compressed-value';
+import type { Frame } from '@meridian/core/record/values/compressed-value';
 import { decompress as unpackInJavaScript } from 'fzstd';
 import type { Coding, Expanded } from '../../ports/compressor.ts';
 

@@ -1,5 +1,5 @@
 import { parentPort } from 'node:worker_threads';
-import type { Frame } from '@meridian/core/record/codec/compressed-value';
+import type { Frame } from '@meridian/core/record/values/compressed-value';
 import type { Coding } from '../../ports/compressor.ts';
 import { compress, decompress, expand } from './codings.ts';
 

@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import type { Frame } from '@meridian/core/record/codec/compressed-value';
+import type { Frame } from '@meridian/core/record/values/compressed-value';
 import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
 import { compress, decompress, expand, hasZstd } from './codings.ts';
 import type { Job, Results } from './compression-thread.ts';

@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { type AnsweredValue, compareReads } from './compare-reads.ts';

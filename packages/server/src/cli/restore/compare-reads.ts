@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { BatchResult } from '@meridian/client/types';
 import { valueForm } from '@meridian/core/base/media-types';
-import type { Sibling } from '@meridian/core/record/causality/record';
+import type { Sibling } from '@meridian/core/record/entries/record';
 import type { BackupKey, MergedRows } from './merged-rows.ts';
 import type { RestorePlan } from './plan-restore.ts';
 import type { Observer } from './surroundings.ts';

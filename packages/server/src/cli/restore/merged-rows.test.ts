@@ -1,10 +1,10 @@
 import { tmpdir } from 'node:os';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { amountOfWhole } from '@meridian/core/record/edits/amount';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { incrementRecord } from '@meridian/core/record/legacy/counter.testing';
+import { amountOfWhole } from '@meridian/core/record/values/amount';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { listBackup } from '../../node/backup/listing.ts';

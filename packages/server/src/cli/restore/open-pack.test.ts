@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import type { Sequence } from '@meridian/core/base/ids';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { CodedBackup } from '../../adapters/backup/coded-backup.ts';

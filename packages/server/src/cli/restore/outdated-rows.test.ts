@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { listBackup } from '../../node/backup/listing.ts';

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import type { StoreId } from '@meridian/core/base/ids';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { planRestore, type Wanted } from './plan-restore.ts';

@@ -1,8 +1,8 @@
 import { recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { type SegmentName, segmentName } from '@meridian/core/protocol/backup-names';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { SegmentWriter } from '../../node/backup/segment.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 

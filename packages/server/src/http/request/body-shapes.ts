@@ -1,5 +1,5 @@
 import { TRANSACTION_OPERATIONS_MAX } from '@meridian/core/consensus/transactions/transaction';
-import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/causality/ledger';
+import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
 import type { Parts, Shape } from '../json/reader.ts';
 import { BATCH_OPERATIONS_MAX, RECORD_PARTS_MAX, RECORDS_MAX } from '../limits.ts';
 import { ENVELOPE_FIELDS } from './envelope.ts';

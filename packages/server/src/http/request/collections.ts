@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { JsonError, JsonScanner } from '@meridian/core/base/json/scanner';
-import type { Collection } from '@meridian/core/record/objects/object-types';
+import type { Collection } from '@meridian/core/record/values/object-types';
 import { checkJson } from '../json/reader.ts';
 
 const QUOTE = 0x22;

@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
-import { PATCH_FIELDS_MAX } from '@meridian/core/record/edits/merge-json';
+import { PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
 import { PartError, readJson, type Shape } from '../json/reader.ts';
 
 /** Far more than the longest step that the service takes. It keeps a number of a million digits from being parsed. */

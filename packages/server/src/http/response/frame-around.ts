@@ -1,4 +1,4 @@
-import type { Frame } from '@meridian/core/record/codec/compressed-value';
+import type { Frame } from '@meridian/core/record/values/compressed-value';
 import { asBuffer, JsonWriter } from '../json/writer.ts';
 
 /** The format is in RFC 8878, 3.1.1. */

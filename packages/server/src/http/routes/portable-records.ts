@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
-import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/causality/ledger';
+import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
 import { Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';

@@ -12,10 +12,10 @@ import {
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { STATUS, statusResult } from '@meridian/core/protocol/calls';
 import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
-import { hasNotes } from '@meridian/core/record/causality/record';
 import { covers, EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
+import { hasNotes } from '@meridian/core/record/entries/record';
 import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { Peer } from '../cluster/peer.ts';
 import type { PlannedWrite, QuotaCheck } from '../kv/quota-check.ts';

@@ -1,5 +1,5 @@
-import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';

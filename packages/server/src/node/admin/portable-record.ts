@@ -4,21 +4,18 @@ import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { Dot } from '@meridian/core/record/causality/dot';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
-import { compareEntries } from '@meridian/core/record/causality/ledger';
 import type { Notes } from '@meridian/core/record/causality/notes';
+import { readNotes, writeNotes } from '@meridian/core/record/causality/notes-codec';
+import { covers, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { checkChanges } from '@meridian/core/record/entries/check-changes';
+import { changesIn } from '@meridian/core/record/entries/crdt-table';
 import {
   compareSiblings,
   type LedgerEntry,
   type Sibling,
   type VersionedRecord,
-} from '@meridian/core/record/causality/record';
-import { covers, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { type Decompress, decompressed } from '@meridian/core/record/codec/compressed-value';
-import { readNotes, writeNotes } from '@meridian/core/record/codec/notes-codec';
-import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
-import { checkChanges } from '@meridian/core/record/crdt/check-changes';
-import { changesIn } from '@meridian/core/record/crdt/crdt-table';
-import { isValidJson } from '@meridian/core/record/edits/json-members';
+} from '@meridian/core/record/entries/record';
 import {
   checkKind,
   isCompressed,
@@ -30,6 +27,9 @@ import {
   plainOf,
   SUBTOTAL,
 } from '@meridian/core/record/legacy/sibling-kinds';
+import { compareEntries } from '@meridian/core/record/merge/ledger';
+import { type Decompress, decompressed } from '@meridian/core/record/values/compressed-value';
+import { isValidJson } from '@meridian/core/record/values/json-members';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { PortableRecord, PortableSibling } from '../service/replication.ts';
 

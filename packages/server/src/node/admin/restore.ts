@@ -8,8 +8,8 @@ import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-reque
 import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { TypedBytes } from '@meridian/core/record/codec/compressed-value';
 import { DELETE } from '@meridian/core/record/mutation';
+import type { TypedBytes } from '@meridian/core/record/values/compressed-value';
 import type { RecordWrites } from '../eventual/record-writes.ts';
 import { withLifetime } from '../kv/lifetime.ts';
 import type { StrongKeyValues } from '../kv/strong-key-values.ts';

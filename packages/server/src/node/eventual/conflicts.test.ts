@@ -1,9 +1,9 @@
 import { recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
-import { hasNotes } from '@meridian/core/record/causality/record';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Edit } from '@meridian/core/record/edits/edit';
+import { hasNotes } from '@meridian/core/record/entries/record';
 import { CONTEXT_TALLIES_MAX } from '@meridian/core/record/view/contexts';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';

@@ -1,8 +1,8 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { READ_STEP, type ReadStepCall, type ReadStepResult, readStepResult } from '@meridian/core/protocol/calls';
 import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
-import { mergeRecords } from '@meridian/core/record/causality/merge';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { mergeRecords } from '@meridian/core/record/merge/merge';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';

@@ -1,5 +1,5 @@
-import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/causality/ledger';
-import { SIBLINGS_MAX } from '@meridian/core/record/causality/update';
+import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
+import { SIBLINGS_MAX } from '@meridian/core/record/merge/update';
 import { describe, expect, it } from 'vitest';
 import { GONE, portableRecord } from '../admin/portable-record.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';

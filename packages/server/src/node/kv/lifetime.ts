@@ -1,9 +1,9 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
-import type { TypedBytes } from '@meridian/core/record/codec/compressed-value';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { ValueToStore } from '@meridian/core/record/mutation';
+import type { TypedBytes } from '@meridian/core/record/values/compressed-value';
 import type { WallClock } from '../../ports/clock.ts';
 import type { PutValue } from '../service/key-values.ts';
 

@@ -1,7 +1,7 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { contextOfAll } from '@meridian/core/record/view/contexts';
 import { isPlainRecord, plainBytesIn } from '@meridian/core/record/view/key-parts';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';

@@ -1,11 +1,11 @@
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { LIVES_SINCE, OVERRULED_SINCE } from '@meridian/core/protocol/protocol';
-import type { Sibling, VersionedRecord } from '@meridian/core/record/causality/record';
-import { compressedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/codec/compressed-value';
+import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
 import { CollectionFields } from '@meridian/core/record/objects/collection-fields';
-import { collectionOf, mediaOf } from '@meridian/core/record/objects/object-types';
-import { namesIn } from '@meridian/core/record/objects/paths';
+import { compressedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/values/compressed-value';
+import { collectionOf, mediaOf } from '@meridian/core/record/values/object-types';
+import { namesIn } from '@meridian/core/record/values/paths';
 import { contextOfValue } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { overruledIn } from '@meridian/core/record/view/overruled';

@@ -10,12 +10,12 @@ import {
 import { isAbsent, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
 import type { StepResult } from '@meridian/core/consensus/transactions/transaction';
-import { EMPTY_RECORD, isLive } from '@meridian/core/record/causality/record';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { typeOfValue } from '@meridian/core/record/codec/compressed-value';
 import { isEditRefusal, refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import { EMPTY_RECORD, isLive } from '@meridian/core/record/entries/record';
 import type { Mutation } from '@meridian/core/record/mutation';
-import { collectionOf } from '@meridian/core/record/objects/object-types';
+import { typeOfValue } from '@meridian/core/record/values/compressed-value';
+import { collectionOf } from '@meridian/core/record/values/object-types';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import {

@@ -6,9 +6,9 @@ import { lifeEntries, lifeOfEntries } from '@meridian/core/protocol/vector-entri
 import { BY_DOT, type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
 import { NO_TOTALS, readTotals, type Totals, writeTotals } from '@meridian/core/record/causality/totals';
+import { readVector, writeVector } from '@meridian/core/record/causality/vector-codec';
 import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { readVector, writeVector } from '@meridian/core/record/codec/vector-codec';
-import { NO_DIGEST } from '@meridian/core/record/objects/digests';
+import { NO_DIGEST } from '@meridian/core/record/values/digests';
 import { writesInTag } from '@meridian/core/replication/watch/tag-order';
 import type { Seal } from '../../ports/seal.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';

@@ -1,8 +1,8 @@
 import type { Sequence } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { lastTimeOf } from '@meridian/core/record/causality/record';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { lastTimeOf } from '@meridian/core/record/entries/record';
 import { isReadable } from '@meridian/core/replication/stored-record';
 
 const CHECKPOINTS_MAX = 2048;

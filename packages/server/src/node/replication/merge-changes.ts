@@ -2,7 +2,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { AddChosen } from '@meridian/core/consensus/paxos/merge-register';
 import type { ReplicationBatch } from '@meridian/core/protocol/messages';
-import type { Decompress } from '@meridian/core/record/codec/compressed-value';
+import type { Decompress } from '@meridian/core/record/values/compressed-value';
 import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import { mergeRows, type RowToMerge } from '../store/merge-rows.ts';

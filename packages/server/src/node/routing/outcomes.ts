@@ -1,7 +1,7 @@
 import type { NodeName, RegionName, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Context } from '@meridian/core/record/causality/context';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { Hop } from '../service/key-values.ts';
 

@@ -1,5 +1,5 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import type { RefusedOverlap } from '@meridian/core/record/crdt/unseen-writes';
+import type { RefusedOverlap } from '@meridian/core/record/write/unseen-writes';
 import type { RequestTrace } from './request-trace.ts';
 
 export const LEVELS = ['eventual', 'session', 'quorum', 'strong'] as const;

@@ -24,7 +24,7 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Store, StoredRow } from '../../ports/store.ts';

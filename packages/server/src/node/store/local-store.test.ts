@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { describe, expect, it } from 'vitest';
 import type { Decide, Store, UpdateView } from '../../ports/store.ts';
 import { codeOf } from '../cluster.testing.ts';

@@ -1,5 +1,5 @@
 import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 
 /** Parses the JSON definition in a record of the catalog. Returns `undefined` if the record has no value. */
 export function definitionIn<Stored = Definition>(record: VersionedRecord | undefined): Stored | undefined {

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { WRITE, type WriteCall } from '@meridian/core/protocol/calls';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
-import { compressedValue } from '@meridian/core/record/codec/compressed-value';
+import { compressedValue } from '@meridian/core/record/values/compressed-value';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import { type BackupNamespace, MergedRows } from '../../cli/restore/merged-rows.ts';

@@ -1,5 +1,5 @@
 import { isCompressedType } from '@meridian/core/base/media-types';
-import { type Compression, compressedValue, type TypedBytes } from '@meridian/core/record/codec/compressed-value';
+import { type Compression, compressedValue, type TypedBytes } from '@meridian/core/record/values/compressed-value';
 import type { Compressor } from '../../ports/compressor.ts';
 import type { SeenValue } from '../service/key-values.ts';
 
@@ -8,7 +8,7 @@ export const COMPRESSED_FROM_BYTES = 1024;
 /** A value is stored compressed only if that shrinks it to this fraction of its size, or less. */
 const COMPRESSED_SHARE_MAX = 0.8;
 
-/** Compresses large values when clients write them, and decompresses them for readers. `record/codec/compressed-value.ts` has the format. */
+/** Compresses large values when clients write them, and decompresses them for readers. `record/values/compressed-value.ts` has the format. */
 export class ValueCompressor {
   /** The total size of the values that this node has compressed, before and after compression. */
   readonly bytes = { before: 0, after: 0 };

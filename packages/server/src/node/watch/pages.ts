@@ -1,7 +1,7 @@
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { BrokenInvariant } from '@meridian/core/base/invariant';
 import { watchResult } from '@meridian/core/protocol/calls';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { contextOfAll } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';

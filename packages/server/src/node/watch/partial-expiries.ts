@@ -1,7 +1,7 @@
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import type { VersionedRecord } from '@meridian/core/record/causality/record';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { endsIn } from '@meridian/core/record/view/key-parts';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { EXPIRED, type RowPlace } from '@meridian/core/replication/watch/place';

@@ -1,4 +1,4 @@
-import { amountOfWhole, amountText } from '@meridian/core/record/edits/amount';
+import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import type { Keyspace } from '../keyspace.ts';
 import { hasCode, RedisError, type Reply, refusal } from '../replies.ts';
 import { changing, type Work } from '../work.ts';

@@ -1,6 +1,6 @@
 import { type Coroutine, eachWithPauses, mapWithPauses, stepsOf } from '@meridian/core/base/coroutine';
-import { amountOfWhole, amountText } from '@meridian/core/record/edits/amount';
-import type { Collection } from '@meridian/core/record/objects/object-types';
+import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
+import type { Collection } from '@meridian/core/record/values/object-types';
 import type { Keyspace } from '../keyspace.ts';
 import { OK, type Reply } from '../replies.ts';
 import { changing, reading } from '../work.ts';

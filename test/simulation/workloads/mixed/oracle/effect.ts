@@ -1,4 +1,4 @@
-import type { ObjectType } from '@meridian/core/record/objects/object-types';
+import type { ObjectType } from '@meridian/core/record/values/object-types';
 import { counterAmong, type FieldStep, type Step } from './draft.ts';
 import {
   type Count,

@@ -1,4 +1,4 @@
-import type { ObjectType } from '@meridian/core/record/objects/object-types';
+import type { ObjectType } from '@meridian/core/record/values/object-types';
 import { isSame, type Json, type Path, type Value } from './values.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { ObjectType } from '@meridian/core/record/objects/object-types';
+import type { ObjectType } from '@meridian/core/record/values/object-types';
 import {
   type Count,
   type Fact,

@@ -1,5 +1,5 @@
 import { COLLECTION_MEDIA, JSON_MEDIA } from '@meridian/core/base/media-types';
-import type { ObjectType } from '@meridian/core/record/objects/object-types';
+import type { ObjectType } from '@meridian/core/record/values/object-types';
 
 /** The clients write no arrays and no nulls, so `null` appears only in patches. */
 export type Json = string | number | boolean | null | Fields;

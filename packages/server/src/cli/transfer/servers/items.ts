@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { BatchResult } from '@meridian/client/types';
 import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
-import { quotedOfBinary } from '@meridian/core/record/objects/collection-text';
+import { quotedOfBinary } from '@meridian/core/record/values/collection-text';
 import type { Row } from '../row.ts';
 import type { Content, Item } from './server-source.ts';
 

@@ -3,10 +3,10 @@ import { plainKeyOf, type RecordKey, type StoreName } from '@meridian/core/base/
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { mergeRecords } from '@meridian/core/record/causality/merge';
-import { EMPTY_RECORD, type VersionedRecord } from '@meridian/core/record/causality/record';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { EMPTY_RECORD, type VersionedRecord } from '@meridian/core/record/entries/record';
+import { mergeRecords } from '@meridian/core/record/merge/merge';
 import { contextOfAll } from '@meridian/core/record/view/contexts';
 import { type Proven, provenBy, type Shown } from '@meridian/core/replication/quorums/listing-proof';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';

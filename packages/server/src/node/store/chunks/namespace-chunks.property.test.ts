@@ -1,7 +1,7 @@
 import { endOfNamespace, type NamespaceId, type RecordKey, recordKey, type StoreName } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
-import { dot, record, sibling } from '@meridian/core/record/causality/record.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

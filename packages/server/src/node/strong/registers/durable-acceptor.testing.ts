@@ -4,7 +4,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
-import { NO_COMPRESSION } from '@meridian/core/record/codec/compressed-value.testing';
+import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import type { SimulatedDisk, SimulatedStore } from '../../../../../../test/simulation/ports/simulated-store.ts';
 import type { ProcessClock, VirtualTime } from '../../../../../../test/simulation/ports/virtual-time.ts';
 import type { Log } from '../../../ports/log.ts';

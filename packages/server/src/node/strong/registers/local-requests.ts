@@ -2,7 +2,7 @@ import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { type ChangeRequest, conditionRefusal, refusalBy } from '@meridian/core/consensus/paxos/change';
 import { isAbsent, type Proposal, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { cleanedUp, unlessBlank } from '@meridian/core/consensus/transactions/traces';
-import { isLive } from '@meridian/core/record/causality/record';
+import { isLive } from '@meridian/core/record/entries/record';
 import type { NodeContext } from '../../store/context.ts';
 import { storeWithin } from '../../store/readiness.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';

@@ -12,8 +12,8 @@ import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edi
 import { EXTRA, type Extras, extraOf, otherRequestIds, sentReadOnlyKeys } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { checkCompressed } from '@meridian/core/record/codec/compressed-value';
 import { DELETE, type Mutation, valueIn } from '@meridian/core/record/mutation';
+import { checkCompressed } from '@meridian/core/record/values/compressed-value';
 import { conditionFromWire, versionsToWire } from '../registers/forwarded-change.ts';
 
 type SentChange = NonNullable<TransactCall[2][number][2]>;

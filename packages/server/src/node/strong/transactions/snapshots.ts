@@ -3,7 +3,7 @@ import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { Values } from '@meridian/core/consensus/transactions/evaluate';
 import { blank, isCommitted, resolved } from '@meridian/core/consensus/transactions/traces';
 import { TRANSACTION_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
-import { plainBytesOf } from '@meridian/core/record/codec/compressed-value';
+import { plainBytesOf } from '@meridian/core/record/values/compressed-value';
 import type { Peeked } from '../registers/intents/traced-reads.ts';
 import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
 

@@ -1,0 +1,59 @@
+// Encodes the parts that records, changes, registers and tokens have in common: version vectors, times and amounts.
+
+import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { type Amount, amountOf, amountText } from '../values/amount.ts';
+import { TIME_MS_MAX } from './hybrid-clock.ts';
+import { EMPTY_VECTOR, type VersionVector } from './version-vector.ts';
+
+export function writeTime(target: ByteWriter, timeMs: number): void {
+  if (timeMs > TIME_MS_MAX) target.refuse('a time is out of range');
+  target.varint(timeMs);
+}
+
+/** Writes the entries sorted by store id, and returns the sorted ids. @throws RangeError for an empty id or a sequence of 0 */
+export function writeVector(target: ByteWriter, vector: VersionVector): readonly StoreId[] {
+  const stores = [...vector.keys()];
+  if (stores.length > 1) stores.sort();
+  target.varint(stores.length);
+  for (const store of stores) {
+    const sequence = vector.get(store) as Sequence;
+    if (sequence === 0 || store === '') target.refuse('a vector has an empty store id or a sequence of 0');
+    target.shortText(store);
+    target.varint(sequence);
+  }
+  return stores;
+}
+
+export function readVector(reader: ByteReader, stores?: StoreId[]): VersionVector {
+  const count = reader.count();
+  if (count === 0) return EMPTY_VECTOR;
+  const vector = new Map<StoreId, Sequence>();
+  let last = '';
+  for (let left = count; left > 0; left--) {
+    const store = reader.shortText() as StoreId;
+    if (left === count ? store === '' : store <= last) throw new MalformedBytes('a vector is not sorted');
+    last = store;
+    const sequence = reader.varint();
+    if (sequence === 0) throw new MalformedBytes('a vector has a sequence of 0');
+    vector.set(store, sequence as Sequence);
+    if (stores) stores[count - left] = store;
+  }
+  return vector;
+}
+
+export function readTime(reader: ByteReader): number {
+  const timeMs = reader.varint();
+  if (timeMs > TIME_MS_MAX) throw new MalformedBytes('a time is out of range');
+  return timeMs;
+}
+
+export function writeAmount(target: ByteWriter, amount: Amount): void {
+  target.shortText(amountText(amount));
+}
+
+export function readAmount(reader: ByteReader): Amount {
+  const amount = amountOf(reader.shortText());
+  if (amount === undefined) throw new MalformedBytes('a count is not a number');
+  return amount;
+}

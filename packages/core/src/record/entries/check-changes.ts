@@ -1,0 +1,43 @@
+import { MalformedBytes, sameBytes } from '../../base/bytes.ts';
+import { JSON_DEPTH_MAX } from '../../base/json/scanner.ts';
+import { textOfUtf8 } from '../../base/texts.ts';
+import { covers, type VersionVector } from '../causality/version-vector.ts';
+import { isObject, isValidJson } from '../values/json-members.ts';
+import { isFieldPath, KEY_PATH, namesIn, rootOf } from '../values/paths.ts';
+import { type CrdtEntry, compareChanges } from './crdt-entry.ts';
+import { CrdtTable, changesIn } from './crdt-table.ts';
+import { isEarlyPath } from './early-marks.ts';
+
+/**
+ * Checks every change of a record that comes from outside the cluster. Decoding checks much less, because nodes trust each other.
+ * @throws MalformedBytes unless a node could have written the table
+ */
+export function checkChanges(table: CrdtTable, vector: VersionVector): void {
+  const changes = changesIn(table.pages);
+  const stamps = table.ofKey.filter((change) => 'type' in change);
+  const isSound = (change: CrdtEntry, at: number): boolean => {
+    const before = changes[at - 1];
+    if (!covers(vector, change.dot) || (before && compareChanges(before, change) >= 0)) return false;
+    if (change.kind === 'count' && (change.start < 1 || change.start > change.dot.sequence)) return false;
+    if (change.life && change.life.lastMs > change.timeMs) return false;
+    if (isEarlyPath(change.path)) return change.kind === 'mark';
+    if (change.path === KEY_PATH) return change.kind !== 'field';
+    if (!isFieldPath(change.path) || namesIn(change.path).length > JSON_DEPTH_MAX) return false;
+    if (change.kind === 'mark') return true;
+    const isStamped = stamps.some(({ type }) => change.path.startsWith(rootOf(type)));
+    return isStamped && (change.kind === 'count' || (change.kind === 'field' && isFieldValue(change.value)));
+  };
+  if (!changes.every(isSound)) throw new MalformedBytes('a change is out of order or invalid');
+  const { pages } = CrdtTable.of([changes]);
+  if (
+    pages.length !== table.pages.length ||
+    !pages.every(({ bytes }, at) => sameBytes(bytes, table.pages[at]?.bytes ?? bytes))
+  )
+    throw new MalformedBytes('the changes are not in their usual form');
+}
+
+function isFieldValue(value: Uint8Array | null): boolean {
+  if (value === null) return true;
+  const text = textOfUtf8(value);
+  return isValidJson(value) && text === text.trim() && text !== 'null' && (!isObject(value) || text === '{}');
+}

@@ -1,0 +1,55 @@
+// How counts and marks add up. Each function takes the changes of one path.
+
+import type { StoreId } from '../../base/ids.ts';
+import type { Amount } from '../values/amount.ts';
+import type { Count, CrdtEntry, Mark } from './crdt-entry.ts';
+
+/** The mark that has seen the most of a store's increments. */
+export function lastMarkOf(store: StoreId, changes: readonly CrdtEntry[]): Mark | undefined {
+  let last: Mark | undefined;
+  for (const change of changes)
+    if (change.kind === 'mark' && change.of === store && change.upTo > (last?.upTo ?? 0)) last = change;
+  return last;
+}
+
+/** The counts with increments that no write has replaced, the latest first. */
+export function standingCounts(changes: readonly CrdtEntry[]): readonly Count[] {
+  return changes.filter(
+    (change): change is Count =>
+      change.kind === 'count' && (lastMarkOf(change.dot.store, changes)?.upTo ?? 0) < change.dot.sequence,
+  );
+}
+
+/** The sum of the increments in `counts` that no mark among `changes` has replaced. */
+export function sumOf(counts: readonly Count[], changes: readonly CrdtEntry[]): Amount {
+  let sum = 0n;
+  for (const { dot, start, total } of counts) {
+    const mark = lastMarkOf(dot.store, changes);
+    sum += mark && mark.upTo >= start ? total - mark.total : total;
+  }
+  return sum;
+}
+
+/**
+ * Whether a mark has nothing left to subtract from. Only the marked store may drop it then, because only that store knows that it has not
+ * counted on.
+ */
+export function isFinished(mark: Mark, changes: readonly CrdtEntry[]): boolean {
+  return !standingCounts(changes).some(({ dot, start }) => dot.store === mark.of && start <= mark.upTo);
+}
+
+/** What a store no longer needs of one path: its finished marks, and its counts that they hide. */
+export function finishedBy(store: StoreId, changes: readonly CrdtEntry[]): readonly CrdtEntry[] {
+  if (!lastMarkOf(store, changes)) return [];
+  const standing = standingCounts(changes);
+  return changes.filter((change) =>
+    change.kind === 'mark'
+      ? change.of === store && isFinished(change, changes)
+      : change.kind === 'count' && change.dot.store === store && !standing.includes(change),
+  );
+}
+
+/** Whether the changes of a field give it a value by themselves. */
+export function givesValue(changes: readonly CrdtEntry[]): boolean {
+  return changes.some((one) => one.kind === 'field' && one.value !== null) || standingCounts(changes).length > 0;
+}

@@ -1,0 +1,357 @@
+import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import type { Sequence, StoreId } from '../../base/ids.ts';
+import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
+import type { Dot } from '../causality/dot.ts';
+import { type Life, sameLife } from '../causality/notes.ts';
+import { readAmount, readTime, readVector, writeAmount, writeTime, writeVector } from '../causality/vector-codec.ts';
+import { EMPTY_VECTOR, type VersionVector } from '../causality/version-vector.ts';
+import { KEY_PATH, OBJECT_TYPES, type Path } from '../values/paths.ts';
+import { givesValue, isFinished } from './counts.ts';
+import { byPath, type CrdtEntry, NEVER } from './crdt-entry.ts';
+
+/** What a page says about its changes at its start, so that most questions about a large object need not decode them. */
+export interface PageSummary {
+  readonly changes: number;
+  /** How many paths have a value by these changes alone. */
+  readonly names: number;
+  /** The highest `place` of a change. */
+  readonly lastPlace: number;
+  readonly spareRemovals: number;
+  /** How many counts and marks of fields there are. */
+  readonly tallies: number;
+  /** The stores that have finished marks of fields here (`isFinished`). */
+  readonly finished: readonly StoreId[];
+}
+
+/**
+ * A run of sorted changes, in the form in which records store them. It is decoded only when somebody asks for its changes, and equal
+ * changes have equal bytes.
+ *
+ * The bytes are: the summary, the first path, the ids of the stores that the changes name, the other paths as one text, and the changes.
+ * Each getter throws `MalformedBytes` if they are damaged.
+ */
+export class CrdtPage {
+  readonly bytes: Uint8Array;
+  #summary: PageSummary | undefined;
+  #firstPath: Path | undefined;
+  #changes: readonly CrdtEntry[] | undefined;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+
+  /** Encodes changes, which must be sorted. There must be at least one. */
+  static of(changes: readonly CrdtEntry[]): CrdtPage {
+    const page = new CrdtPage(encodePage(changes));
+    page.#changes = changes;
+    page.#firstPath = changes[0]?.path;
+    return page;
+  }
+
+  get summary(): PageSummary {
+    this.#summary ??= readSummary(new ByteReader(this.bytes));
+    return this.#summary;
+  }
+
+  get firstPath(): Path {
+    if (this.#firstPath !== undefined) return this.#firstPath;
+    const reader = new ByteReader(this.bytes);
+    readSummary(reader);
+    this.#firstPath = readText(reader);
+    return this.#firstPath;
+  }
+
+  get changes(): readonly CrdtEntry[] {
+    this.#changes ??= decodePage(this.bytes);
+    return this.#changes;
+  }
+}
+
+/** The first byte of a change has its index in this list, and the flags below. */
+const KINDS = ['field', 'count', 'mark', 'lifetime', 'creation', 'stamp'] as const;
+const KIND_MASK = 7;
+/** These bytes stand between changes. They give a life to all changes after them, or take it away. */
+const LIFE = 7;
+const NO_LIFE = 6;
+const REMOVES = 8;
+/** A removal is spare, a lifetime is implied, or a mark is inexact. */
+const IS_WEAK = 16;
+const ENDS = 32;
+const HAS_SESSION = 64;
+/** The path differs from that of the change before, and its length follows. */
+const NEW_PATH = 128;
+
+const NO_STORES: readonly StoreId[] = [];
+const NONE: readonly never[] = [];
+const writer = new ByteWriter();
+
+function encodePage(changes: readonly CrdtEntry[]): Uint8Array {
+  const stores = storesIn(changes);
+  const firstPath = changes[0]?.path ?? KEY_PATH;
+  let laterPaths = '';
+  let path = firstPath;
+  for (const change of changes) {
+    if (change.path !== path) laterPaths += change.path;
+    path = change.path;
+  }
+  writeSummary(summaryOf(changes));
+  writeText(firstPath);
+  writeStores(stores);
+  writeText(laterPaths);
+  path = firstPath;
+  let life: Life | undefined;
+  for (const change of changes) {
+    if (change.kind !== 'mark' && !sameLife(change.life, life)) {
+      life = change.life;
+      writeLife(life);
+    }
+    writeChange(change, change.path !== path, stores);
+    path = change.path;
+  }
+  return writer.take();
+}
+
+function decodePage(bytes: Uint8Array): readonly CrdtEntry[] {
+  const reader = new ByteReader(bytes);
+  const summary = readSummary(reader);
+  let path = readText(reader);
+  const stores = readStores(reader);
+  const laterPaths = readText(reader);
+  const changes: CrdtEntry[] = [];
+  let life: Life | undefined;
+  for (let pathAt = 0; changes.length < summary.changes; ) {
+    const flags = reader.uint8();
+    if (flags === LIFE || flags === NO_LIFE) {
+      life = flags === LIFE ? readLife(reader) : undefined;
+      continue;
+    }
+    if (flags & NEW_PATH) {
+      path = laterPaths.slice(pathAt, pathAt + reader.varint());
+      pathAt += path.length;
+    }
+    changes.push(readChange(reader, flags, path, life, stores));
+  }
+  if (changes.length === 0 || !reader.isAtEnd) throw new MalformedBytes('a page of changes has the wrong length');
+  return changes;
+}
+
+function writeLife(life: Life | undefined): void {
+  writer.uint8(life ? LIFE : NO_LIFE);
+  if (!life) return;
+  writeTime(writer, life.firstMs);
+  writeTime(writer, life.lastMs - life.firstMs);
+}
+
+function readLife(reader: ByteReader): Life {
+  const firstMs = readTime(reader);
+  return { firstMs, lastMs: firstMs + readTime(reader) };
+}
+
+function summaryOf(changes: readonly CrdtEntry[]): PageSummary {
+  const summary = {
+    changes: changes.length,
+    names: 0,
+    lastPlace: 0,
+    spareRemovals: 0,
+    tallies: 0,
+    finished: NO_STORES,
+  };
+  if (changes[0]?.path === KEY_PATH) return summary;
+  for (const group of byPath(changes)) {
+    if (givesValue(group)) summary.names += 1;
+    for (const change of group) {
+      if ('place' in change) summary.lastPlace = Math.max(summary.lastPlace, change.place);
+      if (change.kind !== 'field') summary.tallies += 1;
+      else if (change.isSpare) summary.spareRemovals += 1;
+      if (change.kind === 'mark' && !summary.finished.includes(change.of) && isFinished(change, group))
+        summary.finished = [...summary.finished, change.of];
+    }
+  }
+  return summary;
+}
+
+function writeSummary({ changes, names, lastPlace, spareRemovals, tallies, finished }: PageSummary): void {
+  for (const number of [changes, names, lastPlace, spareRemovals, tallies]) writer.varint(number);
+  writeStores(finished);
+}
+
+function readSummary(reader: ByteReader): PageSummary {
+  return {
+    changes: reader.count(),
+    names: reader.varint(),
+    lastPlace: reader.varint(),
+    spareRemovals: reader.varint(),
+    tallies: reader.varint(),
+    finished: readStores(reader),
+  };
+}
+
+/** The stores that the changes name, in the order in which they first occur. */
+function storesIn(changes: readonly CrdtEntry[]): readonly StoreId[] {
+  const stores: StoreId[] = [];
+  const add = (store: StoreId): unknown => stores.includes(store) || stores.push(store);
+  for (const change of changes) {
+    add(change.dot.store);
+    if (change.kind === 'mark') add(change.of);
+    else if ('over' in change) for (const { store } of change.over) add(store);
+    if (change.kind === 'field') for (const { dot } of change.earlier) add(dot.store);
+  }
+  return stores;
+}
+
+function writeStores(stores: readonly StoreId[]): void {
+  writer.varint(stores.length);
+  for (const store of stores) writer.shortText(store);
+}
+
+function readStores(reader: ByteReader): readonly StoreId[] {
+  return readList(reader, () => reader.shortText() as StoreId);
+}
+
+function writeText(text: string): void {
+  if (text === '') writer.varint(0);
+  else writer.blob(utf8BytesOf(text));
+}
+
+function readText(reader: ByteReader): string {
+  const from = reader.at;
+  // The paths in the page of the key itself are empty, and every increment reads that page.
+  if (reader.uint8() === 0) return '';
+  reader.rewind(from);
+  return textOfUtf8(reader.blob());
+}
+
+function writeChange(change: CrdtEntry, isNewPath: boolean, stores: readonly StoreId[]): void {
+  const endMs = 'endMs' in change ? change.endMs : NEVER;
+  const session = 'session' in change ? change.session : EMPTY_VECTOR;
+  const isWeak =
+    (change.kind === 'field' && change.isSpare) ||
+    (change.kind === 'lifetime' && change.isImplied) ||
+    (change.kind === 'mark' && change.isInexact);
+  writer.uint8(
+    KINDS.indexOf(change.kind) |
+      (change.kind === 'field' && change.value === null ? REMOVES : 0) |
+      (isWeak ? IS_WEAK : 0) |
+      (endMs === NEVER ? 0 : ENDS) |
+      (session.size === 0 ? 0 : HAS_SESSION) |
+      (isNewPath ? NEW_PATH : 0),
+  );
+  if (isNewPath) writer.varint(change.path.length);
+  writeDot(change.dot, stores);
+  writeTime(writer, change.timeMs);
+  if (endMs !== NEVER) writeTime(writer, endMs);
+  if (session.size > 0) writeVector(writer, session);
+  switch (change.kind) {
+    case 'field':
+      if (change.value) writer.blob(change.value);
+      writer.varint(change.place);
+      writer.varint(change.was);
+      writer.varint(change.earlier.length);
+      for (const { dot, was } of change.earlier) {
+        writeDot(dot, stores);
+        writer.varint(was);
+      }
+      writeDots(change.over, stores);
+      break;
+    case 'count':
+      writer.varint(change.start);
+      writeAmount(writer, change.total);
+      writer.varint(change.earlier.length);
+      for (const { sequence, total } of change.earlier) {
+        writer.varint(sequence);
+        writeAmount(writer, total);
+      }
+      writer.varint(change.place);
+      break;
+    case 'mark':
+      writeDot({ store: change.of, sequence: change.upTo }, stores);
+      writeAmount(writer, change.total);
+      break;
+    case 'lifetime':
+      writeDots(change.over, stores);
+      break;
+    default:
+      writer.uint8(OBJECT_TYPES.indexOf(change.type));
+  }
+}
+
+function readChange(
+  reader: ByteReader,
+  flags: number,
+  path: Path,
+  life: Life | undefined,
+  stores: readonly StoreId[],
+): CrdtEntry {
+  const kind = KINDS[flags & KIND_MASK];
+  const dot = readDot(reader, stores);
+  const timeMs = readTime(reader);
+  const endMs = flags & ENDS ? readTime(reader) : NEVER;
+  const session: VersionVector = flags & HAS_SESSION ? readVector(reader) : EMPTY_VECTOR;
+  const isWeak = (flags & IS_WEAK) !== 0;
+  switch (kind) {
+    case 'field': {
+      const value = flags & REMOVES ? null : reader.blob();
+      const [place, was] = [reader.varint(), reader.varint()];
+      const earlier = readList(reader, () => ({ dot: readDot(reader, stores), was: reader.varint() }));
+      return {
+        kind,
+        path,
+        dot,
+        timeMs,
+        life,
+        value,
+        place,
+        was,
+        earlier,
+        over: readDots(reader, stores),
+        isSpare: isWeak,
+      };
+    }
+    case 'count': {
+      const start = reader.varint() as Sequence;
+      const total = readAmount(reader);
+      const earlier = readList(reader, () => ({ sequence: reader.varint() as Sequence, total: readAmount(reader) }));
+      return { kind, path, dot, timeMs, life, start, total, earlier, place: reader.varint(), endMs, session };
+    }
+    case 'mark': {
+      const { store: of, sequence: upTo } = readDot(reader, stores);
+      return { kind, path, dot, timeMs, of, upTo, total: readAmount(reader), isInexact: isWeak || undefined };
+    }
+    case 'lifetime':
+      return { kind, path, dot, timeMs, life, endMs, isImplied: isWeak, over: readDots(reader, stores), session };
+    default: {
+      const type = OBJECT_TYPES[reader.uint8()];
+      if (!kind || !type) throw new MalformedBytes('a change has an unknown kind or type');
+      return { kind, path, dot, timeMs, life, type, endMs, session };
+    }
+  }
+}
+
+function writeDot({ store, sequence }: Dot, stores: readonly StoreId[]): void {
+  writer.varint(stores.indexOf(store));
+  writer.varint(sequence);
+}
+
+function readDot(reader: ByteReader, stores: readonly StoreId[]): Dot {
+  const store = stores[reader.varint()];
+  const sequence = reader.varint() as Sequence;
+  if (store === undefined || sequence === 0) throw new MalformedBytes('a change names an unknown store or no write');
+  return { store, sequence };
+}
+
+function writeDots(dots: readonly Dot[], stores: readonly StoreId[]): void {
+  writer.varint(dots.length);
+  for (const dot of dots) writeDot(dot, stores);
+}
+
+function readDots(reader: ByteReader, stores: readonly StoreId[]): readonly Dot[] {
+  return readList(reader, () => readDot(reader, stores));
+}
+
+function readList<Item>(reader: ByteReader, readItem: () => Item): readonly Item[] {
+  const count = reader.count();
+  if (count === 0) return NONE;
+  const items: Item[] = [];
+  while (items.length < count) items.push(readItem());
+  return items;
+}

@@ -1,0 +1,98 @@
+import { sameBytes } from '../../base/bytes.ts';
+import { invariant } from '../../base/invariant.ts';
+import { type CrdtEntry, compareChanges } from '../entries/crdt-entry.ts';
+import type { CrdtPage } from '../entries/crdt-page.ts';
+import { CrdtTable, changesIn, type Piece } from '../entries/crdt-table.ts';
+
+/** One side of a merge. */
+export interface MergeSide {
+  readonly changes: CrdtTable | undefined;
+  /** Whether this side has seen the write that made a change. If it lacks the change then, that was replaced. */
+  readonly hasSeen: (change: CrdtEntry) => boolean;
+}
+
+export interface MergedChanges {
+  readonly changes: CrdtTable | undefined;
+  /** Whether the result equals the local changes. */
+  readonly isLocal: boolean;
+  readonly isIncoming: boolean;
+  /** Whether the merge has brought together changes that set one field to different values. */
+  readonly hasRivals: boolean;
+}
+
+/** Merges the changes of two records as siblings are merged: one stays if the other side has it too, or has not seen its dot. */
+export function mergeChanges(local: MergeSide, incoming: MergeSide): MergedChanges {
+  const outcome = { isLocal: true, isIncoming: true, hasRivals: false };
+  const pieces = alignedPages(local.changes?.pages ?? [], incoming.changes?.pages ?? []).map((stretch): Piece => {
+    if (!('own' in stretch)) return stretch;
+    const merged: CrdtEntry[] = [];
+    for (const [own, theirs] of paired(changesIn(stretch.own), changesIn(stretch.theirs))) {
+      const change = (own ?? theirs) as CrdtEntry;
+      invariant(
+        (own ? local : incoming).hasSeen(change),
+        'rule 1 of merging: a record has seen every change that it holds',
+      );
+      const stays = (own && theirs) || !(own ? incoming : local).hasSeen(change);
+      if (Boolean(stays) !== Boolean(own)) outcome.isLocal = false;
+      if (Boolean(stays) !== Boolean(theirs)) outcome.isIncoming = false;
+      if (!stays) continue;
+      if (!(own && theirs) && areRivals(merged.at(-1), change)) outcome.hasRivals = true;
+      merged.push(change);
+    }
+    return merged;
+  });
+  if (outcome.isLocal) return { ...outcome, changes: local.changes };
+  const changes = outcome.isIncoming ? incoming.changes : CrdtTable.of(pieces);
+  return { ...outcome, changes: changes?.isEmpty ? undefined : changes };
+}
+
+/** The pages in which two tables differ, between two pages that they share. */
+interface Difference {
+  readonly own: CrdtPage[];
+  readonly theirs: CrdtPage[];
+}
+
+function alignedPages(own: readonly CrdtPage[], theirs: readonly CrdtPage[]): readonly (CrdtPage | Difference)[] {
+  const stretches: (CrdtPage | Difference)[] = [];
+  let open: Difference | undefined;
+  for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length; ) {
+    const [one, other] = [own[ownAt], theirs[theirsAt]];
+    if (one && other && sameBytes(one.bytes, other.bytes)) {
+      stretches.push(one);
+      [open, ownAt, theirsAt] = [undefined, ownAt + 1, theirsAt + 1];
+      continue;
+    }
+    if (!open) {
+      open = { own: [], theirs: [] };
+      stretches.push(open);
+    }
+    if (one && (!other || one.firstPath <= other.firstPath)) {
+      open.own.push(one);
+      ownAt += 1;
+    }
+    if (other && (!one || other.firstPath <= one.firstPath)) {
+      open.theirs.push(other);
+      theirsAt += 1;
+    }
+  }
+  return stretches;
+}
+
+/** Walks through two sorted lists, and yields each change once: on both sides if both have it. */
+function* paired(
+  own: readonly CrdtEntry[],
+  theirs: readonly CrdtEntry[],
+): Generator<readonly [CrdtEntry | undefined, CrdtEntry | undefined]> {
+  for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length; ) {
+    const [one, other] = [own[ownAt], theirs[theirsAt]];
+    const order = one && other ? compareChanges(one, other) : one ? -1 : 1;
+    yield [order <= 0 ? one : undefined, order >= 0 ? other : undefined];
+    if (order <= 0) ownAt += 1;
+    if (order >= 0) theirsAt += 1;
+  }
+}
+
+function areRivals(one: CrdtEntry | undefined, other: CrdtEntry): boolean {
+  if (one?.kind !== 'field' || other.kind !== 'field' || one.path !== other.path) return false;
+  return one.value !== null && other.value !== null && !sameBytes(one.value, other.value);
+}

@@ -1,0 +1,125 @@
+import { sameDot } from '../causality/dot.ts';
+import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import {
+  compareSiblings,
+  EMPTY_RECORD,
+  type LedgerEntry,
+  lastTimeOf,
+  type Sibling,
+  type VersionedRecord,
+} from '../entries/record.ts';
+import { isCompressed } from '../legacy/sibling-kinds.ts';
+import { compareForms } from './forms.ts';
+import { mergeLedgers, sameEntry } from './ledger.ts';
+import { type MergedChanges, mergeChanges } from './merge-changes.ts';
+
+export interface MergeOutcome {
+  readonly record: VersionedRecord;
+  /** Whether the merge changed the local record, so that `record` must be stored. */
+  readonly changed: boolean;
+  /** Whether `record` equals the incoming one, so that its bytes can be stored as they are. */
+  readonly isIncoming: boolean;
+  /** Whether the merge has brought together changes that set one field to different values. */
+  readonly hasRivals: boolean;
+}
+
+const NO_CHANGES: MergedChanges = { changes: undefined, isLocal: true, isIncoming: true, hasRivals: false };
+
+/**
+ * Merges another store's record into the local one. A sibling or a change is kept if the other side has it too, or has not seen its dot.
+ * The vectors are joined by maximum. The merge is commutative, associative and idempotent.
+ *
+ * `applied` keeps late and repeated messages from reviving old values, even after the record was removed (Gonçalves et al., *DottedDB*,
+ * 2017). It holds this store's claims. An incoming sibling that they cover was merged here before. If the local record lacks it now, it has
+ * been replaced, so it is not added again. Pass an empty vector to merge only the two records.
+ */
+export function mergeRecords(
+  local: VersionedRecord | undefined,
+  incoming: VersionedRecord,
+  applied: VersionVector = EMPTY_VECTOR,
+): MergeOutcome {
+  const before = local ?? EMPTY_RECORD;
+  const hasChanges = before.changes !== undefined || incoming.changes !== undefined;
+  const compare = hasChanges ? compareForms : compareCompression;
+  const keptLocal: Sibling[] = [];
+  let isLocalKept = true;
+  for (const sibling of before.siblings) {
+    const kept = covers(incoming.vector, sibling.dot) ? keptOf(sibling, incoming.siblings, compare) : sibling;
+    if (kept) keptLocal.push(kept);
+    if (kept !== sibling) isLocalKept = false;
+  }
+  // A write on a dead record keeps its marks, and an edit its tombstones too. They show nothing, so a store that has removed that record
+  // takes them back with the write. Otherwise the replicas would hold different bytes under one vector.
+  const takesTraces = !local && hasChanges && !descends(applied, incoming.vector);
+  const taken = incoming.siblings.filter(
+    ({ dot, body }) => !covers(before.vector, dot) && (!covers(applied, dot) || (takesTraces && body === null)),
+  );
+  const siblings = taken.length === 0 ? keptLocal : [...keptLocal, ...taken].sort(compareSiblings);
+  const ofChanges = hasChanges ? mergedChangesOf(before, incoming, applied, takesTraces) : NO_CHANGES;
+  const { changes, hasRivals } = ofChanges;
+  const ledger = mergeLedgers(before.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
+  const vector = join(before.vector, incoming.vector);
+  const isAsBefore = isLocalKept && taken.length === 0 && ofChanges.isLocal;
+  const changed = local
+    ? !isAsBefore || ledger !== before.ledger || vector !== before.vector
+    : !isAsBefore || !descends(applied, incoming.vector);
+  const record = changes ? { vector, siblings, ledger, changes } : { vector, siblings, ledger };
+  return {
+    record,
+    changed,
+    isIncoming: changed && ofChanges.isIncoming && isSame(record, incoming, compare),
+    hasRivals,
+  };
+}
+
+function mergedChangesOf(
+  local: VersionedRecord,
+  incoming: VersionedRecord,
+  applied: VersionVector,
+  takesMarks: boolean,
+): MergedChanges {
+  return mergeChanges(
+    {
+      changes: local.changes,
+      hasSeen: ({ dot, kind }) =>
+        covers(local.vector, dot) || (covers(applied, dot) && !(takesMarks && kind === 'mark')),
+    },
+    { changes: incoming.changes, hasSeen: ({ dot }) => covers(incoming.vector, dot) },
+  );
+}
+
+/** Orders the forms of one sibling, the better first. */
+type CompareForms = (one: Sibling, other: Sibling) => number;
+
+/**
+ * Without changes, two forms of a value with the same notes can differ only in their compression: after an import, one replica may hold it
+ * uncompressed. The compressed form wins, so that all replicas end up with the same bytes.
+ */
+function compareCompression(one: Sibling, other: Sibling): number {
+  if (one.notes?.foldedMs || one.notes?.foldedMs !== other.notes?.foldedMs) return compareForms(one, other);
+  return Number(isCompressed(other)) - Number(isCompressed(one));
+}
+
+/**
+ * Decides about a local sibling whose dot the other record has seen. Returns `undefined` if the other record has replaced it, and
+ * otherwise the better of its two forms.
+ */
+function keptOf(own: Sibling, others: readonly Sibling[], compare: CompareForms): Sibling | undefined {
+  const other = others.find(({ dot }) => sameDot(dot, own.dot));
+  return other && (compare(other, own) < 0 ? other : own);
+}
+
+function isSame(record: VersionedRecord, other: VersionedRecord, compare: CompareForms): boolean {
+  const isSameSibling = (one: Sibling, at: number): boolean => {
+    const theirs = other.siblings[at] as Sibling;
+    return one === theirs || (sameDot(one.dot, theirs.dot) && compare(one, theirs) === 0);
+  };
+  return (
+    record.siblings.length === other.siblings.length &&
+    record.ledger.length === other.ledger.length &&
+    record.vector.size === other.vector.size &&
+    descends(other.vector, record.vector) &&
+    record.siblings.every(isSameSibling) &&
+    record.ledger.every((entry, at) => sameEntry(entry, other.ledger[at] as LedgerEntry))
+  );
+}

@@ -1,0 +1,158 @@
+import type { StoreId } from '../../base/ids.ts';
+import { invariant } from '../../base/invariant.ts';
+import { BY_DOT, type Context, hasSeen, vectorBeyond, withinVector } from '../causality/context.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { nextTimeMs, TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import type { Life, Notes } from '../causality/notes.ts';
+import { covers, descends, join, sequenceIn, type VersionVector, withDot } from '../causality/version-vector.ts';
+import {
+  compareSiblings,
+  EMPTY_RECORD,
+  isLive,
+  type LedgerEntry,
+  type Sibling,
+  type VersionedRecord,
+} from '../entries/record.ts';
+import { isValue } from '../legacy/sibling-kinds.ts';
+import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from './ledger.ts';
+
+/** The circumstances of a write: its dot, the wall-clock time, and what the writer's session had seen. */
+export interface Writing {
+  readonly dot: Dot;
+  readonly wallMs: number;
+  readonly session: VersionVector;
+  /** The life of the key that it belongs to. Without one, it is written as release 0.4.0 would. */
+  readonly life?: Life | undefined;
+}
+
+export interface NewValue {
+  /** `null` deletes, and leaves a tombstone. */
+  readonly body: Uint8Array | null;
+  readonly contentType: string;
+  readonly expiresAtMs: number | null;
+  readonly session: VersionVector;
+  readonly notes?: Notes | undefined;
+}
+
+/**
+ * The most siblings (concurrent values) that a client's write may leave at a key. A client that sends the same old context with
+ * every write adds a sibling each time, and each write stores them all again. Clients that merge what they read never get near
+ * the limit.
+ *
+ * Merges between replicas ignore the limit: every sibling is an acknowledged write, and regions that are cut off from each other
+ * may each have added this many.
+ */
+export const SIBLINGS_MAX = 100;
+
+/**
+ * Applies a put or a delete to a record without changes. The new value is added under `dot`. It replaces all tombstones, and the siblings
+ * that the client has seen according to `context`. The record's version vector then includes that of the context.
+ *
+ * A write without a context replaces all that this replica holds, so only truly concurrent writes become siblings. If the context names a
+ * single write (`Context.own`), this replica must already have that write.
+ */
+export function updateRecord(
+  current: VersionedRecord | undefined,
+  context: Context | undefined,
+  value: NewValue,
+  dot: Dot,
+  wallMs: number,
+  ledgerPolicy?: LedgerPolicy,
+): VersionedRecord {
+  const before = current ?? EMPTY_RECORD;
+  const seen = seenOf(before, context, ledgerPolicy !== undefined);
+  const timeMs = nextTimeMs(wallMs, current);
+  // Tombstones are dropped even if the context has not seen them, because the vector still covers the writes that they deleted.
+  // Another replica may have removed them already, and keeping them here would make the two records differ. The same holds for the
+  // values of a record that has expired as a whole.
+  const unseen = before.siblings.filter(({ dot: written, body }) => body !== null && !hasSeen(seen, written));
+  const kept = unseen.length === 0 || before.siblings.some((one) => isLive(one, wallMs)) ? unseen : [];
+  const { body, contentType, expiresAtMs, session, notes } = value;
+  const sibling: Sibling = { dot, timeMs, body, contentType, expiresAtMs, session, notes };
+  const siblings = kept.length === 0 ? [sibling] : [sibling, ...kept].sort(compareSiblings);
+  invariant(
+    siblings[0] === sibling || timeMs === TIME_MS_MAX,
+    'rule 3 of merging: a write is later than the values that it keeps',
+  );
+  const hidden = ledgerPolicy ? hiddenBy(before, context, seen, { timeMs, wallMs }, ledgerPolicy) : [];
+  return {
+    vector: withDot(join(before.vector, seen.vector), dot),
+    siblings,
+    ledger: ledgerPolicy || before.ledger.length > 0 ? mergeLedgers(before.ledger, hidden, timeMs) : before.ledger,
+  };
+}
+
+/**
+ * Whether a write must be refused because it adds a value to a key, and leaves more than `SIBLINGS_MAX` values. A key that is already above
+ * the limit still accepts writes that do not raise the number. Tombstones are not counted, because the next write drops them.
+ */
+export function addsTooManySiblings(before: VersionedRecord | undefined, { siblings }: VersionedRecord): boolean {
+  if (siblings.length <= SIBLINGS_MAX) return false;
+  return valuesIn(siblings) > Math.max(SIBLINGS_MAX, valuesIn(before?.siblings ?? []));
+}
+
+function valuesIn(siblings: readonly Sibling[]): number {
+  return siblings.filter((sibling) => isValue(sibling) && sibling.body !== null).length;
+}
+
+/**
+ * The context that a write actually uses, which decides the siblings that it replaces.
+ *
+ * In a last-writer-wins namespace, the client's context is restricted to the writes that this replica has. The client may have seen a write
+ * W elsewhere that has not arrived here. W may have won over other values, and only a store that holds those values can put them into the
+ * ledger. So the new write does not replace W, and their timestamps decide between them later.
+ *
+ * If a key in such a namespace has reached `SIBLINGS_MAX`, the write replaces all siblings, since the ledger can keep them.
+ */
+export function seenOf(
+  { vector, siblings }: VersionedRecord,
+  context: Context | undefined,
+  isLastWriterWins: boolean,
+): Context {
+  if (!context) return { vector };
+  if (!isLastWriterWins) return context;
+  return siblings.length < SIBLINGS_MAX ? withinVector(context, vector) : { vector };
+}
+
+/**
+ * Returns the values that a write moves to the ledger, in a last-writer-wins namespace. The ledger is for values that readers never saw, so
+ * it gets the replaced values that had lost a conflict.
+ *
+ * If the write replaces this replica's winner, that goes to the ledger too in two cases: the writer had not seen it, or had seen writes
+ * that this replica lacks. The writer may then have read another winner, at another replica.
+ */
+export function hiddenBy(
+  before: VersionedRecord,
+  context: Context | undefined,
+  seen: Context,
+  { timeMs, wallMs }: { readonly timeMs: number; readonly wallMs: number },
+  policy: LedgerPolicy,
+): readonly LedgerEntry[] {
+  const winner = before.siblings[0];
+  const isWinnerKnown =
+    context === undefined ||
+    (winner !== undefined && hasSeen(context, winner.dot) && descends(before.vector, vectorBeyond(context)));
+  return before.siblings
+    .slice(isWinnerKnown ? 1 : 0)
+    .filter((sibling) => sibling.body !== null && hasSeen(seen, sibling.dot))
+    .map((sibling) => ledgerEntryOf(sibling, timeMs, wallMs, policy));
+}
+
+/**
+ * Whether `store` has written the key since the client read it, and the key has a value or a tombstone that the client has not seen. That
+ * may be another store's, which has built on the write. Writes of other stores alone do not count: they may be concurrent anyway, and
+ * waiting for a pause in them could starve the client. Neither do changes in place alone, which a put keeps.
+ */
+export function isOvertakenAt(store: StoreId, record: VersionedRecord, context: Context, wallMs: number): boolean {
+  const { vector, own, shownAs } = context;
+  const seen = vectorBeyond(context);
+  if (sequenceIn(record.vector, store) <= sequenceIn(seen, store)) return false;
+  const unseen = record.siblings.filter((one) => isValue(one) && !covers(seen, one.dot));
+  // Replacing one unchanged sibling adds no conflict. So other siblings are no reason to refuse: the client's own writes may have left them.
+  const isIntact = (one: Sibling): boolean => own !== undefined && sameDot(one.dot, own) && !one.notes?.foldedMs;
+  if (shownAs === BY_DOT && record.siblings.some(isIntact)) return false;
+  if (vector.size > 0) return unseen.length > 0;
+  // The context of a single value does not say which others its client has read.
+  if (own) return unseen.length > 0 && !record.siblings.some(({ dot }) => sameDot(dot, own));
+  return shownAs === undefined && unseen.some((one) => isLive(one, wallMs));
+}

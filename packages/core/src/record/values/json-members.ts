@@ -1,0 +1,117 @@
+// Reads and writes the members of JSON objects as bytes, so that values keep their digits and their form.
+
+import { ByteWriter } from '../../base/bytes.ts';
+import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
+import { textIfUtf8, textOfUtf8, utf8BytesOf } from '../../base/texts.ts';
+import { MemberTable, type Name, unescaped } from './member-table.ts';
+import type { QuotedName } from './paths.ts';
+
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const BACKSLASH = 0x5c;
+const BRACE_OPEN = 0x7b;
+const BRACE_CLOSE = 0x7d;
+
+export const EMPTY_OBJECT = Uint8Array.of(BRACE_OPEN, BRACE_CLOSE);
+export const JSON_NULL = utf8BytesOf('null');
+
+/** Whether valid JSON is an object. */
+export function isObject(json: Uint8Array): boolean {
+  return json[0] === BRACE_OPEN || new JsonScanner(json).peek() === BRACE_OPEN;
+}
+
+/** Whether any bytes are a valid JSON object. */
+export function isValidObject(bytes: Uint8Array): boolean {
+  return isObject(bytes) && isValidJson(bytes);
+}
+
+export function isValidJson(bytes: Uint8Array): boolean {
+  try {
+    const scanner = new JsonScanner(bytes);
+    skipValue(scanner);
+    scanner.end();
+    return textIfUtf8(bytes) !== undefined;
+  } catch (error) {
+    if (error instanceof JsonError) return false;
+    throw error;
+  }
+}
+
+export function skipValue(scanner: JsonScanner): undefined {
+  while (!scanner.skip());
+}
+
+/** Reads the next value, and returns it as a view. */
+export function readValue(scanner: JsonScanner): Uint8Array {
+  scanner.peek();
+  const from = scanner.at;
+  skipValue(scanner);
+  return scanner.bytes.subarray(from, scanner.at);
+}
+
+/** Reads the name of a member and the colon behind it. */
+export function readName(scanner: JsonScanner): Name {
+  if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
+  const { bytes, at } = scanner;
+  skipValue(scanner);
+  const name = { bytes, from: at + 1, to: scanner.at - 1 };
+  const { hasEscapes } = scanner;
+  scanner.take(COLON, 'a colon');
+  return hasEscapes ? unescaped(name) : name;
+}
+
+/** Like `readName`, but returns the name as a text, which is the same however the name was escaped. */
+export function readQuotedName(scanner: JsonScanner): QuotedName {
+  if (scanner.peek() !== QUOTE) scanner.take(QUOTE, 'a member name');
+  const written = textOfUtf8(readValue(scanner));
+  const name = scanner.hasEscapes ? JSON.stringify(JSON.parse(written)) : written;
+  scanner.take(COLON, 'a colon');
+  return name;
+}
+
+/** Reads an object, and calls `readMember` at the start of each member. @throws JsonError */
+export function readObject(scanner: JsonScanner, readMember: () => void): void {
+  scanner.take(BRACE_OPEN, 'an object');
+  if (scanner.takeIf(BRACE_CLOSE)) return;
+  do readMember();
+  while (scanner.takeIf(COMMA));
+  scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
+}
+
+export function nameOfQuoted(quoted: QuotedName): Name {
+  const bytes = utf8BytesOf(quoted);
+  const inner = { bytes, from: 1, to: bytes.length - 1 };
+  return bytes.includes(BACKSLASH) ? unescaped(inner) : inner;
+}
+
+/** Finds some members of an object in one pass. Of a name that occurs twice, the last counts, as in `JSON.parse`. @throws JsonError */
+export function membersNamed(object: Uint8Array, names: Iterable<QuotedName>): ReadonlyMap<QuotedName, Uint8Array> {
+  const wanted = new MemberTable<QuotedName>();
+  for (const name of names) wanted.set(nameOfQuoted(name), name);
+  const found = new Map<QuotedName, Uint8Array>();
+  const scanner = new JsonScanner(object);
+  readObject(scanner, () => {
+    const name = wanted.get(readName(scanner));
+    if (name === undefined) skipValue(scanner);
+    else found.set(name, readValue(scanner));
+  });
+  return found;
+}
+
+const writer = new ByteWriter();
+
+export function objectOfMembers(members: Iterable<readonly [QuotedName, Uint8Array]>): Uint8Array {
+  let separator = BRACE_OPEN;
+  // The members are taken first, because making one may use the writer too.
+  for (const [name, value] of [...members]) {
+    writer.uint8(separator);
+    writer.raw(utf8BytesOf(name));
+    writer.uint8(COLON);
+    writer.raw(value);
+    separator = COMMA;
+  }
+  if (separator === BRACE_OPEN) return EMPTY_OBJECT;
+  writer.uint8(BRACE_CLOSE);
+  return writer.take();
+}

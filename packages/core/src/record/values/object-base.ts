@@ -1,0 +1,75 @@
+import { invariant } from '../../base/invariant.ts';
+import { JSON_NULL, membersNamed, objectOfMembers } from './json-members.ts';
+import { replaceMembers } from './merge-json.ts';
+import type { QuotedName } from './paths.ts';
+
+/** The members of an object, each as JSON, in their order. */
+export type Members = ReadonlyMap<QuotedName, Uint8Array>;
+
+/** New values for members of an object. `undefined` removes a member. New members are appended in this order. */
+export type MemberChanges = ReadonlyMap<QuotedName, Uint8Array | undefined>;
+
+/** An object as it was written, before changes are applied to it. */
+export interface ObjectBase {
+  /** Looks up members. The result has at least those of `names` that the object has. */
+  find(names: Iterable<QuotedName>): Members;
+  /** The object as JSON, with some members changed. */
+  with(changes: MemberChanges): Uint8Array;
+}
+
+/** An object that is kept as its JSON. Each lookup scans it, and members that are not changed keep their bytes. */
+export class JsonBase implements ObjectBase {
+  readonly #json: Uint8Array;
+
+  /** `json` must be a valid object. */
+  constructor(json: Uint8Array) {
+    this.#json = json;
+  }
+
+  find(names: Iterable<QuotedName>): Members {
+    return membersNamed(this.#json, names);
+  }
+
+  with(changes: MemberChanges): Uint8Array {
+    if (changes.size === 0) return this.#json;
+    const patch = objectOfMembers([...changes].map(([name, value]) => [name, value ?? JSON_NULL]));
+    const json = replaceMembers(this.#json, patch);
+    invariant(json !== undefined, 'the base of an object is a JSON object');
+    return json;
+  }
+}
+
+/** An object that is kept as a map, as hashes and sets are. */
+export class MembersBase implements ObjectBase {
+  static readonly EMPTY = new MembersBase(new Map());
+
+  readonly #members: Members;
+
+  constructor(members: Members) {
+    this.#members = members;
+  }
+
+  get members(): Members {
+    return this.#members;
+  }
+
+  get size(): number {
+    return this.#members.size;
+  }
+
+  find(_names: Iterable<QuotedName>): Members {
+    return this.members;
+  }
+
+  with(changes: MemberChanges): Uint8Array {
+    return objectOfMembers(this.entriesWith(changes));
+  }
+
+  *entriesWith(changes: MemberChanges): Generator<readonly [QuotedName, Uint8Array]> {
+    for (const [name, held] of this.members) {
+      const value = changes.has(name) ? changes.get(name) : held;
+      if (value) yield [name, value];
+    }
+    for (const [name, value] of changes) if (value && !this.members.has(name)) yield [name, value];
+  }
+}

@@ -1,0 +1,49 @@
+import { invariant } from '../../base/invariant.ts';
+import { join } from '../causality/version-vector.ts';
+import { standingCounts } from '../entries/counts.ts';
+import type { Count } from '../entries/crdt-entry.ts';
+import type { Amount } from '../values/amount.ts';
+import type { Path } from '../values/paths.ts';
+import { isLifted } from '../view/key-parts.ts';
+import type { Draft } from './draft.ts';
+
+/** With these, a write still replaces exactly what its client has read if the store has counted so many times since. */
+const EARLIER_TOTALS_MAX = 8;
+
+/**
+ * Adds to the count that the writing store has at a path, or starts one. The record must have that store's last count: otherwise the new
+ * one starts at zero, and replaces the earlier increments on other replicas. With `keepsEarlier`, the count remembers its last totals.
+ * It keeps doing so when the object has fewer counts again, because clients may still hold contexts without totals.
+ */
+export function addCount(
+  draft: Draft,
+  path: Path,
+  by: Amount,
+  rest: Pick<Count, 'place' | 'endMs' | 'session'>,
+  keepsEarlier = false,
+): void {
+  const { dot, life } = draft.writing;
+  const own = standingCounts(draft.at(path)).find((count) => count.dot.store === dot.store && !isLifted(count));
+  // A mark names a total by its sequence, so two totals of one count must never share one.
+  invariant(
+    !own || own.dot.sequence < dot.sequence,
+    'rule 4 of merging: a store replaces its count only by one with a later dot',
+  );
+  if (own) draft.drop([own]);
+  draft.add({
+    kind: 'count',
+    path,
+    dot,
+    timeMs: draft.timeMs,
+    life,
+    start: own?.start ?? dot.sequence,
+    total: (own?.total ?? 0n) + by,
+    earlier:
+      own && (keepsEarlier || own.earlier.length > 0)
+        ? [...own.earlier, { sequence: own.dot.sequence, total: own.total }].slice(-EARLIER_TOTALS_MAX)
+        : [],
+    place: rest.place,
+    endMs: rest.endMs,
+    session: own ? join(own.session, rest.session) : rest.session,
+  });
+}

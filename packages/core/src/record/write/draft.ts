@@ -1,0 +1,251 @@
+import type { StoreId } from '../../base/ids.ts';
+import { invariant } from '../../base/invariant.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { nextTimeMs, TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import type { Total } from '../causality/totals.ts';
+import { EMPTY_VECTOR, join, type VersionVector, withDot } from '../causality/version-vector.ts';
+import { finishedBy, lastMarkOf } from '../entries/counts.ts';
+import { byPath, type CrdtEntry } from '../entries/crdt-entry.ts';
+import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import {
+  compareSiblings,
+  type LedgerEntry,
+  lastTimeOf,
+  type Sibling,
+  type VersionedRecord,
+  withChanges,
+} from '../entries/record.ts';
+import { isPlain, LIFETIME } from '../legacy/sibling-kinds.ts';
+import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from '../merge/ledger.ts';
+import type { Writing } from '../merge/update.ts';
+import { COMPRESSED, type Compression } from '../values/compressed-value.ts';
+import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
+import { isLifted } from '../view/key-parts.ts';
+import type { ShownKey } from '../view/shown-key.ts';
+import { hiddenSiblings, type WholeValue } from '../view/whole-values.ts';
+
+/** What a write needs to know of its namespace and its node. */
+export interface WriteRules {
+  /** Set where the last writer wins. */
+  readonly ledgerPolicy: LedgerPolicy | undefined;
+  readonly compression: Compression;
+}
+
+/**
+ * The next record of a key, while one write makes it. It begins without all that the key no longer shows (rule 2 of
+ * docs/internals/changes.md), and leaves a mark for each count of another store that it drops (rule 4).
+ */
+export class Draft {
+  /** What the key showed before this write. */
+  readonly key: ShownKey;
+  readonly writing: Writing;
+  readonly rules: WriteRules;
+  readonly timeMs: number;
+  /** The stored siblings that stay: values, tombstones, and the lifetimes of release 0.3.0. */
+  siblings: readonly Sibling[];
+  /** The changes of the key itself that stay, and the new ones. */
+  #ofKey: readonly CrdtEntry[];
+  readonly #droppedFields = new Set<CrdtEntry>();
+  readonly #addedFields: CrdtEntry[] = [];
+  /** The marks that this write makes, by store and path. */
+  readonly #marks = new Map<string, CrdtEntry>();
+  readonly #hidden: LedgerEntry[] = [];
+
+  constructor(key: ShownKey, writing: Writing, rules: WriteRules) {
+    this.key = key;
+    this.writing = writing;
+    this.rules = rules;
+    this.timeMs = nextTimeMs(writing.wallMs, key.record);
+    invariant(
+      this.timeMs > (lastTimeOf(key.record) ?? -1) || this.timeMs === TIME_MS_MAX,
+      'rule 3 of merging: the time of a write is above all times in the record',
+    );
+    this.#ofKey = key.parts.changes;
+    this.siblings = key.record.siblings;
+    // Resolved marks are not in the stored record, and replicas that have seen the early mark would take them for replaced.
+    this.renewMarks(key.parts.resolvedMarks);
+    this.#dropEndedValues();
+    this.#dropEndedChanges();
+    invariant(
+      key.values.length > 0 || this.#hasOnlyTombstonesAndMarks(),
+      'rule 2 of merging: a write on an absent key keeps nothing that could show again',
+    );
+  }
+
+  get ofKey(): readonly CrdtEntry[] {
+    return this.#ofKey;
+  }
+
+  /** What every change of this write has. */
+  writtenAt(path: Path): Pick<CrdtEntry, 'path' | 'dot' | 'timeMs' | 'life'> {
+    return { path, dot: this.writing.dot, timeMs: this.timeMs, life: this.writing.life };
+  }
+
+  /** The changes of a path that stay, without those that this write has added to a field. */
+  at(path: Path): readonly CrdtEntry[] {
+    return path === KEY_PATH ? this.#ofKey : this.key.parts.table.at(path).filter((one) => !this.isDropped(one));
+  }
+
+  isDropped(ofField: CrdtEntry): boolean {
+    return this.#droppedFields.has(ofField);
+  }
+
+  add(change: CrdtEntry): void {
+    // A replica that had seen an older dot would take the change for replaced.
+    invariant(sameDot(change.dot, this.writing.dot), 'rule 1 of merging: a new change has the dot of its write');
+    invariant(
+      change.kind !== 'lifetime' || !this.#ofKey.some(({ kind }) => kind === 'lifetime'),
+      'rule 6 of merging: a lifetime replaces those that its writer has seen',
+    );
+    invariant(
+      change.kind !== 'lifetime' || !change.isImplied || this.key.values.length === 0,
+      'rule 6 of merging: only an absent key gets an implied lifetime',
+    );
+    invariant(
+      change.kind !== 'stamp' || this.key.values.length > 0,
+      'rule 5 of merging: an edit of the fields of an absent key writes a creation',
+    );
+    if (change.path === KEY_PATH) this.#ofKey = [change, ...this.#ofKey];
+    else this.#addedFields.push(change);
+  }
+
+  /** Drops changes. Marks stay, because the counts that they belong to may go on. */
+  drop(changes: Iterable<CrdtEntry>): void {
+    for (const change of changes) {
+      if (change.kind === 'mark') continue;
+      this.#remove(change);
+      const { store, sequence } = change.dot;
+      if (change.kind === 'count' && store !== this.writing.dot.store)
+        this.mark(change.path, store, { sequence, total: change.total });
+    }
+  }
+
+  /** Notes that this write replaces so much of a store's count, unless a mark says that already. */
+  mark(path: Path, of: StoreId, { sequence: upTo, total }: Total, isInexact?: boolean): void {
+    const name = `${of} ${path}`;
+    const made = this.#marks.get(name);
+    const former = this.at(path).filter((one) => one.kind === 'mark' && one.of === of);
+    if ((lastMarkOf(of, made ? [made, ...former] : former)?.upTo ?? 0) >= upTo) return;
+    for (const mark of former) this.#remove(mark);
+    this.#marks.set(name, {
+      kind: 'mark',
+      path,
+      dot: this.writing.dot,
+      timeMs: this.timeMs,
+      of,
+      upTo,
+      total,
+      isInexact,
+    });
+  }
+
+  /** Gives the marks among `changes` the dot of this write, so that no replica takes them for replaced. */
+  renewMarks(changes: Iterable<CrdtEntry>): void {
+    for (const mark of changes) {
+      if (mark.kind !== 'mark' || isLifted(mark)) continue;
+      this.#remove(mark);
+      this.mark(mark.path, mark.of, { sequence: mark.upTo, total: mark.total }, mark.isInexact);
+    }
+  }
+
+  /** Moves values that readers never saw to the ledger, if the namespace has one. */
+  hide(values: readonly WholeValue[]): void {
+    const { ledgerPolicy, compression } = this.rules;
+    if (!ledgerPolicy) return;
+    for (const { dot, timeMs, body, contentType, expiresAtMs, session } of values) {
+      const sibling = { dot, timeMs, ...storedFormOf({ body, contentType }, compression), expiresAtMs, session };
+      this.#hidden.push(ledgerEntryOf(sibling, this.timeMs, this.writing.wallMs, ledgerPolicy));
+    }
+  }
+
+  /** The new record. `seen` is the vector of the client's context. */
+  result(seen: VersionVector = EMPTY_VECTOR): VersionedRecord {
+    const { record, parts } = this.key;
+    const { dot } = this.writing;
+    // The next write takes its time from these two, and does not look at the changes of fields.
+    invariant(
+      this.siblings[0]?.timeMs === this.timeMs || this.#ofKey[0]?.timeMs === this.timeMs,
+      'rule 3 of merging: a write leaves its time in a value or in a change of the key itself',
+    );
+    // A mark of release 0.3.0 is part of a sibling. If that goes, the mark has to be written anew.
+    for (const change of this.#ofKey)
+      if (change.kind === 'mark' && isLifted(change) && !this.#holds(change.dot)) {
+        this.#remove(change);
+        this.mark(KEY_PATH, change.of, { sequence: change.upTo, total: change.total });
+      }
+    for (const mark of this.#marks.values()) this.add(mark);
+    for (const change of finishedBy(dot.store, this.#ofKey)) this.#remove(change);
+
+    const subtotals = this.#ofKey.filter((change) => change.kind === 'count' && isLifted(change));
+    const kept =
+      subtotals.length === 0
+        ? []
+        : record.siblings.filter((one) => subtotals.some((count) => sameDot(count.dot, one.dot)));
+    const siblings = [...this.siblings, ...kept].sort(compareSiblings);
+    const removed = new Set([...parts.table.ofKey, ...this.#droppedFields]);
+    const changes = parts.table.with(removed, [
+      ...this.#ofKey.filter((change) => !isLifted(change)),
+      ...this.#addedFields,
+    ]);
+    const vector = withDot(join(record.vector, seen), dot);
+    // A value that stays is still listed as hidden, and a record must not have its dot twice.
+    const hidden = this.#hidden.filter((entry) => !siblings.some((one) => sameDot(one.dot, entry.sibling.dot)));
+    const ledger = mergeLedgers(record.ledger, hidden, this.timeMs);
+    return withChanges({ vector, siblings, ledger }, withoutFinished(changes, dot.store));
+  }
+
+  /** The internal siblings of release 0.3.0 are no values, so they do not count. */
+  #hasOnlyTombstonesAndMarks(): boolean {
+    return (
+      this.siblings.every((one) => one.body === null || !isPlain(one)) &&
+      this.#ofKey.every(({ kind }) => kind === 'mark')
+    );
+  }
+
+  #holds(dot: Dot): boolean {
+    return this.siblings.some((sibling) => sameDot(sibling.dot, dot));
+  }
+
+  #remove(change: CrdtEntry): void {
+    if (change.path === KEY_PATH) this.#ofKey = this.#ofKey.filter((other) => other !== change);
+    else this.#droppedFields.add(change);
+  }
+
+  #dropEndedValues(): void {
+    const { key } = this;
+    if (this.siblings.length === 0) return;
+    if (key.showing.isLww) this.hide(hiddenSiblings(key));
+    const staying = [
+      ...key.values.flatMap(({ sources }) => sources),
+      ...key.parts.siblings.filter(({ body }) => body === null),
+    ];
+    this.siblings = this.siblings.filter(({ dot, contentType }) =>
+      contentType === LIFETIME ? key.values.length > 0 : staying.some((one) => sameDot(one.dot, dot)),
+    );
+  }
+
+  #dropEndedChanges(): void {
+    const { values, counts, parts } = this.key;
+    this.drop(parts.former);
+    for (const change of parts.changes) {
+      if (change.kind === 'count' && !counts.includes(change)) this.drop([change]);
+      else if (change.kind === 'lifetime' && values.length === 0) this.drop([change]);
+      else if ('type' in change && !values.some(({ object }) => object?.type === change.type))
+        this.drop([change, ...changesIn(parts.table.pagesOfFields(rootOf(change.type)))]);
+    }
+  }
+}
+
+type Content = Pick<WholeValue, 'body' | 'contentType'>;
+
+/** Packs a shown value if it is large. */
+export function storedFormOf(shown: Content, { compress }: Compression): Content {
+  const { body, contentType } = shown.contentType === COMPRESSED ? shown : compress(shown);
+  return { body, contentType };
+}
+
+function withoutFinished(changes: CrdtTable, store: StoreId): CrdtTable {
+  const pages = changes.pagesOfFields().filter(({ summary }) => summary.finished.includes(store));
+  if (pages.length === 0) return changes;
+  return changes.with(new Set([...byPath(changesIn(pages))].flatMap((group) => finishedBy(store, group))), []);
+}

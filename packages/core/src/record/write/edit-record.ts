@@ -1,0 +1,134 @@
+import { EMPTY_VECTOR, join } from '../causality/version-vector.ts';
+import { createsKey, type Edit, type FieldIncrement, type Increment, type Merge } from '../edits/edit.ts';
+import type { EditRefusal } from '../edits/edit-refusals.ts';
+import { counterOf, expiryAfter, namedExpiryOf, stepOf } from '../edits/edit-value.ts';
+import { planFields } from '../edits/field-plan.ts';
+import { endOfExpiry, type Stamp } from '../entries/crdt-entry.ts';
+import { CrdtTable, totalOf } from '../entries/crdt-table.ts';
+import type { VersionedRecord } from '../entries/record.ts';
+import { LIFETIME } from '../legacy/sibling-kinds.ts';
+import type { Writing } from '../merge/update.ts';
+import { ShownObject } from '../objects/shown-object.ts';
+import { type Amount, amountText } from '../values/amount.ts';
+import { plainBytesOf } from '../values/compressed-value.ts';
+import { MERGE_BYTES_MAX } from '../values/merge-json.ts';
+import { MembersBase } from '../values/object-base.ts';
+import { KEY_PATH } from '../values/paths.ts';
+import { isLifted, nameOf } from '../view/key-parts.ts';
+import { ShownKey, type ShownValue } from '../view/shown-key.ts';
+import { addCount } from './add-count.ts';
+import { Draft, type WriteRules } from './draft.ts';
+import { writeFields } from './field-writes.ts';
+
+/** The most room that the changes of an object may take. Only very long paths get here before `MERGE_BYTES_MAX` is reached. */
+export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
+/** To show a change, a reader scans the stored value once for each level above it. This limits the value's size times that depth. */
+export const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
+/** A change takes at least so many more bytes in its page than in the JSON that shows it. */
+const UNSHOWN_BYTES_MIN = 12;
+
+/** A record after an edit, with what the client is told. */
+export interface EditedRecord {
+  readonly record: VersionedRecord;
+  readonly expiresAtMs: number | null;
+  /** See `Edited.counter`. */
+  readonly counter?: string | undefined;
+}
+
+/** Applies an edit to a key of an eventual namespace, by adding changes to its record. */
+export function editRecord(key: ShownKey, edit: Edit, writing: Writing, rules: WriteRules): EditedRecord | EditRefusal {
+  const [winner] = key.values;
+  if (!winner && !createsKey(edit)) return 'absent';
+  const draft = new Draft(key, writing, rules);
+  if (edit.kind === 'increment') return increment(draft, edit);
+  if (edit.kind !== 'touch') return editFields(draft, edit);
+  const expiresAtMs = applyLifetime(draft, edit, winner);
+  return { record: draft.result(), expiresAtMs };
+}
+
+function increment(draft: Draft, edit: Increment): EditedRecord | EditRefusal {
+  const { key } = draft;
+  let number: ShownValue | undefined;
+  let before: Amount | undefined = key.values.length === 0 ? 0n : undefined;
+  for (const value of key.showing.isLww ? key.values.slice(0, 1) : key.values) {
+    [number, before] = [value, key.amountOf(value, edit.needsWhole)];
+    if (before !== undefined) break;
+  }
+  if (before === undefined) return 'no-number';
+  const by = stepOf(edit, before);
+  if (by === undefined) return 'out-of-range';
+  const expiresAtMs = applyLifetime(draft, edit, number);
+  addCount(draft, KEY_PATH, by, { place: 0, endMs: endOfExpiry(expiresAtMs), session: draft.writing.session });
+  return { record: draft.result(), expiresAtMs, counter: amountText(before + by) };
+}
+
+function editFields(draft: Draft, edit: Merge | FieldIncrement): EditedRecord | EditRefusal {
+  const { key } = draft;
+  const [winner] = key.values;
+  if (winner && !edit.type && plainBytesOf(winner) > MERGE_BYTES_MAX) return 'too-large';
+  const object = winner
+    ? key.objectOf(winner)
+    : new ShownObject(edit.type ?? 'json', MembersBase.EMPTY, undefined, CrdtTable.EMPTY);
+  if (typeof object !== 'object') return 'no-object';
+  const plan = planFields(object, edit);
+  if (typeof plan === 'string') return plan;
+  if (winner && plan.depth * plainBytesOf(winner) > SCANNED_BYTES_MAX) return 'too-deep';
+  const expiresAtMs = applyLifetime(draft, edit, winner);
+  writeFields(draft, object, plan.steps);
+  addStamp(draft, {
+    kind: createsKey(edit) ? 'creation' : 'stamp',
+    type: object.type,
+    endMs: endOfExpiry(expiresAtMs),
+  });
+  const record = draft.result();
+  return !edit.type && plan.mayGrow && hasOutgrown(key, record)
+    ? 'too-large'
+    : { record, expiresAtMs, counter: counterOf(plan) };
+}
+
+/** Replaces the stamps of the object, and its creations if the new one is a creation too. Their sessions live on in the new one. */
+function addStamp(draft: Draft, stamp: Pick<Stamp, 'kind' | 'type' | 'endMs'>): void {
+  const replaced = draft.ofKey.filter(
+    (one): one is Stamp =>
+      'type' in one && one.type === stamp.type && (one.kind === 'stamp' || stamp.kind === 'creation'),
+  );
+  draft.drop(replaced);
+  const session = replaced.reduce((seen, one) => join(seen, one.session), draft.writing.session);
+  draft.add({ ...stamp, ...draft.writtenAt(KEY_PATH), session });
+}
+
+/** Writes a lifetime if the edit names one, or an implied one if it creates the key. Returns when `edited` expires afterwards. */
+function applyLifetime(draft: Draft, edit: Edit, edited: ShownValue | undefined): number | null {
+  const { key, writing } = draft;
+  const isNamed = namedExpiryOf(edit, !edited, writing.wallMs) !== undefined;
+  const expiresAtMs = expiryAfter(edit, edited, writing.wallMs);
+  if (edited && !isNamed) return expiresAtMs;
+  draft.drop(draft.ofKey.filter(({ kind }) => kind === 'lifetime'));
+  draft.siblings = draft.siblings.filter(({ contentType }) => contentType !== LIFETIME);
+  const over = [
+    ...key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot)),
+    ...key.counts.filter(isLifted).map(nameOf),
+  ];
+  const session = edit.kind === 'touch' ? writing.session : EMPTY_VECTOR;
+  draft.add({
+    kind: 'lifetime',
+    ...draft.writtenAt(KEY_PATH),
+    endMs: endOfExpiry(expiresAtMs),
+    isImplied: !isNamed,
+    over,
+    session,
+  });
+  return expiresAtMs;
+}
+
+/** Whether an object is longer than a merge may make it, or its changes take too much room. Few have to be written out to see that. */
+function hasOutgrown(key: ShownKey, after: VersionedRecord): boolean {
+  const { siblings, changes = CrdtTable.EMPTY } = after;
+  const changeBytes = changes.bytes;
+  if (changeBytes > CHANGES_BYTES_MAX) return true;
+  const storedBytes = Math.max(0, ...siblings.map(plainBytesOf));
+  if (storedBytes + changeBytes <= MERGE_BYTES_MAX) return false;
+  if (storedBytes + changeBytes - UNSHOWN_BYTES_MIN * totalOf(changes.pages, 'changes') <= MERGE_BYTES_MAX)
+    return false;
+  return (new ShownKey(after, key.showing).values[0]?.object?.json().length ?? 0) > MERGE_BYTES_MAX;
+}

@@ -1,0 +1,205 @@
+// Turns the steps of an edit into changes of fields, and keeps their number bounded (docs/internals/changes.md, "Size").
+
+import { compareDots, sameDot } from '../causality/dot.ts';
+import { EMPTY_VECTOR } from '../causality/version-vector.ts';
+import type { FieldStep } from '../edits/field-plan.ts';
+import { type CrdtEntry, type FieldEntry, NEVER } from '../entries/crdt-entry.ts';
+import { changesIn, totalOf } from '../entries/crdt-table.ts';
+import { releasedPastOf } from '../legacy/left-alone.ts';
+import { isPlain } from '../legacy/sibling-kinds.ts';
+import type { ShownObject } from '../objects/shown-object.ts';
+import { plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
+import { digestOfJson, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
+import { EMPTY_OBJECT } from '../values/json-members.ts';
+import { type ObjectType, releasedCollectionOf } from '../values/object-types.ts';
+import { nameBelow, type Path, pathOf, rootOf } from '../values/paths.ts';
+import { blanked, storedAt } from '../values/stored-fields.ts';
+import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
+import { plainBytesIn } from '../view/key-parts.ts';
+import type { StoredValue } from '../view/shown-key.ts';
+import { losersOf, type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
+import { addCount } from './add-count.ts';
+import type { Draft } from './draft.ts';
+
+/**
+ * A record keeps so many of the latest removals of fields that no value has, and drops the rest when it has twice as many. They matter only
+ * to a concurrent put, which is rare for a hash or set.
+ */
+export const SPARE_REMOVALS_KEPT: Readonly<Record<ObjectType, number>> = { json: 256, hash: 32, set: 32 };
+/**
+ * How many earlier changes a field of a JSON object remembers, at about ten bytes each. They tell whether a put has left the field alone. If
+ * the changes of the object take `SMALL_TABLE_BYTES` or more, it remembers fewer.
+ */
+const EARLIER_MAX = 64;
+const EARLIER_MAX_IF_LARGE = 3;
+const SMALL_TABLE_BYTES = 16 * 1024;
+/** An overwritten field is blanked in the stored value from this size on. For a smaller one, rewriting the value costs more than it saves. */
+const BLANKED_FROM_BYTES = 256;
+/** A loser whose field is written again goes to the ledger as a whole object, but not from a larger record: every write carries the ledger. */
+const LEDGER_RECORD_BYTES_MAX = 32 * 1024;
+
+type SetStep = Extract<FieldStep, { kind: 'set' }>;
+
+/** `object` is the one that the steps were planned on. The changes also apply to the key's other values of that type. */
+export function writeFields(draft: Draft, object: ShownObject, steps: readonly FieldStep[]): void {
+  const { key } = draft;
+  const { dot, life } = draft.writing;
+  const others = key.values.slice(1).flatMap((value) => {
+    const other = key.objectOf(value);
+    return typeof other === 'object' && other.type === object.type ? { object: other, dot: value.dot } : [];
+  });
+  const objects = [object, ...others.map((other) => other.object)];
+  const sets = steps.filter((step): step is SetStep => step.kind === 'set');
+  const hiding = sets.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
+  const stored = objects.map((one) => storedAt(one, hiding));
+  const over = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
+  if (key.showing.isLww && sets.length > 0) hideLosersAt(draft, object.type, sets);
+
+  const pages = key.parts.table.pagesOfFields();
+  const hasManyTallies = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
+  const earlierMax =
+    object.type !== 'json' ? 0 : key.parts.table.bytes < SMALL_TABLE_BYTES ? EARLIER_MAX : EARLIER_MAX_IF_LARGE;
+  let lastPlace = pages.reduce((last, { summary }) => Math.max(last, summary.lastPlace), 0);
+  const spare: FieldEntry[] = [];
+  const written = new Set<Path>();
+  // The members of a replaced object are gone, whether this store has blanked them or not.
+  const isReplaced = (path: Path): boolean =>
+    written.has(path) || (over[0] !== undefined && wasReplaced(over[0], draft.at(path)));
+  for (const step of steps) {
+    const { path } = step;
+    const here = draft.at(path);
+    const place = step.kind === 'set' && !step.value ? 0 : (placeAmong(here) ?? ++lastPlace);
+    if (step.kind === 'count') {
+      addCount(draft, path, step.by, { place, endMs: NEVER, session: EMPTY_VECTOR }, hasManyTallies);
+      continue;
+    }
+    // A field that is missing already may still be in conflict, if a removal has won it.
+    const isUnknown = step.before === undefined && others.length === 0 && !here.some(({ kind }) => kind === 'field');
+    // What is blanked in the stored value must lie under a change.
+    if (!step.value && isUnknown && (!stored[0]?.has(path) || pathsAround(object.type, path).some(isReplaced)))
+      continue;
+    written.add(path);
+    draft.drop(here);
+    // The winner has no object in this field, but another value may. That object must keep its members, so the change ignores that value.
+    const keeping = step.value === EMPTY_OBJECT ? others.filter((other) => other.object.hasObjectAt(path)) : [];
+    // An object created in a missing field may merge with the object of a concurrent put. So earlier removals of its members must stay.
+    const isNewObject = step.value === EMPTY_OBJECT && step.before === undefined;
+    const stays = (one: CrdtEntry): boolean => isNewObject && one.kind === 'field' && !one.value;
+    const below =
+      object.type === 'json' && keeping.length === 0
+        ? [...key.parts.table.below(path)].filter((one) => !draft.isDropped(one) && !stays(one))
+        : [];
+    draft.drop(below);
+    const found = digestOfJson(object.jsonOf(step.before));
+    const { was, earlier } = life
+      ? { was: found, earlier: earlierOf(here, below, earlierMax) }
+      : releasedPastOf(found, step.value, here, earlierMax);
+    const isSpare = !step.value && !stored.some((fields) => fields.has(path));
+    const change: FieldEntry = {
+      kind: 'field',
+      path,
+      dot,
+      timeMs: draft.timeMs,
+      life,
+      value: step.value,
+      place,
+      was: keeping.length > 0 ? NO_DIGEST : was,
+      earlier,
+      over:
+        keeping.length > 0
+          ? over.filter((dot) => wasReplaced(dot, here) || !keeping.some((other) => sameDot(other.dot, dot)))
+          : over,
+      isSpare,
+    };
+    if (isSpare) spare.push(change);
+    else draft.add(change);
+  }
+  const kept = spare.slice(-SPARE_REMOVALS_KEPT[object.type]);
+  for (const change of kept) draft.add(change);
+  if (kept.length > 0) dropSpareRemovals(draft, objects, kept.length);
+  blankStored(draft, object, stored[0] as ReadonlyMap<Path, Uint8Array>);
+}
+
+/** Whether a change has replaced what a stored value has in this field. That may be blanked, so it must never show again. */
+function wasReplaced(value: CrdtEntry['dot'], here: readonly CrdtEntry[]): boolean {
+  return here.some((change) => change.kind === 'field' && change.over.some((dot) => sameDot(dot, value)));
+}
+
+/** The paths of the objects that a field lies in, without the outermost. */
+function pathsAround(type: ObjectType, path: Path): readonly Path[] {
+  const paths: Path[] = [];
+  for (let outer = rootOf(type); outer !== path; outer += nameBelow(outer, path)) paths.push(outer);
+  return paths.slice(1);
+}
+
+function isLarge(before: SetStep['before']): boolean {
+  return before !== undefined && (!(before instanceof Uint8Array) || before.length >= BLANKED_FROM_BYTES);
+}
+
+/**
+ * The changes that a new one follows. It remembers what `countMax` of them have found, and always the first, which has found what the stored
+ * value has. Of all others it keeps the last dot of each store, which tells whether a put has missed any.
+ */
+function earlierOf(here: readonly CrdtEntry[], below: readonly CrdtEntry[], countMax: number): FieldEntry['earlier'] {
+  const last = here.find((change) => change.kind === 'field');
+  const others = [...here, ...below].filter((one) => one !== last && one.kind !== 'mark');
+  const all = [...(last ? [...last.earlier, { dot: last.dot, was: last.was }] : []), ...forgotten(others)];
+  if (all.length <= countMax) return all;
+  const [from, count] = [Math.min(1, countMax), all.length - countMax + 1];
+  return all.toSpliced(from, count, ...forgotten(all.slice(from, from + count)));
+}
+
+function forgotten(changes: readonly Pick<CrdtEntry, 'dot'>[]): FieldEntry['earlier'] {
+  const dots = changes.map(({ dot }) => dot).sort(compareDots);
+  return [...new Map(dots.map((dot) => [dot.store, { dot, was: UNKNOWN_DIGEST }])).values()];
+}
+
+/** A field keeps its place when it is written again. */
+function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
+  const places = changes.flatMap((change) => ('place' in change && change.place > 0 ? change.place : []));
+  return places.length > 0 ? Math.min(...places) : undefined;
+}
+
+/** Moves the versions of the object to the ledger if this edit is about to end one of their conflicts. */
+function hideLosersAt(draft: Draft, type: ObjectType, sets: readonly SetStep[]): void {
+  const { record, parts } = draft.key;
+  if (parts.stamps.length === 0 || plainBytesIn({ ...record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return;
+  const values = wholeValuesOf(draft.key);
+  const paths = (values[0]?.conflicts ?? []).map((names) => pathOf(type, names));
+  if (!paths.some((path) => sets.some((set) => path.startsWith(set.path)))) return;
+  // The stored value stays, and a record must not have its dot twice.
+  const hasStoredDot = ({ dot }: WholeValue): boolean => record.siblings.some((one) => sameDot(one.dot, dot));
+  draft.hide(
+    losersOf(draft.key, values).map((one) =>
+      one.version?.loser !== undefined && hasStoredDot(one) ? { ...one, dot: draft.writing.dot } : one,
+    ),
+  );
+}
+
+/** Drops the oldest spare removals. One that hides a field of a value that has arrived since stays, or that field would come back. */
+function dropSpareRemovals(draft: Draft, objects: readonly ShownObject[], added: number): void {
+  const { type, root } = objects[0] as ShownObject;
+  const pages = draft.key.parts.table.pagesOfFields(root.path).filter(({ summary }) => summary.spareRemovals > 0);
+  if (totalOf(pages, 'spareRemovals') + added <= 2 * SPARE_REMOVALS_KEPT[type]) return;
+  const spare = changesIn(pages).filter((change) => change.kind === 'field' && change.isSpare);
+  const oldest = spare.sort((one, other) => other.timeMs - one.timeMs).slice(SPARE_REMOVALS_KEPT[type] - added);
+  const paths = oldest.map(({ path }) => path);
+  const stored = objects.map((object) => storedAt(object, paths));
+  draft.drop(oldest.filter(({ path }) => !stored.some((fields) => fields.has(path))));
+}
+
+/** Takes the bytes of removed and overwritten fields out of the stored value, so that they leave the disks. */
+function blankStored(draft: Draft, object: ShownObject, fields: ReadonlyMap<Path, Uint8Array>): void {
+  const source = draft.key.values[0]?.sources[0];
+  const stored = source && (draft.siblings.find(({ dot }) => sameDot(dot, source.dot)) as StoredValue | undefined);
+  if (!stored || !isPlain(stored) || releasedCollectionOf(typeOfValue(stored))) return;
+  const body = blanked(object, fields);
+  if (!body || body.length >= plainBytesOf(stored)) return;
+  const { body: compressed, contentType } = draft.rules.compression.compress({
+    body,
+    contentType: typeOfValue(stored),
+  });
+  draft.siblings = draft.siblings.map((sibling) =>
+    sibling === stored ? { ...stored, body: compressed, contentType } : sibling,
+  );
+}

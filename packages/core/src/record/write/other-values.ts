@@ -1,0 +1,229 @@
+// Rule 8 of docs/internals/changes.md. The values of a key share its changes. So a write that replaces changes, but not all values, has to
+// save what those changes did to the others.
+
+import { sameBytes } from '../../base/bytes.ts';
+import { BY_DOT, type Context } from '../causality/context.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
+import { standingCounts } from '../entries/counts.ts';
+import { byPath, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
+import { changesIn } from '../entries/crdt-table.ts';
+import { type Sibling, withChanges } from '../entries/record.ts';
+import { isPlain } from '../legacy/sibling-kinds.ts';
+import { typeOfValue } from '../values/compressed-value.ts';
+import { EMPTY_OBJECT, isObject } from '../values/json-members.ts';
+import { collectionOf, releasedCollectionOf } from '../values/object-types.ts';
+import { KEY_PATH, type Path } from '../values/paths.ts';
+import { digestOfValue } from '../view/contexts.ts';
+import { ShownKey, type ShownValue } from '../view/shown-key.ts';
+import { ownVersionOf, versionsOf, type WholeValue } from '../view/whole-values.ts';
+import { seenTotalOf } from './seen-counts.ts';
+
+/** A stored value that keeps its dot, and what it holds from now on. */
+export interface Folded {
+  readonly sibling: Sibling;
+  readonly shown: WholeValue;
+  readonly hasChanges: boolean;
+}
+
+export interface OtherValues {
+  /** Which changes the write replaces. Without a context, it replaces all. */
+  readonly context: Context | undefined;
+  /** Whether the key still shows the value that the client means to replace. */
+  readonly isFound: boolean;
+  /** Whether the store cannot tell which version of that value the client means, so that all stay. */
+  readonly isInDoubt?: boolean;
+  readonly folded: readonly Folded[];
+  /** The values that get new dots, the winner first. */
+  readonly rewritten: readonly WholeValue[];
+}
+
+/** Whether values can keep their dots. The ledger takes them where the last writer wins, and the forms of 0.3.0 are more than values. */
+export function canFold({ record, showing }: ShownKey): boolean {
+  return !showing.isLww && record.siblings.every((one) => isPlain(one) && !releasedCollectionOf(typeOfValue(one)));
+}
+
+/** For a write that replaces all changes, and the value with the digest `shownAs` if there is one. */
+export function othersByDigest(key: ShownKey, shownAs: number | undefined, mayFold: boolean): OtherValues {
+  const versions = new Map(key.values.map((value) => [value, versionsOf(value)]));
+  const isNamed = (one: WholeValue): boolean => digestOfValue(one, key.showing.decompress) === shownAs;
+  const named = shownAs === undefined || shownAs === BY_DOT ? undefined : [...versions.values()].flat().find(isNamed);
+  const owner = named && key.values.find((value) => versions.get(value)?.includes(named));
+  const others = key.values.filter((value) => value !== owner);
+  const kept = mayFold ? keepingDots(key, others, new Set()) : [];
+  return {
+    context: undefined,
+    isFound: named !== undefined,
+    ...savedValues(
+      kept,
+      [...versions].flatMap(([value, all]) => (kept.includes(value) ? [] : all.filter((one) => one !== named))),
+    ),
+  };
+}
+
+/** For a write whose context is `BY_DOT`. It replaces the changes that the client has seen, and the others stay on top of all values. */
+export function othersByDot(present: ShownKey, context: Context, isPut: boolean): OtherValues {
+  const key = withoutUnseenRivals(present, context);
+  const matching = key.values.filter(({ dot, object, sources }) =>
+    context.own ? sameDot(dot, context.own) : object && sources.length === 0,
+  );
+  const found = matching.length === 1 ? matching[0] : undefined;
+  const versions = found && otherVersions(present, key, found, context);
+  const named = versions && found;
+
+  const replaced = changesIn(key.record.changes?.pages ?? []).filter(
+    ({ dot, kind }) => (kind === 'field' || kind === 'count') && covers(context.vector, dot),
+  );
+  const isUntouched = (value: ShownValue): boolean =>
+    !replaced.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
+  const saved = [...key.values.filter(isUntouched), ...(named && (isPut || versions.length > 0) ? [named] : [])];
+  // A value that only unseen changes make stays by itself.
+  const others = key.values.filter(
+    (one) => one !== named && (one.sources.length > 0 || !isUntouched(one) || covers(context.vector, one.dot)),
+  );
+  const roots = saved.filter((value) => showsAllChanges(key, value)).map((value) => rootOfChanges(key, value));
+  const kept = keepingDots(key, others, new Set(roots));
+  return {
+    context,
+    isFound: named !== undefined,
+    isInDoubt: found !== named,
+    ...savedValues(kept, [...(versions ?? []), ...others.filter((value) => !kept.includes(value)).flatMap(versionsOf)]),
+  };
+}
+
+/** One version of a hash or set may have lost all its entries. It is left out, because such a collection is absent, but shows if stored whole. */
+function savedValues(
+  kept: readonly ShownValue[],
+  rewritten: readonly WholeValue[],
+): Pick<OtherValues, 'folded' | 'rewritten'> {
+  const isEmpty = ({ contentType, body }: WholeValue): boolean =>
+    collectionOf(contentType) !== undefined && sameBytes(body, EMPTY_OBJECT);
+  return {
+    folded: kept.map(foldedOf).filter(({ shown, hasChanges }) => !(hasChanges && isEmpty(shown))),
+    rewritten: rewritten.filter((one) => !(one.version && isEmpty(one))),
+  };
+}
+
+/**
+ * The values that keep their dots. A concurrent write can replace such a value without having seen the changes in it. So the changes under
+ * each root must also live on in one value with a new dot. `saved` has the roots for which that is settled.
+ */
+function keepingDots(
+  key: ShownKey,
+  values: readonly ShownValue[],
+  saved: Set<Path | undefined>,
+): readonly ShownValue[] {
+  return values.filter((value) => {
+    const root = rootOfChanges(key, value);
+    const isSaved = root === undefined || saved.has(root);
+    if (showsAllChanges(key, value)) saved.add(root);
+    return isSaved && value.sources.length > 0;
+  });
+}
+
+/** A change that the client of a put had read elsewhere can only lose against that value, and may not show in it at all. */
+function showsAllChanges({ parts }: ShownKey, { object, sources: [source] }: ShownValue): boolean {
+  const seen = source?.notes?.seen;
+  if (!object || !seen?.size) return true;
+  return !changesIn(parts.table.pagesOfFields(object.root.path)).some(
+    ({ kind, dot }) => kind === 'field' && covers(seen, dot),
+  );
+}
+
+/** How the paths of the changes that apply to a value begin. `undefined` if none apply. */
+function rootOfChanges(key: ShownKey, value: ShownValue): Path | undefined {
+  return value.object?.root.path ?? (key.counts.length > 0 && key.amountOf(value) !== undefined ? KEY_PATH : undefined);
+}
+
+function foldedOf(value: ShownValue): Folded {
+  const sibling = value.sources[0] as Sibling;
+  return { sibling, shown: ownVersionOf(value), hasChanges: value.object !== undefined || value.body !== sibling.body };
+}
+
+/**
+ * The versions of `value` that the client has read beside its own. Their conflicts end with the changes that the write replaces, so they
+ * become values. It is `undefined` if the store cannot find the client's version: what wins here may be what had lost where the client read.
+ */
+function otherVersions(
+  present: ShownKey,
+  key: ShownKey,
+  value: ShownValue,
+  { vector, version }: Context,
+): readonly WholeValue[] | undefined {
+  if (version === undefined) return [];
+  const { record, showing } = key;
+  const seenChanges = record.changes?.filter(({ dot, kind }) => kind !== 'field' || covers(vector, dot));
+  const read = versionsIn(new ShownKey(withChanges(record, seenChanges), showing), value).flatMap(
+    (one) => one.version ?? [],
+  );
+  const own = read.find(({ digest }) => digest === version);
+  const all = versionsOf(value);
+  if (own?.loser !== undefined) return all.filter((one) => one.version?.loser !== own.loser);
+  if (own) {
+    const losers = all.slice(1).filter((one) => read.some(({ loser }) => loser === one.version?.loser));
+    // An unseen change can turn a conflict around: a party that had lost now wins, and the client's version has become a loser.
+    const hasTurned = losers.length < Math.min(read.length, all.length) - 1;
+    return hasTurned ? [all[0] as WholeValue, ...losers] : losers;
+  }
+  return isSettled(present, key, value, vector) ? [] : undefined;
+}
+
+/**
+ * Whether later edits have seen all versions of `value` and resolved their conflict. A conflict also ends if a put, a delete or a removal takes
+ * only one of the rivals. What shows then may be a version that the client has not chosen.
+ */
+function isSettled(present: ShownKey, key: ShownKey, value: ShownValue, read: VersionVector): boolean {
+  const { vector, siblings } = key.record;
+  if (!descends(vector, read) || siblings.some(({ dot }) => !covers(read, dot)) || value.sources[0]?.notes?.foldedMs)
+    return false;
+  const isSeen = ({ dot }: CrdtEntry): boolean => covers(read, dot);
+  const isSeenValue = (one: CrdtEntry): boolean =>
+    one.kind === 'field' && isSeen(one) && !!one.value && !isObject(one.value);
+  const seen = [...byPath(changesIn(key.parts.table.pagesOfFields()))].flatMap((group) => [
+    ...group.filter(isSeenValue),
+    ...standingCounts(group),
+  ]);
+  const edits = changesIn(present.parts.table.pagesOfFields()).filter(
+    (one): one is FieldEntry => one.kind === 'field' && !isSeen(one),
+  );
+  // The stored value may be one of the rivals.
+  const [stored] = value.sources;
+  if (stored && !edits.every(({ over }) => over.some((dot) => sameDot(dot, stored.dot)))) return false;
+  return versionsIn(present, value).length === 1 && !hasWithin(seen, edits) && !hasWithin(edits, seen);
+}
+
+/** Whether one of `inner` is at or below the path of one of `outer`. Both are sorted by path. */
+function hasWithin(inner: readonly CrdtEntry[], outer: readonly CrdtEntry[]): boolean {
+  let at = 0;
+  return outer.some(({ path }) => {
+    while (at < inner.length && (inner[at] as CrdtEntry).path < path) at++;
+    return inner[at]?.path.startsWith(path);
+  });
+}
+
+function versionsIn(key: ShownKey, value: ShownValue): readonly WholeValue[] {
+  return key.values.filter(({ dot }) => sameDot(dot, value.dot)).flatMap(versionsOf);
+}
+
+/**
+ * The key without the increments that the client has not seen, and without new rivals of the changes that it has seen. Other unseen changes
+ * stay, because what they have replaced is no longer known. So does a rival that alone hides the field of a stored value, which may be blanked.
+ */
+function withoutUnseenRivals({ record, parts, showing }: ShownKey, context: Context): ShownKey {
+  const isSeen = ({ dot }: CrdtEntry): boolean => covers(context.vector, dot);
+  const unseen = [...byPath(changesIn(parts.table.pages))].flatMap((group) => {
+    const seen = group.filter((one): one is FieldEntry => one.kind === 'field' && isSeen(one));
+    const isHidden = (value: Dot): boolean =>
+      seen.some(({ over }) => over.some((dot) => sameDot(dot, value))) ||
+      !record.siblings.some(({ dot }) => sameDot(dot, value));
+    const isRival = (one: CrdtEntry): boolean => one.kind === 'field' && seen.length > 0 && one.over.every(isHidden);
+    return group.filter((one) => !isSeen(one) && (one.kind === 'count' || isRival(one)));
+  });
+  const seenParts = unseen.flatMap((count) => {
+    const seen = count.kind === 'count' && seenTotalOf(count, context);
+    return seen && seen.sequence >= count.start
+      ? { ...count, dot: { ...count.dot, sequence: seen.sequence }, total: seen.total }
+      : [];
+  });
+  return new ShownKey(withChanges(record, parts.table.with(new Set(unseen), seenParts)), showing);
+}

@@ -1,0 +1,133 @@
+// Puts and deletes of keys that have changes. Those of other keys are simpler: merge/update.ts.
+
+import { invariant } from '../../base/invariant.ts';
+import { BY_DOT, type Context, hasSeen, vectorBeyond, withinVector } from '../causality/context.ts';
+import { sameDot } from '../causality/dot.ts';
+import { EARLIEST_LIFE, NO_PATHS } from '../causality/notes.ts';
+import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import { byPath, type CrdtEntry, expiryOfEnd } from '../entries/crdt-entry.ts';
+import { changesIn } from '../entries/crdt-table.ts';
+import { earlyPathOf } from '../entries/early-marks.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
+import { withUnseenFields } from '../legacy/left-alone.ts';
+import { LIFETIME, plainOf } from '../legacy/sibling-kinds.ts';
+import { type NewValue, seenOf, type Writing } from '../merge/update.ts';
+import { KEY_PATH, type Path } from '../values/paths.ts';
+import type { ShownKey } from '../view/shown-key.ts';
+import { losersOf, wholeValuesOf } from '../view/whole-values.ts';
+import { Draft, storedFormOf, type WriteRules } from './draft.ts';
+import type { Folded } from './other-values.ts';
+import { countsBeyond, isTakenWhole, seenTotalOf, totalsAt } from './seen-counts.ts';
+
+/**
+ * Writes a value or a tombstone in place of the values and changes that `context` has seen, or of all if there is none. If `folded` is
+ * given, exactly those values stay.
+ */
+export function overwrite(
+  key: ShownKey,
+  context: Context | undefined,
+  value: NewValue,
+  writing: Writing,
+  rules: WriteRules,
+  folded?: readonly Folded[],
+): VersionedRecord {
+  const draft = new Draft(key, writing, rules);
+  // If other values stay, a vector beyond the record's would replace those that have yet to arrive.
+  const seen =
+    folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.showing.isLww);
+  // Where the last writer wins, a put cannot replace writes that its store lacks, and only hides them when they arrive. So a delete of
+  // that put must remove them too, or they would show again.
+  const readBefore = key.showing.isLww && !value.body ? value.notes?.seen : undefined;
+  const replaced = readBefore ? { ...seen, vector: join(seen.vector, readBefore) } : seen;
+  if (key.showing.isLww) hideLosers(draft, context, replaced);
+
+  const ofFields = changesIn(key.parts.table.pagesOfFields());
+  const all = [...draft.ofKey, ...ofFields];
+  // The client may have seen a write elsewhere that has replaced these marks with its own. A later merge would then drop both sets, and
+  // the increments would count twice.
+  if (!descends(key.record.vector, seen.vector)) draft.renewMarks(all);
+  if (readBefore) draft.drop(all.filter(({ dot }) => covers(readBefore, dot)));
+  replaceAt(draft, KEY_PATH, draft.ofKey, seen);
+  for (const group of byPath(ofFields)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
+  for (const [digest, store, total] of context && writing.life ? countsBeyond(key.record.vector, context) : [])
+    draft.mark(earlyPathOf(digest), store, total);
+
+  // Tombstones go even if the context has not seen them, as in `updateRecord`.
+  const kept =
+    folded?.map((one) => foldedSibling(draft, one, seen.vector)) ??
+    draft.siblings.filter(
+      (sibling) =>
+        !hasSeen(replaced, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
+    );
+  const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
+  const written =
+    context && !writing.life && key.values.some(({ object }) => object)
+      ? withUnseenFields(value, seen, key.parts.table, rules.compression)
+      : value;
+  draft.siblings = [{ dot: writing.dot, timeMs: draft.timeMs, ...written, expiresAtMs }, ...kept];
+  return draft.result(seen.vector);
+}
+
+function foldedSibling(
+  { rules, timeMs, writing }: Draft,
+  { sibling, shown, hasChanges }: Folded,
+  replaced: VersionVector,
+): Sibling {
+  invariant(sameDot(shown.dot, sibling.dot), 'rule 8 of merging: a value that a write keeps also keeps its dot');
+  invariant(
+    writing.life !== undefined && !rules.ledgerPolicy,
+    'rule 8 of merging: changes are folded only by a write with notes, and not where the last writer wins',
+  );
+  const { expiresAtMs } = shown;
+  if (!hasChanges && expiresAtMs === sibling.expiresAtMs) return sibling;
+  const {
+    life = EARLIEST_LIFE,
+    seen = EMPTY_VECTOR,
+    disputed = NO_PATHS,
+    wins = NO_PATHS,
+    foldedMs = 0,
+  } = sibling.notes ?? {};
+  const notes = { life, seen: join(seen, replaced), disputed, wins, foldedMs: Math.max(timeMs, foldedMs + 1) };
+  return { ...sibling, ...storedFormOf(shown, rules.compression), expiresAtMs, notes };
+}
+
+function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen: Context): void {
+  const isReplaced = (change: CrdtEntry): boolean =>
+    covers(seen.vector, change.dot) || (change.kind === 'count' && isTakenWhole(change, seen));
+  draft.drop(changes.filter(isReplaced));
+  if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
+  for (const [store, total] of totalsAt(path, seen) ?? []) {
+    // If the store lacks a count, that of a field gets an early mark. That of the key is no part of the object that `BY_DOT` names.
+    const needsCount = path === KEY_PATH ? seen.shownAs === BY_DOT : draft.writing.life !== undefined;
+    if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.mark(path, store, total);
+  }
+  for (const change of changes) {
+    const total = change.kind === 'count' && !isReplaced(change) ? seenTotalOf(change, seen) : undefined;
+    if (total) draft.mark(path, change.dot.store, total);
+  }
+}
+
+/** The ledger gets the replaced values that had lost, and the winner if the writer may have read another (see `hiddenBy`). */
+function hideLosers(draft: Draft, context: Context | undefined, seen: Context): void {
+  const { record, values, parts } = draft.key;
+  const [winner] = values;
+  if (!winner) return;
+  const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, vectorBeyond(context)));
+  if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return;
+  const hidden = isWinnerKnown ? losersOf(draft.key) : wholeValuesOf(draft.key);
+  draft.hide(hidden.filter(({ dot }) => hasSeen(seen, dot)));
+}
+
+/** When the key would have ended without the delete. Increments that the delete has not seen end then too. */
+function formerExpiryOf({ parts, values }: ShownKey): number | null {
+  const [winner] = values;
+  if (winner) return winner.expiresAtMs ?? (winner.sources.length === 0 ? impliedExpiryIn(parts.changes) : null);
+  return parts.ends.length > 0 ? expiryOfEnd(Math.max(...parts.ends)) : null;
+}
+
+/** A touch of a deleted key leaves its end for the edits that outlive the delete (`touch-deleted.ts`). A further delete must hand it on. */
+function impliedExpiryIn(changes: readonly CrdtEntry[]): number | null {
+  const lifetimes = changes.filter((change) => change.kind === 'lifetime');
+  const ends = lifetimes.flatMap(({ endMs }) => expiryOfEnd(endMs) ?? []);
+  return ends.length > 0 && lifetimes.every(({ isImplied }) => isImplied) ? Math.max(...ends) : null;
+}

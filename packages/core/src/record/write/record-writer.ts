@@ -1,0 +1,248 @@
+import type { Sequence } from '../../base/ids.ts';
+import { invariant } from '../../base/invariant.ts';
+import { BY_DOT, type Context, NOTHING_SEEN, type SeenLife, vectorBeyond } from '../causality/context.ts';
+import type { Dot } from '../causality/dot.ts';
+import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import { EARLIEST_LIFE, type Life, lifeOf, NO_PATHS, type Notes } from '../causality/notes.ts';
+import type { VersionVector } from '../causality/version-vector.ts';
+import { covers, descends, join, meet } from '../causality/version-vector.ts';
+import type { Edit } from '../edits/edit.ts';
+import type { EditRefusal } from '../edits/edit-refusals.ts';
+import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
+import { EMPTY_RECORD, hasNotes, type VersionedRecord } from '../entries/record.ts';
+import { isOvertakenAt, type NewValue, updateRecord, type Writing } from '../merge/update.ts';
+import { isPlainRecord } from '../view/key-parts.ts';
+import { type Showing, ShownKey } from '../view/shown-key.ts';
+import { isShown } from '../view/whole-values.ts';
+import { storedFormOf, type WriteRules } from './draft.ts';
+import { type EditedRecord, editRecord } from './edit-record.ts';
+import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } from './other-values.ts';
+import { overwrite } from './overwrite.ts';
+import { hasSeenUnknownPart, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
+import { touchDeleted } from './touch-deleted.ts';
+import { hasUnseenFieldOf, hasUnseenWrite } from './unseen-writes.ts';
+import { disputedBy, lifeAfter, lifeWith, seenBy, winsBefore } from './write-notes.ts';
+
+export interface WriteSetting extends WriteRules {
+  /** The dot of the first step. Each further step takes the next sequence. */
+  readonly firstDot: Dot;
+  readonly wallMs: number;
+  /** What the writer's session had seen. */
+  readonly session: VersionVector;
+  /** Whether all nodes can read notes. Until then, records without them are written as release 0.4.0 would. */
+  readonly mayWriteNotes: boolean;
+}
+
+/**
+ * Why a put or delete was refused: another has come between the client's read and this write, or the store cannot tell which increments
+ * the client has seen.
+ */
+export type OverwriteRefusal = 'overtaken' | 'unknown-counts';
+
+/**
+ * Makes the next record of a key in an eventual namespace, for one write of a client. That write may have several steps, each with a dot of
+ * its own. The store keeps only the last record, so the steps take effect together.
+ */
+export class RecordWriter {
+  #record: VersionedRecord | undefined;
+  #key: ShownKey | undefined;
+  #steps = 0;
+  #writesNotes: boolean;
+  readonly #setting: WriteSetting;
+  readonly #showing: Showing;
+
+  constructor(current: VersionedRecord | undefined, setting: WriteSetting) {
+    this.#record = current;
+    this.#setting = setting;
+    // Notes prove that the upgrade is finished, even if this node has not heard so yet. A write without them would join an earlier life.
+    this.#writesNotes = setting.mayWriteNotes || (current !== undefined && hasNotes(current));
+    this.#showing = {
+      nowMs: setting.wallMs,
+      isLww: setting.ledgerPolicy !== undefined,
+      decompress: setting.compression.decompress,
+    };
+  }
+
+  get record(): VersionedRecord | undefined {
+    return this.#record;
+  }
+
+  /** How many dots the write has used. */
+  get steps(): number {
+    return this.#steps;
+  }
+
+  /** Whether the key shows a value. */
+  get hasValue(): boolean {
+    const record = this.#record;
+    return !record || isPlainRecord(record) ? isShown(record, this.#showing) : this.#shown.values.length > 0;
+  }
+
+  /**
+   * Writes a value, or a tombstone if its body is `null`, in place of what the client has seen. If the store cannot tell what that is, a
+   * value is kept as a conflict, and a delete is refused. With `refusesOverlap`, the client would rather read again than make a conflict.
+   */
+  overwrite(sent: Context | undefined, value: NewValue, refusesOverlap = false): OverwriteRefusal | undefined {
+    const record = this.#record ?? EMPTY_RECORD;
+    const { firstDot, wallMs } = this.#setting;
+    const context = sent && withoutHiddenTotals(sent, record.vector);
+    if (context && refusesOverlap) {
+      if (isOvertakenAt(firstDot.store, record, context, wallMs) || this.#isNewKeyAfter(context)) return 'overtaken';
+      if (this.#isShortenedAfter(context, value)) return 'overtaken';
+      if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
+    }
+    // Such a context proves that the upgrade is finished too.
+    this.#writesNotes ||=
+      context?.life !== undefined ||
+      context?.shownAs === BY_DOT ||
+      (context?.shownAs !== undefined && hasTotals(context));
+    const table = context && record.changes && this.#shown.parts.table;
+    const isUnknown = table && (hasSeenUnknownPart(table, context) || mayHaveSeenCounts(table, record.vector, context));
+    if (isUnknown && (refusesOverlap || !value.body)) return 'unknown-counts';
+    if (!context || (!isUnknown && context.shownAs === undefined)) {
+      this.#replace(context, value, this.#notesOf(context, value, context?.life));
+      return undefined;
+    }
+
+    const mayFold = this.#writesNotes && canFold(this.#shown);
+    const others =
+      context.shownAs === BY_DOT && mayFold && !isUnknown
+        ? othersByDot(this.#shown, context, value.body !== null)
+        : othersByDigest(this.#shown, context.shownAs, mayFold);
+    if (others.isInDoubt && (refusesOverlap || !value.body)) return 'overtaken';
+    if (refusesOverlap && !others.isFound && !others.context) return 'overtaken';
+    // Otherwise all that this store has is replaced, and the counts that the client has seen elsewhere still need their marks.
+    const { vector, totals, fieldTotals, shownAs } = context;
+    const isByDigest = shownAs !== undefined && shownAs !== BY_DOT;
+    const all = (isUnknown ? this.#writesNotes : isByDigest && hasTotals(context)) && {
+      vector: join(record.vector, vector),
+      totals: isByDigest ? totals : undefined,
+      fieldTotals,
+    };
+    if (value.body || others.isFound)
+      this.#writeBeside(all ? { ...others, context: all } : others, value, context.life);
+    return undefined;
+  }
+
+  /** Whether a write has come in since the client's read that the client does not want to pass (`RefusedOverlap`). */
+  isOvertaken(context: Context, by: 'region' | 'all'): boolean {
+    const [record, { firstDot, wallMs }] = [this.#record, this.#setting];
+    const sawNothing = context.vector.size === 0 && !context.own && context.shownAs === undefined;
+    // What has come and gone since a read that found nothing is of no account.
+    if (!record || (!this.hasValue && (sawNothing || record.siblings.length === 0))) return false;
+    if (by === 'all' && (sawNothing || hasUnseenWrite(record, context))) return true;
+    const { store } = firstDot;
+    return (
+      isOvertakenAt(store, record, context, wallMs) ||
+      hasUnseenFieldOf(store, record, context) ||
+      this.#isNewKeyAfter(context)
+    );
+  }
+
+  edit(edit: Edit): EditedRecord | EditRefusal {
+    const life = this.#writesNotes ? this.#lifeOf(true) : undefined;
+    const edited = editRecord(this.#shown, edit, this.#nextWriting(life), this.#setting);
+    if (typeof edited === 'string') return edited;
+    this.#advance(edited.record);
+    return edited;
+  }
+
+  /** Handles an edit that needs a value and has found none. Only a touch may write something then: see `touch-deleted.ts`. */
+  touchDeleted(edit: Edit): EditedRecord | undefined {
+    if (!this.#record || !this.#writesNotes) return undefined;
+    const edited = touchDeleted(this.#shown, edit, this.#nextWriting(this.#lifeOf(false)), this.#setting);
+    if (edited) this.#advance(edited.record);
+    return edited;
+  }
+
+  get #shown(): ShownKey {
+    this.#key ??= new ShownKey(this.#record ?? EMPTY_RECORD, this.#showing);
+    return this.#key;
+  }
+
+  /** Whether the key that the client read has expired, and was created again. Its old content would mix with the changes of the new key. */
+  #isNewKeyAfter({ life }: Context): boolean {
+    const hasExpired = life !== undefined && life.endMs > 0 && life.endMs <= this.#setting.wallMs;
+    return hasExpired && this.hasValue && this.#lifeOf(false).firstMs > life.firstMs;
+  }
+
+  /** Whether this store has given the key an earlier end than that of `value` since the client read it. The later end would win. */
+  #isShortenedAfter({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
+    const isUnseen = ({ dot }: CrdtEntry): boolean =>
+      dot.store === this.#setting.firstDot.store && !covers(vector, dot);
+    const isShorter = (change: CrdtEntry): boolean =>
+      change.kind === 'lifetime' && !change.isImplied && change.endMs < endOfExpiry(expiresAtMs);
+    // The context of a single value does not say which lifetimes its client has seen.
+    if (!body || vector.size === 0) return false;
+    return this.#record?.changes?.ofKey.some((change) => isShorter(change) && isUnseen(change)) ?? false;
+  }
+
+  #replace(context: Context | undefined, given: NewValue, notes: Notes | undefined, folded?: readonly Folded[]): void {
+    const [record, writing, rules] = [this.#record, this.#nextWriting(notes?.life), this.#setting];
+    const { body, contentType, expiresAtMs, session } = given;
+    const value = { body, contentType, expiresAtMs, session, notes };
+    const mayLeaveMarks = context?.totals?.size || (notes && context?.fieldTotals);
+    if ((!record || isPlainRecord(record)) && !mayLeaveMarks && !folded)
+      this.#advance(updateRecord(record, context, value, writing.dot, writing.wallMs, rules.ledgerPolicy));
+    else this.#advance(overwrite(this.#shown, context, value, writing, rules, folded));
+  }
+
+  #writeBeside({ context, folded, rewritten }: OtherValues, value: NewValue, read: SeenLife | undefined): void {
+    const { compression, session } = this.#setting;
+    const notes = this.#notesOf(context, value, read);
+    // The other values lack what the client has read beyond this store, so that must still apply to them when it arrives.
+    const ofOthers = notes && { ...notes, seen: meet(notes.seen, this.#shown.record.vector) };
+    // The winner is written last, so that it is the latest.
+    const values: NewValue[] = rewritten
+      .toReversed()
+      .map((one) => ({ ...storedFormOf(one, compression), expiresAtMs: one.expiresAtMs, session }));
+    const [first = value, ...later] = value.body ? [...values, value] : values;
+    this.#replace(context, first, first === value ? notes : ofOthers, folded);
+    for (const one of later) this.#replace(NOTHING_SEEN, one, one === value ? notes : ofOthers);
+  }
+
+  #notesOf(context: Context | undefined, { body }: NewValue, read: SeenLife | undefined): Notes | undefined {
+    if (!this.#writesNotes) return undefined;
+    const record = this.#record ?? EMPTY_RECORD;
+    const life = this.#lifeOf(body !== null);
+    const isBehind = body && context && !descends(record.vector, vectorBeyond(context));
+    return {
+      life: isBehind ? lifeWith(life, this.#setting.wallMs, read) : life,
+      seen: seenBy(record, context, body !== null),
+      disputed: body && context && record.changes ? disputedBy(this.#shown, context) : NO_PATHS,
+      wins: body && context ? winsBefore(record, context, () => this.#shown) : NO_PATHS,
+      foldedMs: 0,
+    };
+  }
+
+  /** The life that the next step belongs to. One that `creates` the key begins a new life if the key is absent. */
+  #lifeOf(creates: boolean): Life {
+    const { siblings, changes } = this.#record ?? EMPTY_RECORD;
+    const [only] = siblings;
+    const life = changes || siblings.length > 1 ? this.#shown.life : only ? lifeOf(only) : EARLIEST_LIFE;
+    if (!creates || this.hasValue) return life;
+    const next = lifeAfter(life, this.#setting.wallMs);
+    invariant(
+      next.firstMs > life.lastMs || life.lastMs === EARLIEST_LIFE.lastMs || next.firstMs === TIME_MS_MAX,
+      'rule 9 of merging: a life begins after the one before it, whatever the clock says',
+    );
+    return next;
+  }
+
+  #nextWriting(life: Life | undefined): Writing {
+    const { firstDot, wallMs, session } = this.#setting;
+    const dot =
+      this.#steps === 0 ? firstDot : { store: firstDot.store, sequence: (firstDot.sequence + this.#steps) as Sequence };
+    return { dot, wallMs, session, life };
+  }
+
+  #advance(record: VersionedRecord): void {
+    this.#record = record;
+    this.#key = undefined;
+    this.#steps += 1;
+  }
+}
+
+function hasTotals({ totals, fieldTotals }: Context): boolean {
+  return Boolean(totals?.size || fieldTotals?.size);
+}

@@ -1,0 +1,77 @@
+// How much of each count a client has seen, by its context.
+
+import type { StoreId } from '../../base/ids.ts';
+import { type Context, OF_OTHER_VALUE } from '../causality/context.ts';
+import type { Total } from '../causality/totals.ts';
+import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
+import { standingCounts } from '../entries/counts.ts';
+import { byPath, type Count } from '../entries/crdt-entry.ts';
+import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import { ALL_FIELDS } from '../entries/early-marks.ts';
+import { digestOfText } from '../values/digests.ts';
+import { KEY_PATH, type Path } from '../values/paths.ts';
+import { nameOf } from '../view/key-parts.ts';
+
+export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
+  const ofField = (digest: number) => fieldTotals?.get(digest) ?? fieldTotals?.get(digest + OF_OTHER_VALUE);
+  return path === KEY_PATH ? totals : ofField(digestOfText(path));
+}
+
+/** How much of a count the client has seen, if its context says so, or the count remembers it. */
+export function seenTotalOf({ path, dot, earlier }: Count, context: Context): Total | undefined {
+  return (
+    totalsAt(path, context)?.get(dot.store) ??
+    earlier.findLast(({ sequence }) => covers(context.vector, { store: dot.store, sequence }))
+  );
+}
+
+/** A count is replaced as a whole if the context has its present total, or has seen its start and has no total for it. */
+export function isTakenWhole(count: Count, context: Context): boolean {
+  const total = seenTotalOf(count, context);
+  return total ? total.sequence >= count.dot.sequence : covers(context.vector, nameOf(count));
+}
+
+/** Whether the client has seen a part of a count in a field, and nothing says how much. */
+export function hasSeenUnknownPart(table: CrdtTable, context: Context): boolean {
+  const pages = table.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
+  const isUnknown = (count: Count): boolean =>
+    !covers(context.vector, count.dot) && covers(context.vector, nameOf(count)) && !seenTotalOf(count, context);
+  return changesIn(pages).some((change) => change.kind === 'count' && isUnknown(change));
+}
+
+/**
+ * Whether the client has read a single value that the store lacks, and that may include counts of this store's record. The put that made
+ * the value has replaced them where the client read, so the context says nothing about them.
+ */
+export function mayHaveSeenCounts(table: CrdtTable, held: VersionVector, { vector, own, totals }: Context): boolean {
+  if (!own || vector.size > 0 || totals?.size || covers(held, own)) return false;
+  const tallied = changesIn(table.pagesOfFields().filter(({ summary }) => summary.tallies > 0));
+  return [table.ofKey, ...byPath(tallied)].some((changes) => standingCounts(changes).length > 0);
+}
+
+/** The counts of fields that a client has seen beyond the vector `held`, each with the digest of its path. */
+export function* countsBeyond(
+  held: VersionVector,
+  { vector, fieldTotals }: Context,
+): Generator<readonly [number, StoreId, Total]> {
+  for (const [store, sequence] of fieldTotals?.size === 0 ? vector : [])
+    if (!covers(held, { store, sequence })) yield [ALL_FIELDS, store, { sequence, total: 0n }];
+  // A client that may not read the key gets 0 for every total.
+  for (const [digest, totals] of fieldTotals ?? [])
+    for (const [store, seen] of totals)
+      if (digest < OF_OTHER_VALUE && !covers(held, { store, sequence: seen.sequence }))
+        yield [seen.total === 0n ? ALL_FIELDS : digest, store, seen];
+}
+
+/**
+ * Leaves out the totals of fields that may have been hidden from the client. A store that has all writes of the context has marks with the
+ * true ones, and `countsBeyond` sees to those beyond `held`.
+ */
+export function withoutHiddenTotals(context: Context, held: VersionVector): Context {
+  const { vector, own, totals, fieldTotals, shownAs, version, inherited, life } = context;
+  if (!fieldTotals || descends(held, vector)) return context;
+  const isKept = ([store, { sequence, total }]: readonly [StoreId, Total]): boolean =>
+    total !== 0n || !covers(held, { store, sequence });
+  const kept = [...fieldTotals].map(([digest, ofField]) => [digest, new Map([...ofField].filter(isKept))] as const);
+  return { vector, own, totals, fieldTotals: new Map(kept), shownAs, version, inherited, life };
+}

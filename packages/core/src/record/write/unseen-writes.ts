@@ -1,0 +1,71 @@
+// Whether a record has writes that a client had not read. An update would then rather begin again.
+
+import type { StoreId } from '../../base/ids.ts';
+import { type Context, hasSeen, vectorBeyond } from '../causality/context.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
+import { descends } from '../causality/version-vector.ts';
+import type { CrdtEntry } from '../entries/crdt-entry.ts';
+import { changesIn } from '../entries/crdt-table.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
+
+/**
+ * Which writes since its read make a write fail:
+ * - `true`: the puts and deletes of its region;
+ * - `region`: also the fields that its region has set or removed;
+ * - `all`: any write that has reached the replica.
+ */
+export type RefusedOverlap = boolean | 'region' | 'all';
+
+/** Whether the record has anything that the client has not seen. */
+export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {
+  const { vector, own } = context;
+  if (vector.size > 0) return !descends(vectorBeyond(context), record.vector);
+  // The context of a single value does not say which others its client has read.
+  const isReplaced =
+    own !== undefined &&
+    descends(record.vector, vectorBeyond(context)) &&
+    !record.siblings.some(({ dot }) => sameDot(dot, own));
+  return isReplaced || unseenChanges(record, context).some(({ kind }) => kind === 'field');
+}
+
+/** Whether `store` has set or removed a field since the client's read. */
+export function hasUnseenFieldOf(store: StoreId, record: VersionedRecord, context: Context): boolean {
+  return unseenChanges(record, context).some(({ kind, dot }) => kind === 'field' && dot.store === store);
+}
+
+/**
+ * Makes a merge concurrent with the fields that other stores have set since its client's read, as if those had arrived a moment later. An
+ * edit by itself replaces all that its store has. Returns `undefined` if only a whole write can replace exactly what the client has read.
+ */
+export function besideUnseen(
+  before: VersionedRecord,
+  after: VersionedRecord,
+  context: Context,
+): VersionedRecord | undefined {
+  const isUnseenValue = ({ body, dot }: Sibling): boolean => body !== null && !hasSeen(context, dot);
+  if (after.siblings.some(isUnseenValue) || replacesUnseenCount(before, after, context)) return undefined;
+  const { changes } = after;
+  const dropped = unseenChanges(before, context).filter(
+    ({ kind, path, dot }) =>
+      kind === 'field' && !changes?.at(path).some((one) => one.kind === kind && sameDot(one.dot, dot)),
+  );
+  return changes && dropped.length > 0 ? { ...after, changes: changes.with(new Set(), dropped) } : after;
+}
+
+function replacesUnseenCount(before: VersionedRecord, after: VersionedRecord, context: Context): boolean {
+  const isKept = (entries: readonly CrdtEntry[], dot: Dot): boolean =>
+    entries.some((one) => one.kind === 'count' && sameDot(one.dot, dot)) &&
+    !entries.some((one) => one.kind === 'mark' && one.of === dot.store && one.upTo >= dot.sequence);
+  const isKeptIn = ({ changes }: VersionedRecord, { path, dot }: CrdtEntry): boolean =>
+    isKept(changes?.at(path) ?? [], dot);
+  return unseenChanges(before, context).some(
+    (one) => one.kind === 'count' && isKeptIn(before, one) && !isKeptIn(after, one),
+  );
+}
+
+function unseenChanges({ changes, vector }: VersionedRecord, context: Context): readonly CrdtEntry[] {
+  // A context that names its value by a digest has no vector.
+  const isUnknown = context.vector.size === 0 && context.shownAs !== undefined;
+  if (!changes || isUnknown || descends(context.vector, vector)) return [];
+  return changesIn(changes.pagesOfFields()).filter(({ dot }) => !hasSeen(context, dot));
+}

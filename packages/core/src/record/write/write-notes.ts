@@ -1,0 +1,114 @@
+// Works out the notes of a write (causality/notes.ts).
+
+import { type Context, hasSeen, type SeenLife, vectorBeyond } from '../causality/context.ts';
+import { sameDot } from '../causality/dot.ts';
+import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
+import { type Life, NO_PATHS } from '../causality/notes.ts';
+import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import { type CrdtEntry, type FieldEntry, NEVER } from '../entries/crdt-entry.ts';
+import { changesIn } from '../entries/crdt-table.ts';
+import type { VersionedRecord } from '../entries/record.ts';
+import { digestOfWin, firstUnseen, PUT_PARTY, type Rival } from '../objects/shown-object.ts';
+import { digestOfJson, digestOfText, UNKNOWN_DIGEST } from '../values/digests.ts';
+import { JsonBase } from '../values/object-base.ts';
+import type { Path } from '../values/paths.ts';
+import { storedAt } from '../values/stored-fields.ts';
+import type { ShownKey, ShownValue } from '../view/shown-key.ts';
+
+/** Each put hands its wins on to the next, at seven bytes each. The latest are the likeliest to meet another change. */
+const WINS_MAX = 8;
+/** A context without a life comes from a record without notes. */
+const ANY_LIFE: SeenLife = { firstMs: 0, endMs: NEVER };
+
+/** The life that follows `former`, whatever the clock says. */
+export function lifeAfter(former: Life, wallMs: number): Life {
+  const atMs = Math.min(Math.max(Math.floor(wallMs), former.lastMs > 0 ? former.lastMs + 1 : 0), TIME_MS_MAX);
+  return { firstMs: atMs, lastMs: atMs };
+}
+
+/** A put at a store that lacks what its client has read joins the life of that, unless it has ended. `life` is what the store would choose. */
+export function lifeWith(life: Life, wallMs: number, { firstMs, endMs }: SeenLife = ANY_LIFE): Life {
+  return endMs > wallMs && firstMs < life.firstMs ? { firstMs, lastMs: life.lastMs } : life;
+}
+
+/** `Notes.seen`. A client has also seen what the values that it has read had seen. The context of a single value does not say so. */
+export function seenBy(record: VersionedRecord, context: Context | undefined, isPut: boolean): VersionVector {
+  const read = context ?? record;
+  let seen = context?.inherited ?? EMPTY_VECTOR;
+  for (const { dot, notes } of record.siblings)
+    if (notes?.seen.size && hasSeen(read, dot)) seen = join(seen, notes.seen);
+  const hasHadChanges = record.changes || context?.totals || record.siblings.some(({ notes }) => notes?.seen.size);
+  // A store cannot tell whether the key has had changes if it lacks some of what the client has read, or a value is in the old format.
+  const cannotTell = context && (!descends(record.vector, read.vector) || record.siblings.some(({ notes }) => !notes));
+  const mayHaveHadChanges = hasHadChanges || (isPut && cannotTell);
+  return seen.size > 0 || mayHaveHadChanges ? join(seen, read.vector) : seen;
+}
+
+/** `Notes.disputed`. */
+export function disputedBy(key: ShownKey, context: Context): readonly number[] {
+  if (key.parts.stamps.every(({ dot }) => covers(context.vector, dot))) return NO_PATHS;
+  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
+  if (!object || !replaced) return NO_PATHS;
+  const unseen = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(
+    (change): change is FieldEntry => change.kind === 'field' && !covers(context.vector, change.dot),
+  );
+  const stored = storedAt(
+    object,
+    unseen.map(({ path }) => path),
+  );
+  const { seen = EMPTY_VECTOR, disputed = NO_PATHS } = replaced.notes ?? {};
+  const isDisputed = (change: FieldEntry): boolean => {
+    // If both the value and the change are in the format of 0.4.0, nothing says whether the client has read an earlier change.
+    if (!change.life && !replaced.notes) return false;
+    const first = firstUnseen(change, context.vector);
+    // The client has read the field again since the replaced value was written.
+    if (first !== firstUnseen(change, seen)) return false;
+    // The change came after that value, and not beside it.
+    if (change.over.some((dot) => sameDot(dot, replaced.dot)) && (first === change || !context.own)) return false;
+    return disputed.includes(digestOfText(change.path)) || first?.was !== digestOfJson(stored.get(change.path));
+  };
+  return [...new Set(unseen.filter(isDisputed).map(({ path }) => digestOfText(path)))];
+}
+
+/** `Notes.wins`: those of the replaced value, and the fields that it has won against changes that the client has seen. */
+export function winsBefore(
+  { vector, changes, siblings }: VersionedRecord,
+  context: Context,
+  shown: () => ShownKey,
+): readonly number[] {
+  const known = changes || siblings.some(({ notes }) => notes?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
+  // A client that sends the context of its previous put has not read again. If the wins of that put were unknown, so are these.
+  const { own, shownAs } = context;
+  const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
+  const isKnown = descends(vector, vectorBeyond(context)) && !previous?.notes?.wins.includes(UNKNOWN_DIGEST);
+  return isKnown ? known : [...known, UNKNOWN_DIGEST];
+}
+
+function knownWins(key: ShownKey, context: Context): readonly number[] {
+  const { object, sources: [replaced] = [] } = valueReadWith(key, context) ?? {};
+  const former = replaced?.notes?.wins.filter((win) => win !== UNKNOWN_DIGEST) ?? NO_PATHS;
+  if (object?.type !== 'json' || !replaced) return former;
+  const mayHaveLost = (one: CrdtEntry): boolean =>
+    one.kind === 'field' && covers(context.vector, one.dot) && !one.over.some((dot) => sameDot(dot, replaced.dot));
+  const rivals = changesIn(key.parts.table.pagesOfFields(object.root.path)).filter(mayHaveLost);
+  if (rivals.length === 0) return former;
+  const won: Path[] = [];
+  const shown = object.json((path, [winner]) => {
+    if (winner?.party === PUT_PARTY) won.push(path);
+    return winner as Rival;
+  });
+  const read = storedAt({ root: { path: object.root.path, base: new JsonBase(shown) } }, won);
+  const wins = rivals.flatMap(({ path, dot }) =>
+    read.has(path) ? digestOfWin(path, digestOfJson(read.get(path)), dot) : [],
+  );
+  return [...former, ...wins].slice(-WINS_MAX);
+}
+
+function valueReadWith(key: ShownKey, context: Context): ShownValue | undefined {
+  const { record, showing } = key;
+  const { values } = showing.isLww && record.siblings.length > 1 ? key.withLosers() : key;
+  return (
+    values.find(({ dot }) => context.own && sameDot(dot, context.own)) ??
+    values.find(({ dot }) => hasSeen(context, dot))
+  );
+}
