@@ -267,8 +267,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/core/src/consensus/codec/register-codec.ts',
-        find: 'deadFromMs === 0 && hasTraces(',
-        replacement: 'false && hasTraces(',
+        find: 'deadFromMs === 0 && hasTracesInRegister(',
+        replacement: 'false && hasTracesInRegister(',
       },
     ],
     foundBy: scenario('transaction-races', 'tombstoneWithTheOnlyNote'),
