@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openHttp } from '@meridian/server/http/http.testing';
 import { type OpenApi, type Schema as Released, resolve } from '../released/openapi.ts';
-import { OLDEST_PEER, releasedText } from '../released/releases.ts';
+import { OLDEST_SERVER, releasedText } from '../released/releases.ts';
 
 type Schema = Released & { readonly description?: string };
 
@@ -41,7 +41,7 @@ const HEAD = `/**
 /** The text of the client's types, from the description that a node has at /openapi.json. */
 export async function clientTypes(): Promise<string> {
   const today = (await (await openHttp()).call('GET', '/openapi.json')).json() as OpenApi;
-  const released = JSON.parse(releasedText(OLDEST_PEER, 'openapi.json')) as OpenApi;
+  const released = JSON.parse(releasedText(OLDEST_SERVER, 'openapi.json')) as OpenApi;
   const types = Object.entries(ANSWERS).map(([name, [operation, list]]) => {
     const schema = answerOf(today, operation, list) as Schema;
     const about = aboutOf(schema);

@@ -10,8 +10,11 @@ export const FIRST = 'a84666b';
 /** It offered all that earlier releases did, so only its folder says what was offered. */
 export const NEWEST = 'd1016794';
 
-/** Release 0.4.0, the oldest that today's nodes talk to. */
-export const OLDEST_PEER = 'b3470861';
+/** Release 0.5.0, the oldest that today's nodes talk to. */
+export const OLDEST_PEER = 'd1016794';
+
+/** Release 0.4.0, the oldest whose answers fit the types of today's client. */
+export const OLDEST_SERVER = 'b3470861';
 
 /** The releases whose nodes can be in one cluster with today's. */
 export const PEERS = RELEASES.slice(RELEASES.indexOf(OLDEST_PEER));

@@ -2,13 +2,10 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { MIXES, type Mix } from '../../chaos/mixes.ts';
 import { runMix } from '../../chaos/run-mix.ts';
 import { releasedProgram } from '../../released/program.ts';
-import { NEWEST, OLDEST_PEER, PEERS } from '../../released/releases.ts';
+import { PEERS } from '../../released/releases.ts';
 import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { PostgresServer } from '../../support/postgres.ts';
-import { itUpgradesFrom } from '../upgrade.testing.ts';
-
-itUpgradesFrom(PEERS.filter((release) => release !== NEWEST));
 
 it.each(PEERS)(
   'takes a cluster from %s to this version and back, node by node, while clients work',
@@ -28,10 +25,7 @@ it.each(PEERS)(
   },
 );
 
-describe.each([
-  [OLDEST_PEER, '0005_protocol_13'],
-  [NEWEST, '0006_protocol_14'],
-])('after an upgrade from %s is finished', (release, migration) => {
+describe.each(PEERS)('after an upgrade from %s is finished', (release) => {
   let executable: string;
   let server: PostgresServer;
   beforeAll(async () => {
@@ -43,7 +37,7 @@ describe.each([
     ['an embedded store', 'written by another version (format 7)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      `made by a newer version (${migration})`,
+      'made by a newer version (0006_protocol_14)',
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;

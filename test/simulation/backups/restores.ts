@@ -1,9 +1,9 @@
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { Wanted } from '@meridian/server/cli/restore/plan-restore';
 import type { WriteAnswer } from '@meridian/server/node/service/key-values';
 import type { WriteConditions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import { LASTING_IDS_SINCE } from '@meridian/server/node/strong/registers/conditions';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';
@@ -70,7 +70,7 @@ class RestoresRun {
     this.#cluster = new SimulatedCluster(layoutFor(seed), this.#time, this.#random.fork(), trace);
     this.#requests = new Requests(this.#cluster, trace);
     const { members } = this.#cluster;
-    if (seed % 4 === 0) for (const member of members) member.protocol = LASTING_IDS_SINCE - 1;
+    if (seed % 4 === 0) for (const member of members) member.protocol = PROTOCOL_VERSION_MIN;
     // The layout depends on `seed % 3`, so the way must not.
     this.#way = this.#random.pick(WAYS);
     const isAway = ({ region }: Member): boolean => region === 'eu-central';
@@ -208,9 +208,7 @@ class RestoresRun {
       const values = await inVirtualTime(cluster, this.#strongValues(name));
       let token = 0;
       for (let left = LATE_TOKENS; left > 0; left--) token = await inVirtualTime(cluster, this.#takeToken(name));
-      // Before the upgrade is finished, only a namespace that is restored whole knows the ids of the former one.
-      if (this.#way !== 'namespace' && cluster.members[0]!.protocol >= LASTING_IDS_SINCE)
-        await inVirtualTime(cluster, this.#recreate(name, settings));
+      if (this.#way !== 'namespace') await inVirtualTime(cluster, this.#recreate(name, settings));
       for (let times = 1 + this.#random.below(2); times > 0; times--)
         await restoreAt(this.#random.pick(cluster.members), cluster, this.#requests, this.#wanted(name));
       await inVirtualTime(cluster, this.#repeatOrders(name, token, values));

@@ -1,7 +1,7 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
 import { checkMessage, type Message } from '@meridian/core/protocol/messages';
-import { LANES_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Lane, Transport, TransportHandler } from '@meridian/server/ports/transport';
 import type { Trace } from '../cluster/trace.ts';
 import type { SeededRandom } from './seeded-random.ts';
@@ -187,7 +187,7 @@ export class SimulatedNetwork {
   #deliverLater(link: Link, from: NodeName, to: NodeName, message: Message): void {
     const { reordering, jitterMs } = this.weather;
     let atMs = this.wires.leavesAtMs(from, to, message) + this.delayMs(from, to) + this.#random.between(0, jitterMs);
-    const lane = link.version >= LANES_SINCE && this.inBulkLane.has(message) ? 'bulk' : 'urgent';
+    const lane = this.inBulkLane.has(message) ? 'bulk' : 'urgent';
     if (lane === 'bulk') atMs += this.bulkDelayMs;
     if (this.#random.chance(reordering)) atMs += this.#random.between(0, 20 * jitterMs);
     else atMs = Math.max(atMs, link.lastArrivalMs[lane]);
@@ -267,7 +267,7 @@ export class SimulatedTransport implements Transport {
     this.#network.cutOffOlder(this);
   }
 
-  /** No simulated node runs a release before 0.4.0, so there is nothing to find out. */
+  /** No simulated node runs a release before 0.5.0, so there is nothing to find out. */
   askVersions(): ReturnType<Transport['askVersions']> {
     return Promise.resolve(new Map());
   }

@@ -1,5 +1,4 @@
 import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
-import { LIVES_SINCE } from './protocol.ts';
 
 /**
  * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A segment's name
@@ -13,16 +12,11 @@ import { LIVES_SINCE } from './protocol.ts';
  */
 export const BACKUP_FORMAT = 3;
 
-export const FIRST_BACKUP_FORMAT = 1;
-
 /**
- * The format of the segments of a store. Formats differ only in what their rows may have: changes in place from 2 on, and notes from 3 on.
- * An earlier release would take such rows for damaged, and restore the rest. Each segment has its own format, so a backup that was begun
- * before an upgrade goes on after it.
+ * Formats differ only in what their rows may have: changes in place from 2 on, and notes from 3 on. Each segment has its own format, so a
+ * backup that was begun before an upgrade goes on after it.
  */
-export function backupFormatOf(store: { isRequired(protocol: number): boolean }): number {
-  return store.isRequired(LIVES_SINCE) ? BACKUP_FORMAT : 2;
-}
+export const FIRST_BACKUP_FORMAT = 1;
 
 /** The name of the object that identifies a folder or bucket as a place for backups. */
 export const BACKUP_MARKER = 'meridian-backup.json';

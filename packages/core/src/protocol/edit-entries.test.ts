@@ -1,28 +1,13 @@
 import { expect, it } from 'vitest';
 import type { Edit } from '../record/edits/edit.ts';
-import { sentEdit } from '../record/edits/edit-fields.ts';
-import { detailedEditEntries, detailedEditOf, editEntries, editOf } from './edit-entries.ts';
+import { detailedEditEntries, detailedEditOf } from './edit-entries.ts';
 import { sentDetails } from './extra-fields.ts';
 
 const OBJECT = Uint8Array.of(0x7b, 0x7d);
 
 it.each<Edit>([
   { kind: 'increment', by: '-1', needsWhole: true, min: 0, max: 2 ** 53 - 1, ttlMs: 60_000 },
-  { kind: 'increment', by: String(2 ** 53 - 1), needsWhole: true, ttlMs: null },
   { kind: 'touch', ttlMs: null },
-  { kind: 'touch', ttlMs: 1 },
-  { kind: 'merge', patch: OBJECT, create: false },
-])('arrives as it was sent in version 11: %o', (edit) => {
-  const sent = editEntries(edit);
-  expect(sentEdit.check(sent)).toBe(true);
-  expect(editOf(sent)).toEqual(edit);
-});
-
-it("gives a node of version 11 the namespace's default as the lifetime of an increment", () => {
-  expect(editOf(editEntries({ kind: 'increment', by: 1, defaultTtlMs: 5 }))).toMatchObject({ ttlMs: 5 });
-});
-
-it.each<Edit>([
   { kind: 'increment', by: `-${'9'.repeat(30)}.${'1'.repeat(17)}`, needsWhole: false, defaultTtlMs: 5 },
   { kind: 'increment-fields', steps: OBJECT, ttlMs: null, defaultTtlMs: 5, type: 'hash' },
   { kind: 'touch', ttlMs: 1, expiresAtMs: 1_001 },

@@ -4,19 +4,13 @@ import type { DetailedEdit, SentEdit } from '../record/edits/edit-fields.ts';
 const NO_BYTES = new Uint8Array(0);
 
 /** Encodes the short form of an edit. It has no default lifetime, so an increment gets that as its own. */
-export function editEntries(edit: Edit): SentEdit {
+function editEntries(edit: Edit): SentEdit {
   if (edit.kind === 'merge') return [edit.kind, '0', null, null, null, edit.patch];
   if (edit.kind === 'increment-fields') return [edit.kind, '0', null, null, null, edit.steps];
   if (edit.kind === 'touch') return [edit.kind, '0', null, null, edit.ttlMs, null];
   const { kind, by, min, max, ttlMs = edit.defaultTtlMs ?? null } = edit;
   const textOf = (bound: number | undefined): string | null => (bound === undefined ? null : String(bound));
   return [kind, String(by), textOf(min), textOf(max), ttlMs, null];
-}
-
-/** Decodes an edit that was sent in the short form alone. Its increments take only whole numbers. */
-export function editOf(sent: SentEdit): Edit {
-  const [kind, , , , ttlMs] = sent;
-  return detailedEditOf([sent, kind === 'merge' ? [] : [ttlMs], [], null, null, kind === 'increment']);
 }
 
 export function detailedEditEntries(edit: Edit): DetailedEdit {

@@ -55,11 +55,6 @@ export const EXTRA = {
   /** PING, if the cluster file names receivers of alerts: what the sender knows of alerts. The value has the shape `announcedAlerts`. */
   alerts: 15,
   /**
-   * REQUEST with a WRITE or CHANGE: an edit to apply to the existing value instead of writing the body. The value has the shape `sentEdit`.
-   * Sent only once all nodes know version 11. The result is an `editedWriteResult` or `editedChangeResult`.
-   */
-  edit: 16,
-  /**
    * REQUEST with a WRITE: the subtotals of a counter that the client had seen. The value has the shape `sentTotals`. The result is an
    * `editedWriteResult`.
    */
@@ -103,9 +98,9 @@ export const EXTRA = {
   after: 28,
   /** REQUEST with a WRITE: `Context.inherited`, in the shape `vector`. */
   inherited: 29,
-  /** REQUEST with a REGISTER: the values that the proposer holds, in the shape `knownValues`. Sent only once all nodes know version 13. */
+  /** REQUEST with a REGISTER: the values that the proposer holds, in the shape `knownValues`. */
   known: 30,
-  /** REPLICATION_BATCH: which rows are deltas, in the shape `deltaRows`. Sent only once all nodes know version 13. */
+  /** REPLICATION_BATCH: which rows are deltas, in the shape `deltaRows`. */
   deltas: 31,
   /** PING: the sender's links that are full or go through a third node, in the shape `announcedLinks`. */
   troubledLinks: 32,

@@ -16,7 +16,7 @@ import {
   whole,
 } from '../base/shape.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
-import { allCalls, type Call, READ_STEP } from './calls.ts';
+import { allCalls, type Call } from './calls.ts';
 import {
   extraFields,
   type RowEntries,
@@ -29,7 +29,7 @@ import {
   transactionName,
   vector,
 } from './message-fields.ts';
-import { LANES_SINCE, PROTOCOL_VERSION, REGIONS_SINCE, TRIALS_SINCE } from './protocol.ts';
+import { PROTOCOL_VERSION, TRIALS_SINCE } from './protocol.ts';
 
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. The comments list the other fields
@@ -103,9 +103,7 @@ const ping = tuple(only(PING), whole, storeId, sequence, flag, vector, whole, fl
 const pong = tuple(only(PONG), whole);
 
 /** A remote call. Fields: an id that the answer repeats, the client's request id for the logs, the time left in ms, and the call. */
-const requestOf = (calls: readonly (typeof allCalls)[number][]) =>
-  tuple(only(REQUEST), whole, requestId, whole, oneOfOrLater(calls) as Shape<Call>);
-const request = requestOf(allCalls);
+const request = tuple(only(REQUEST), whole, requestId, whole, oneOfOrLater(allCalls) as Shape<Call>);
 /** The error in the answer to a failed call. Fields: the error code (errors.ts), the detail, and the figures as JSON. */
 const failure = tuple(text(64), text(1000), text(4000));
 export type Failure = ValueOf<typeof failure>;
@@ -193,8 +191,7 @@ const messages = [
 
 /** The shape of the messages of a version of the protocol. */
 export function messageIn(version: number): Shape<readonly [number, ...unknown[]]> {
-  const known = version < TRIALS_SINCE ? messages.slice(0, version < LANES_SINCE ? FRAGMENT : ECHO) : messages;
-  const kinds = version < REGIONS_SINCE ? known.with(REQUEST, requestOf(allCalls.slice(0, READ_STEP))) : known;
+  const kinds = version < TRIALS_SINCE ? messages.slice(0, ECHO) : messages;
   return oneOfOrLater(kinds.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)));
 }
 

@@ -1,7 +1,6 @@
-import { sentEdit } from '../record/edits/edit-fields.ts';
 import { DELETE, editsOf, type Mutation, type UpdateSteps, valueIn } from '../record/mutation.ts';
 import { checkCompressed } from '../record/values/compressed-value.ts';
-import { detailedEditEntries, detailedEditOf, editOf } from './edit-entries.ts';
+import { detailedEditEntries, detailedEditOf } from './edit-entries.ts';
 import { EXTRA, type Extras, type ExtraTag, extraOf, sentDetails } from './extra-fields.ts';
 import type { Request } from './messages.ts';
 
@@ -44,9 +43,7 @@ export function mutationOf(
   checkCompressed({ body, contentType });
   const [expiresAtMs, sent, hadValue, isEdit] = extraOf(request, EXTRA.details, sentDetails) ?? [null, [], null, false];
   const edits = sent.map(detailedEditOf);
-  // A node of release 0.4.0 sends this short form until it has heard that its features are on.
-  const short = extraOf(request, EXTRA.edit, sentEdit);
-  const edit = isEdit ? edits.shift() : short && editOf(short);
+  const edit = isEdit ? edits.shift() : undefined;
   const update = hadValue === null ? undefined : { hadValue, edits };
   if (edit) return { mutation: { kind: 'edit', edit }, update };
   if (body === null) return { mutation: DELETE, update };

@@ -2,36 +2,19 @@
  * Version of the protocol between nodes. Two nodes use the newest version that both support. `messages.test.ts` hashes the shapes
  * of all messages, and fails when they change without a new version.
  *
- * 12. Release 0.4.0. Messages can end with extra fields, and receivers skip messages of unknown kinds.
- * 13. Values and changes note the life of the key that they belong to, and a value keeps the context of its write. Bulk data has a
- *     lane of its own, large rows travel as deltas, and a third node can carry a connection. A replica can promise and accept in one step.
+ * 13. Release 0.5.0. Messages can end with extra fields, and receivers skip messages of unknown kinds.
  * 14. Release 0.6.0. Stores that require it refuse 0.5.0, whose use of LevelDB can lose writes.
  */
 export const PROTOCOL_VERSION = 14;
 
-/** The oldest version that nodes speak: that of release 0.4.0. Its features are always on. */
-export const PROTOCOL_VERSION_MIN = 12;
-
-/** The first version whose nodes can read records that note the lives of a key, and the contexts of their values. */
-export const LIVES_SINCE = 13;
+/** The oldest version that nodes speak: that of release 0.5.0. Its features are always on. */
+export const PROTOCOL_VERSION_MIN = 13;
 
 /** Reads list `overruled`. Clients may send an answer back to any node, and an older one refuses a member that it does not know. */
 export const OVERRULED_SINCE = 14;
 
-/** The first version with a bulk lane and with relays. They concern only a connection, so two nodes use them as soon as both can. */
-export const LANES_SINCE = 13;
-
-/** The first version whose nodes can read rows and values that are sent as deltas. */
-export const DELTAS_SINCE = 13;
-
 /** The first version whose followers keep the last records of a stream as bases, and fetch records as deltas on their own. */
 export const STREAM_BASES_SINCE = 14;
-
-/** The first version whose replicas take offers, and whose nodes give turns on single keys. */
-export const OFFERS_SINCE = 13;
-
-/** The first version whose nodes know zones, `partitionBy` and short session tokens, and take steps on several keys from each other. */
-export const REGIONS_SINCE = 13;
 
 /** The first version whose nodes test the ways between them with echoes. Two nodes do so as soon as both can. */
 export const TRIALS_SINCE = 14;

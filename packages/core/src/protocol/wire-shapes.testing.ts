@@ -5,7 +5,6 @@ import {
   backupResult,
   changeResult,
   consultResult,
-  counted,
   digestsResult,
   editedChangeResult,
   editedWriteResult,
@@ -17,7 +16,6 @@ import {
   leaseResult,
   listedResult,
   mergeResult,
-  ofCounter,
   readManyResult,
   readResult,
   readStepResult,
@@ -26,7 +24,6 @@ import {
   resolveResult,
   scanResult,
   sentFieldContext,
-  sentLife,
   sentTotals,
   shortRegisterResult,
   statusResult,
@@ -39,7 +36,7 @@ import {
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
 import { messageIn } from './messages.ts';
-import { LIVES_SINCE, REGIONS_SINCE, REPORTED_PROMISES_SINCE } from './protocol.ts';
+import { REPORTED_PROMISES_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version: number): string {
@@ -77,10 +74,10 @@ export function wireShapes(version: number): string {
     inspectResult,
     resolveResult,
     subscribersResult,
-    ...(version < REGIONS_SINCE ? [] : [shortRegisterResult, readStepResult, writeStepResult]),
+    shortRegisterResult,
+    readStepResult,
+    writeStepResult,
   ]
-    .map(({ name }) =>
-      version < LIVES_SINCE ? name.replace(`${counted.name} + ${sentLife.name}`, ofCounter.name) : name,
-    )
+    .map(({ name }) => name)
     .join('\n');
 }

@@ -67,7 +67,7 @@ export interface Transport {
   stop(): Promise<void>;
   /**
    * Returns `false` if the peer is not connected, or `bytesBufferedMax` bytes wait for it already. The message is dropped then.
-   * `true` does not promise that it arrives. The default lane is `urgent`, and a connection to a node of release 0.4.0 has no other.
+   * `true` does not promise that it arrives. The default lane is `urgent`.
    */
   send(to: NodeName, message: Message, lane?: Lane): boolean;
   isUp(node: NodeName): boolean;

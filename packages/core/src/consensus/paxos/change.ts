@@ -53,7 +53,7 @@ export interface ChangeRequest {
   /** Identifies retries: a hash of the client's idempotency key, followed by a hash of the request. `null` without an idempotency key. */
   readonly idempotencyId: string | null;
   /**
-   * Other ids under which the same request may be stored. Before `LASTING_IDS_SINCE`, an id depends on the cluster's secret and on the id
+   * Other ids under which the same request may be stored. Up to release 0.4.0, an id depended on the cluster's secret and on the id
    * of the namespace, and both can change.
    */
   readonly otherIds?: readonly string[] | undefined;

@@ -87,7 +87,6 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
       session: EMPTY_VECTOR,
       ledgerPolicy,
       compression: NO_COMPRESSION,
-      mayWriteNotes: true,
     });
   };
   const merge = (from: number, to: number): void => {

@@ -44,7 +44,7 @@ export function incrementRecord(
   current: VersionedRecord | undefined,
   by: Amount,
   expiresAtMs: number | null,
-  { dot, wallMs, session }: Writing,
+  { dot, wallMs, session }: Omit<Writing, 'life'>,
 ): VersionedRecord {
   const before = current ?? EMPTY_RECORD;
   const own = heldValues(before).find(({ subtotal, sibling }) => subtotal && sibling.dot.store === dot.store);
@@ -72,7 +72,7 @@ export function incrementRecord(
 export function touchRecord(
   before: VersionedRecord,
   expiresAtMs: number | null,
-  { dot, wallMs, session }: Writing,
+  { dot, wallMs, session }: Omit<Writing, 'life'>,
 ): VersionedRecord {
   const live = heldValues(before).filter(({ sibling }) => isLive(sibling, wallMs));
   return written(before, ({ contentType }) => contentType !== LIFETIME, [], {
@@ -95,7 +95,7 @@ export function overwriteCounter(
   before: VersionedRecord,
   context: Context | undefined,
   newValue: NewValue,
-  { dot: newDot, wallMs }: Writing,
+  { dot: newDot, wallMs }: Omit<Writing, 'life'>,
   ledgerPolicy: LedgerPolicy | undefined,
 ): VersionedRecord {
   const seen = seenOf(before, context, ledgerPolicy !== undefined);

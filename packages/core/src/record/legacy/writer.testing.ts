@@ -14,12 +14,12 @@ export class ReleasedWriter {
   record: VersionedRecord | undefined;
   readonly steps = 1;
   readonly #setting: WriteSetting;
-  readonly #writing: Writing;
+  readonly #writing: Omit<Writing, 'life'>;
 
   constructor(current: VersionedRecord | undefined, setting: WriteSetting) {
     this.record = current;
     this.#setting = setting;
-    this.#writing = { dot: setting.firstDot, wallMs: setting.wallMs, session: setting.session, life: undefined };
+    this.#writing = { dot: setting.firstDot, wallMs: setting.wallMs, session: setting.session };
   }
 
   overwrite(context: Context | undefined, value: NewValue): undefined {

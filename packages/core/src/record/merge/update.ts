@@ -21,8 +21,8 @@ export interface Writing {
   readonly dot: Dot;
   readonly wallMs: number;
   readonly session: VersionVector;
-  /** The life of the key that it belongs to. Without one, it is written as release 0.4.0 would. */
-  readonly life?: Life | undefined;
+  /** The life of the key that it belongs to. */
+  readonly life: Life;
 }
 
 export interface NewValue {

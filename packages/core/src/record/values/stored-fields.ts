@@ -33,7 +33,7 @@ export function blanked(object: Rooted, fields: ReadonlyMap<Path, Uint8Array>): 
 }
 
 /** The stored value with some of its fields replaced, or removed by `undefined`. It must have all of them. */
-export function withStored({ root }: Rooted, fields: ReadonlyMap<Path, Uint8Array | undefined>): Uint8Array {
+function withStored({ root }: Rooted, fields: ReadonlyMap<Path, Uint8Array | undefined>): Uint8Array {
   const rewritten = (base: ObjectBase, parent: Path, paths: readonly Path[]): Uint8Array => {
     const members = membersAlong(base, parent, paths).map(
       ({ name, path, held, deeper }) =>

@@ -87,31 +87,20 @@ function inheritedIn(record: VersionedRecord, vector = record.vector): Context['
 }
 
 /** The context of a client that was shown one of several values. A write with it replaces that value and keeps the others. */
-export function contextOfValue(
-  record: VersionedRecord,
-  value: WholeValue,
-  decompress: Decompress,
-  mayWriteNotes = false,
-): Context {
-  const [context, life] = [contextNaming(record, value, decompress, mayWriteNotes), lifeIn(record)];
+export function contextOfValue(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
+  const [context, life] = [contextNaming(record, value, decompress), lifeIn(record)];
   return life ? { ...context, life } : context;
 }
 
-function contextNaming(
-  record: VersionedRecord,
-  value: WholeValue,
-  decompress: Decompress,
-  mayWriteNotes: boolean,
-): Context {
+function contextNaming(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
   if (isPlainRecord(record)) return { ...contextOfOne(value), inherited: inheritedIn(record, EMPTY_VECTOR) };
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
   if (stamp) {
     const own = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot))?.dot;
     const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp.type);
-    // Release 0.4.0 knows only digests, and its rules are the only ones for the forms of 0.3.0.
-    const isKnownToAll = (mayWriteNotes || hasNotes(record)) && record.siblings.every(isPlain);
-    if (!isKnownToAll) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
+    // A value in a form of release 0.3.0 can be named only by its digest.
+    if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
     const { body, contentType } = decompressed(value, decompress);
     const [totals, root] = [totalsIn(record), rootOf(collectionOf(contentType) ?? 'json')];
     const fieldTotals = record.changes && isObject(body) ? fieldTotalsIn(record.changes, true, root) : undefined;

@@ -5,7 +5,6 @@ import { EMPTY_VECTOR } from '../causality/version-vector.ts';
 import type { FieldStep } from '../edits/field-plan.ts';
 import { type CrdtEntry, type FieldEntry, NEVER } from '../entries/crdt-entry.ts';
 import { changesIn, totalOf } from '../entries/crdt-table.ts';
-import { releasedPastOf } from '../legacy/left-alone.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
 import type { ShownObject } from '../objects/shown-object.ts';
 import { plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
@@ -90,10 +89,6 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
         ? [...key.parts.table.below(path)].filter((one) => !draft.isDropped(one) && !stays(one))
         : [];
     draft.drop(below);
-    const found = digestOfJson(object.jsonOf(step.before));
-    const { was, earlier } = life
-      ? { was: found, earlier: earlierOf(here, below, earlierMax) }
-      : releasedPastOf(found, step.value, here, earlierMax);
     const isSpare = !step.value && !stored.some((fields) => fields.has(path));
     const change: FieldEntry = {
       kind: 'field',
@@ -103,8 +98,8 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
       life,
       value: step.value,
       place,
-      was: keeping.length > 0 ? NO_DIGEST : was,
-      earlier,
+      was: keeping.length > 0 ? NO_DIGEST : digestOfJson(object.jsonOf(step.before)),
+      earlier: earlierOf(here, below, earlierMax),
       over:
         keeping.length > 0
           ? over.filter((dot) => wasReplaced(dot, here) || !keeping.some((other) => sameDot(other.dot, dot)))

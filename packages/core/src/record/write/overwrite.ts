@@ -9,7 +9,6 @@ import { byPath, type CrdtEntry, expiryOfEnd } from '../entries/crdt-entry.ts';
 import { changesIn } from '../entries/crdt-table.ts';
 import { earlyPathOf } from '../entries/early-marks.ts';
 import type { Sibling, VersionedRecord } from '../entries/record.ts';
-import { withUnseenFields } from '../legacy/left-alone.ts';
 import { LIFETIME, plainOf } from '../legacy/sibling-kinds.ts';
 import { type NewValue, seenOf, type Writing } from '../merge/update.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
@@ -49,7 +48,7 @@ export function overwrite(
   if (readBefore) draft.drop(all.filter(({ dot }) => covers(readBefore, dot)));
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
   for (const group of byPath(ofFields)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
-  for (const [digest, store, total] of context && writing.life ? countsBeyond(key.record.vector, context) : [])
+  for (const [digest, store, total] of context ? countsBeyond(key.record.vector, context) : [])
     draft.mark(earlyPathOf(digest), store, total);
 
   // Tombstones go even if the context has not seen them, as in `updateRecord`.
@@ -60,24 +59,17 @@ export function overwrite(
         !hasSeen(replaced, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
     );
   const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
-  const written =
-    context && !writing.life && key.values.some(({ object }) => object)
-      ? withUnseenFields(value, seen, key.parts.table, rules.compression)
-      : value;
-  draft.siblings = [{ dot: writing.dot, timeMs: draft.timeMs, ...written, expiresAtMs }, ...kept];
+  draft.siblings = [{ dot: writing.dot, timeMs: draft.timeMs, ...value, expiresAtMs }, ...kept];
   return draft.result(seen.vector);
 }
 
 function foldedSibling(
-  { rules, timeMs, writing }: Draft,
+  { rules, timeMs }: Draft,
   { sibling, shown, hasChanges }: Folded,
   replaced: VersionVector,
 ): Sibling {
   invariant(sameDot(shown.dot, sibling.dot), 'rule 8 of merging: a value that a write keeps also keeps its dot');
-  invariant(
-    writing.life !== undefined && !rules.ledgerPolicy,
-    'rule 8 of merging: changes are folded only by a write with notes, and not where the last writer wins',
-  );
+  invariant(!rules.ledgerPolicy, 'rule 8 of merging: changes are not folded where the last writer wins');
   const { expiresAtMs } = shown;
   if (!hasChanges && expiresAtMs === sibling.expiresAtMs) return sibling;
   const {
@@ -98,7 +90,7 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of totalsAt(path, seen) ?? []) {
     // If the store lacks a count, that of a field gets an early mark. That of the key is no part of the object that `BY_DOT` names.
-    const needsCount = path === KEY_PATH ? seen.shownAs === BY_DOT : draft.writing.life !== undefined;
+    const needsCount = path !== KEY_PATH || seen.shownAs === BY_DOT;
     if (!needsCount || covers(draft.key.record.vector, { store, ...total })) draft.mark(path, store, total);
   }
   for (const change of changes) {

@@ -9,7 +9,7 @@ import { covers, descends, join, meet } from '../causality/version-vector.ts';
 import type { Edit } from '../edits/edit.ts';
 import type { EditRefusal } from '../edits/edit-refusals.ts';
 import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
-import { EMPTY_RECORD, hasNotes, type VersionedRecord } from '../entries/record.ts';
+import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { isOvertakenAt, type NewValue, updateRecord, type Writing } from '../merge/update.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { type Showing, ShownKey } from '../view/shown-key.ts';
@@ -29,8 +29,6 @@ export interface WriteSetting extends WriteRules {
   readonly wallMs: number;
   /** What the writer's session had seen. */
   readonly session: VersionVector;
-  /** Whether all nodes can read notes. Until then, records without them are written as release 0.4.0 would. */
-  readonly mayWriteNotes: boolean;
 }
 
 /**
@@ -47,15 +45,12 @@ export class RecordWriter {
   #record: VersionedRecord | undefined;
   #key: ShownKey | undefined;
   #steps = 0;
-  #writesNotes: boolean;
   readonly #setting: WriteSetting;
   readonly #showing: Showing;
 
   constructor(current: VersionedRecord | undefined, setting: WriteSetting) {
     this.#record = current;
     this.#setting = setting;
-    // Notes prove that the upgrade is finished, even if this node has not heard so yet. A write without them would join an earlier life.
-    this.#writesNotes = setting.mayWriteNotes || (current !== undefined && hasNotes(current));
     this.#showing = {
       nowMs: setting.wallMs,
       isLww: setting.ledgerPolicy !== undefined,
@@ -91,11 +86,6 @@ export class RecordWriter {
       if (this.#isShortenedAfter(context, value)) return 'overtaken';
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
     }
-    // Such a context proves that the upgrade is finished too.
-    this.#writesNotes ||=
-      context?.life !== undefined ||
-      context?.shownAs === BY_DOT ||
-      (context?.shownAs !== undefined && hasTotals(context));
     const table = context && record.changes && this.#shown.parts.table;
     const isUnknown = table && (hasSeenUnknownPart(table, context) || mayHaveSeenCounts(table, record.vector, context));
     if (isUnknown && (refusesOverlap || !value.body)) return 'unknown-counts';
@@ -104,7 +94,7 @@ export class RecordWriter {
       return undefined;
     }
 
-    const mayFold = this.#writesNotes && canFold(this.#shown);
+    const mayFold = canFold(this.#shown);
     const others =
       context.shownAs === BY_DOT && mayFold && !isUnknown
         ? othersByDot(this.#shown, context, value.body !== null)
@@ -114,7 +104,7 @@ export class RecordWriter {
     // Otherwise all that this store has is replaced, and the counts that the client has seen elsewhere still need their marks.
     const { vector, totals, fieldTotals, shownAs } = context;
     const isByDigest = shownAs !== undefined && shownAs !== BY_DOT;
-    const all = (isUnknown ? this.#writesNotes : isByDigest && hasTotals(context)) && {
+    const all = (isUnknown || (isByDigest && hasTotals(context))) && {
       vector: join(record.vector, vector),
       totals: isByDigest ? totals : undefined,
       fieldTotals,
@@ -140,8 +130,7 @@ export class RecordWriter {
   }
 
   edit(edit: Edit): EditedRecord | EditRefusal {
-    const life = this.#writesNotes ? this.#lifeOf(true) : undefined;
-    const edited = editRecord(this.#shown, edit, this.#nextWriting(life), this.#setting);
+    const edited = editRecord(this.#shown, edit, this.#nextWriting(this.#lifeOf(true)), this.#setting);
     if (typeof edited === 'string') return edited;
     this.#advance(edited.record);
     return edited;
@@ -149,7 +138,7 @@ export class RecordWriter {
 
   /** Handles an edit that needs a value and has found none. Only a touch may write something then: see `touch-deleted.ts`. */
   touchDeleted(edit: Edit): EditedRecord | undefined {
-    if (!this.#record || !this.#writesNotes) return undefined;
+    if (!this.#record) return undefined;
     const edited = touchDeleted(this.#shown, edit, this.#nextWriting(this.#lifeOf(false)), this.#setting);
     if (edited) this.#advance(edited.record);
     return edited;
@@ -177,11 +166,11 @@ export class RecordWriter {
     return this.#record?.changes?.ofKey.some((change) => isShorter(change) && isUnseen(change)) ?? false;
   }
 
-  #replace(context: Context | undefined, given: NewValue, notes: Notes | undefined, folded?: readonly Folded[]): void {
-    const [record, writing, rules] = [this.#record, this.#nextWriting(notes?.life), this.#setting];
+  #replace(context: Context | undefined, given: NewValue, notes: Notes, folded?: readonly Folded[]): void {
+    const [record, writing, rules] = [this.#record, this.#nextWriting(notes.life), this.#setting];
     const { body, contentType, expiresAtMs, session } = given;
     const value = { body, contentType, expiresAtMs, session, notes };
-    const mayLeaveMarks = context?.totals?.size || (notes && context?.fieldTotals);
+    const mayLeaveMarks = context?.totals?.size || context?.fieldTotals;
     if ((!record || isPlainRecord(record)) && !mayLeaveMarks && !folded)
       this.#advance(updateRecord(record, context, value, writing.dot, writing.wallMs, rules.ledgerPolicy));
     else this.#advance(overwrite(this.#shown, context, value, writing, rules, folded));
@@ -191,7 +180,7 @@ export class RecordWriter {
     const { compression, session } = this.#setting;
     const notes = this.#notesOf(context, value, read);
     // The other values lack what the client has read beyond this store, so that must still apply to them when it arrives.
-    const ofOthers = notes && { ...notes, seen: meet(notes.seen, this.#shown.record.vector) };
+    const ofOthers = { ...notes, seen: meet(notes.seen, this.#shown.record.vector) };
     // The winner is written last, so that it is the latest.
     const values: NewValue[] = rewritten
       .toReversed()
@@ -201,8 +190,7 @@ export class RecordWriter {
     for (const one of later) this.#replace(NOTHING_SEEN, one, one === value ? notes : ofOthers);
   }
 
-  #notesOf(context: Context | undefined, { body }: NewValue, read: SeenLife | undefined): Notes | undefined {
-    if (!this.#writesNotes) return undefined;
+  #notesOf(context: Context | undefined, { body }: NewValue, read: SeenLife | undefined): Notes {
     const record = this.#record ?? EMPTY_RECORD;
     const life = this.#lifeOf(body !== null);
     const isBehind = body && context && !descends(record.vector, vectorBeyond(context));
@@ -229,7 +217,7 @@ export class RecordWriter {
     return next;
   }
 
-  #nextWriting(life: Life | undefined): Writing {
+  #nextWriting(life: Life): Writing {
     const { firstDot, wallMs, session } = this.#setting;
     const dot =
       this.#steps === 0 ? firstDot : { store: firstDot.store, sequence: (firstDot.sequence + this.#steps) as Sequence };

@@ -57,7 +57,6 @@ export class Replicas {
   nowMs = 1_000;
   /** Set it to make the records that release 0.3.0 has left on disks. */
   writesReleased = false;
-  mayWriteNotes = true;
   readonly bytes: (Uint8Array | undefined)[] = [undefined, undefined, undefined];
   readonly #sequences = [0, 0, 0];
   readonly #isLww: boolean;
@@ -87,7 +86,6 @@ export class Replicas {
         session: EMPTY_VECTOR,
         ledgerPolicy: this.#isLww ? { keepMs: 1_000_000 } : undefined,
         compression: this.#compression,
-        mayWriteNotes: this.mayWriteNotes,
       });
       outcome = act(writer, this.nowMs);
       this.#sequences[at] = (this.#sequences[at] as number) + writer.steps;

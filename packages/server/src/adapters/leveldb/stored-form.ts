@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { LIVES_SINCE, SOUND_STORES_SINCE } from '@meridian/core/protocol/protocol';
+import { SOUND_STORES_SINCE } from '@meridian/core/protocol/protocol';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row } from '../commit-batch.ts';
@@ -45,12 +45,11 @@ export const NEWEST_FORMAT = 7;
 export const CHECKSUM_FORMAT = 6;
 
 /**
- * The format of a store that requires the protocol `version`. A higher number keeps out earlier releases: 5 keeps out 0.3.0,
- * 6 keeps out 0.4.0, and 7 keeps out 0.5.0. Formats 6 and 7 differ only in their number.
+ * The format of a store that requires the protocol `version`. A higher number keeps out earlier releases: 6 keeps out 0.4.0,
+ * and 7 keeps out 0.5.0. Formats 6 and 7 differ only in their number.
  */
 export function formatFor(version: number): number {
-  if (version >= SOUND_STORES_SINCE) return 7;
-  return version >= LIVES_SINCE ? 6 : 5;
+  return version >= SOUND_STORES_SINCE ? 7 : 6;
 }
 
 export function isKnownFormat(format: number): boolean {

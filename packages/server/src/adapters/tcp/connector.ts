@@ -1,5 +1,4 @@
 import { connect, type Socket } from 'node:net';
-import { LANES_SINCE } from '@meridian/core/protocol/protocol';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
 import { type DialerHandshake, dialerHandshake, type HandshakeSelf, type Intent } from './handshake.ts';
@@ -66,7 +65,7 @@ export class Connector {
     }
     const purpose = { ...intent.purpose, kind: 'relay', other: address.node } as const;
     // A relay does not read what it carries, so it need not know trials.
-    const mayProve = intent.purpose.kind === 'trial' ? (version: number) => version >= LANES_SINCE : intent.mayProve;
+    const mayProve = intent.purpose.kind === 'trial' ? undefined : intent.mayProve;
     this.#connect(attempt, relay, { purpose, mayProve });
   }
 

@@ -38,7 +38,7 @@ export interface Hello {
 
 const PURPOSES = ['main', 'bulk', 'relay', 'trial'] as const;
 
-/** What a connection is for. From version 13 on, the dialer says so with its proof. */
+/** What a connection is for. The dialer says so with its proof. */
 export interface Purpose {
   /** `relay` asks the listener to pass all further bytes on to the node `other`. A `trial` carries only echoes, and exists from version 14 on. */
   readonly kind: (typeof PURPOSES)[number];

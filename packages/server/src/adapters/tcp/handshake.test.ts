@@ -102,7 +102,7 @@ describe('the handshake', () => {
     expect(converse(self('a', old), 'b', self('b', today))).toEqual({
       atDialer: 'version: the peer refused: it uses protocol version 13, this node 9 to 11',
       atListener:
-        'version: it uses protocol version 11, this node 12 to 13. Upgrade it to 0.4.0, and finish that upgrade first',
+        'version: it uses protocol version 11, this node 12 to 13. Upgrade it to 0.5.0, and finish that upgrade first',
     });
     expect(converse(self('a', today), 'b', self('b', old)).atListener).toBe(
       'version: it uses protocol version 12, this node 9 to 11',

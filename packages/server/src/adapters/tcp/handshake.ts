@@ -1,7 +1,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
-import { LANES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { SpokenVersions } from '../../ports/transport.ts';
 import {
   decodeHandshakeFrame,
@@ -104,7 +104,7 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Inte
         answer = Uint8Array.from(bytes);
         version = newestOfBoth(self, frame);
         if (intent?.mayProve?.(version) === false) return failed('version', 'the connection is not wanted');
-        purpose = version >= LANES_SINCE ? intent?.purpose : undefined;
+        purpose = intent?.purpose;
         return { kind: 'continue', reply: encodeProof(proofOf(self.key, 'dialer', opening, answer, purpose), purpose) };
       }
       if (frame?.kind !== 'proof') return unexpected(frame, self);
@@ -266,7 +266,7 @@ function refusing(self: HandshakeSelf, reason: RefusalReason, text: string): Han
 }
 
 function otherVersion(version: number, self: HandshakeSelf): string {
-  const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.4.0, and finish that upgrade first' : '';
+  const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.5.0, and finish that upgrade first' : '';
   return `it uses protocol version ${version}, this node ${spoken(self)}${advice}`;
 }
 

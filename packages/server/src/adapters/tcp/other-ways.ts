@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { LANES_SINCE, TRIALS_SINCE } from '@meridian/core/protocol/protocol';
+import { TRIALS_SINCE } from '@meridian/core/protocol/protocol';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Dialer } from './dialer.ts';
 import type { TcpLimits } from './limits.ts';
@@ -104,8 +104,8 @@ export class OtherWays {
     for (const way of [trouble.direct, trouble.relayed]) way.pause -= 1;
     this.#choose(dialer, link, trouble);
     if (dialer.isMoving) return;
-    // A node of release 0.4.0 would take a second connection for a second node of this name. And a refusal is the same on every way.
-    if ((link && link.main.version < LANES_SINCE) || dialer.refusal !== undefined) return;
+    // A refusal is the same on every way.
+    if (dialer.refusal !== undefined) return;
     const isUnchanged = (): boolean => {
       const main = this.#parts.linkTo(dialer.node)?.main;
       return isDeaf ? main?.pongs === pongs : main?.heardAtMs === heard;

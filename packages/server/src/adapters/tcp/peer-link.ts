@@ -7,7 +7,7 @@ import type { PeerConnection } from './peer-connection.ts';
 
 /**
  * The open connections to one peer: the main one, and one for bulk data that follows it. The peer is up as soon as the main one is, and
- * down when either ends. A peer of release 0.4.0 has only the main one.
+ * down when either ends.
  */
 export class PeerLink {
   readonly main: PeerConnection;

@@ -3,7 +3,7 @@ import { TLSSocket } from 'node:tls';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { mayRelay } from '@meridian/core/cluster/placement/relays';
 import type { Message } from '@meridian/core/protocol/messages';
-import { LANES_SINCE, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, TRIALS_SINCE } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, TRIALS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
@@ -361,7 +361,7 @@ class TcpNode implements TcpTransport {
     this.#connector.connect({
       ...(this.#stopAt(dialer.node) as Stop),
       relay: via && this.#stopAt(via),
-      intent: { purpose: this.#nextMain(via), mayProve: (version) => version >= LANES_SINCE && isNeeded() },
+      intent: { purpose: this.#nextMain(via), mayProve: isNeeded },
       onFailed: onEnd,
       onProved: (connection, version) => {
         onEnd();
@@ -422,7 +422,7 @@ class TcpNode implements TcpTransport {
   /** Whether the node has just been heard on a direct connection, so that this one can be a leg of a detour. */
   #isDirect(node: NodeName): boolean {
     const link = this.#live.get(node);
-    if (!link || link.via || link.main.version < LANES_SINCE) return false;
+    if (!link || link.via) return false;
     const { isAwaitingData, heardAtMs } = link.main;
     return !isAwaitingData || this.#options.clock.monotonicMs() - heardAtMs < this.#limits.redialMs;
   }

@@ -11,11 +11,9 @@ import {
 } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { STATUS, statusResult } from '@meridian/core/protocol/calls';
-import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
 import { covers, EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { hasNotes } from '@meridian/core/record/entries/record';
 import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { Peer } from '../cluster/peer.ts';
 import type { PlannedWrite, QuotaCheck } from '../kv/quota-check.ts';
@@ -30,10 +28,7 @@ import { type SentRows, sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { fromPortable } from './portable-record.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'coverage' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
-> &
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'coverage' | 'localStore' | 'peers' | 'self' | 'store'> &
   Membership;
 
 /** Rows that go to the same replicas. */
@@ -72,10 +67,8 @@ export class RecordImport implements ImportService {
    * INVALID_BODY for a record with a write that its store has not made, or has made for another key; UPGRADE_NOT_READY for notes that
    * some nodes cannot read yet
    */
-  async importRecords(records: readonly PortableRecord[], given: RequestOptions): Promise<ReplicateAnswer> {
+  async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateAnswer> {
     refuseOutside(this.#context);
-    const { upgrade } = this.#context;
-    let options = given;
     const rows: RowToMerge[] = [];
     const taken: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
     const named = new Map<StoreId, Sequence>();
@@ -99,11 +92,6 @@ export class RecordImport implements ImportService {
       }
       rows.push({ key, bytes: encodeRecord(record) });
     }
-    if (
-      !upgrade.isOn(LIVES_SINCE) &&
-      taken.some(({ record }) => hasNotes(record) || record.ledger.some(({ sibling }) => sibling.notes))
-    )
-      options = await upgrade.ensureOn(LIVES_SINCE, 'Records of this release can be imported', options);
     await this.#refuseFutureWrites(named, options);
     for (const [namespace, writes] of planned) {
       const refusal = await this.#quotaCheck.refusalOf(namespace, writes, options);

@@ -5,7 +5,6 @@ import { type Former, withFilling } from '@meridian/core/cluster/definitions/nam
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
-import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { DELETE } from '@meridian/core/record/mutation';
@@ -27,10 +26,7 @@ import type { NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 import { type Membership, refuseOutside } from '../store/readiness.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'seal' | 'upgrade'
-> &
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'seal'> &
   Membership;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
@@ -77,8 +73,6 @@ export class Restore implements RestoreService {
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
-    if ((settings.partitionBy ?? 'key') !== 'key')
-      await this.#context.upgrade.ensureOn(REGIONS_SINCE, 'A namespace can keep keys together', options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#parts.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);

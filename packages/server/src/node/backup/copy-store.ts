@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import {
-  backupFormatOf,
+  BACKUP_FORMAT,
   firstMsOf,
   folderOf,
   type SegmentName,
@@ -21,7 +21,7 @@ import { isTransacted, SegmentWriter } from './segment.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'metrics' | 'store' | 'upgrade'
+  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'metrics' | 'store'
 >;
 
 /** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
@@ -136,9 +136,7 @@ export async function copyStore(
     if (removedUpTo(context) > Math.max(covered, removedBefore) || untracedRemovalMs(store) >= copy)
       return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
     [after, covered] = [name.upTo, upTo ?? covered];
-    // Do not ask `isOn`: other nodes may send records with changes before this one has learned that the upgrade is finished.
-    const format = backupFormatOf(context.upgrade);
-    writing = backup.encode(segment.take(format)).then(async (stored) => {
+    writing = backup.encode(segment.take(BACKUP_FORMAT)).then(async (stored) => {
       await target.write(segmentName(name), stored);
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;

@@ -15,7 +15,6 @@ function setUp(handler: CallHandler = () => Promise.resolve([1, 2, 3])) {
   const sent: Message[] = [];
   const state = { isUp: true, takes: (_message: Message) => true };
   const links = {
-    hasLanes: () => false,
     transfer: (_to: NodeName, message: Message) => {
       const isTaken = state.isUp && state.takes(message);
       if (isTaken) sent.push(message);

@@ -210,7 +210,7 @@ export class Calls {
       return;
     }
     this.#fail(id, `no answer within ${timeoutMs} ms`);
-    if (this.#links.hasLanes(pending.to)) this.#links.send(pending.to, [CANCEL, id]);
+    this.#links.send(pending.to, [CANCEL, id]);
   }
 
   #mayStillCome({ to, sentAtMs, timeout, transfer, wasMoving }: Pending): boolean {

@@ -1,6 +1,6 @@
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { PING } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, REGIONS_SINCE } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -33,7 +33,8 @@ const isOn = (cluster: TestCluster) => (node: string) =>
 const increment = (cluster: TestCluster, node: string) =>
   codeOf(cluster.node(node).service.keyValues.edit('default', 'n', { kind: 'increment', by: 1 }, optionsOf()));
 
-describe.each([PROTOCOL_VERSION_MIN, REGIONS_SINCE])('an upgrade from protocol %i', (former) => {
+describe('an upgrade from the previous release', () => {
+  const former = PROTOCOL_VERSION_MIN;
   const onFormer = (play: (cluster: TestCluster) => Promise<void>) => onReleased(THREE_REGIONS, play, former);
 
   it('keeps all nodes together, and lets each go back until it is finished', async () => {
@@ -127,32 +128,18 @@ describe('the features of 0.5.0', () => {
     for (const node of NODES) {
       const { namespaces } = cluster.node(node).service;
       expect(await codeOf(namespaces.put(`at-${node}`, { partitionBy: 'tag' }, optionsOf()))).toBe('no error');
-      expect(cluster.member(node).disk.versionNeeded).toBe(REGIONS_SINCE);
+      expect(cluster.member(node).disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
     }
   }
 
   it('stay on while each node gets this version and a new disk', () =>
-    onReleased(
-      THREE_REGIONS,
-      async (cluster) => {
-        for (const node of NODES) {
-          cluster.wipe(node);
-          await restart(cluster, node, PROTOCOL_VERSION);
-          await cluster.settle();
-          await expectOnlyThose(cluster);
-        }
-      },
-      REGIONS_SINCE,
-    ));
-
-  it('are turned on by a node of 0.5.0 that finishes its upgrade beside newer nodes', () =>
     onReleased(THREE_REGIONS, async (cluster) => {
-      for (const node of NODES) await restart(cluster, node, node === 'us-1' ? REGIONS_SINCE : PROTOCOL_VERSION);
-      await cluster.settle();
-      await cluster.node('us-1').service.upgrade.finish(optionsOf());
-      await cluster.settle();
-      await expectOnlyThose(cluster);
-      expect(cluster.node('eu-1').service.upgrade.status()).toMatchObject({ isFinished: false, waitingFor: ['us-1'] });
+      for (const node of NODES) {
+        cluster.wipe(node);
+        await restart(cluster, node, PROTOCOL_VERSION);
+        await cluster.settle();
+        await expectOnlyThose(cluster);
+      }
     }));
 });
 
@@ -242,7 +229,7 @@ describe('a node of the previous release whose own upgrade is not finished', () 
         if (from === 'us-1') sentToIt += 1;
         else if (message[0] === PING && !isFinished)
           for (const extra of message.at(-1) as unknown as [number, unknown][])
-            if (extra[0] === EXTRA.versions) extra[1] = ['0.4.0', 11, 11];
+            if (extra[0] === EXTRA.versions) extra[1] = ['0.5.0', 12, 12];
         return true;
       };
       await restart(cluster, 'us-1', PROTOCOL_VERSION);
@@ -251,11 +238,11 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       await cluster.time.sleep(TOLD_MS);
       const health = async () => JSON.stringify(await cluster.node('us-1').service.status.health());
       expect(sentToIt).toBe(0);
-      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.4\.0 is not finished.*meridian upgrade finish/);
+      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.5\.0 is not finished.*meridian upgrade finish/);
       isFinished = true;
       await cluster.settle();
       expect(await cluster.get('eu-1', 'k')).toEqual(['written meanwhile']);
-      expect(await health()).not.toContain('0.4.0 is not finished');
+      expect(await health()).not.toContain('0.5.0 is not finished');
     }));
 });
 

@@ -1,6 +1,5 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { READ_STEP, type ReadStepCall, type ReadStepResult, readStepResult } from '@meridian/core/protocol/calls';
-import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
@@ -21,8 +20,7 @@ import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
 import { NO_TOKEN, type RecordReads } from './record-reads.ts';
 import { countsAllRegions } from './record-writes.ts';
 
-type Dependencies = DeciderContext &
-  Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'lostKeys' | 'sharedCalls' | 'upgrade'>;
+type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'lostKeys' | 'sharedCalls'>;
 
 type Outcomes = readonly ReadOutcome[];
 /** It is told how many bytes were read so far, and may end the read by throwing. A read of a single key has none. */
@@ -44,7 +42,7 @@ export class DecidedReads {
   read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
     const { level, turn } = request;
     const isNeeded = turn !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
-    if (!isNeeded || !this.#context.upgrade.isOn(REGIONS_SINCE)) return this.#reads.read(key, token, request);
+    if (!isNeeded) return this.#reads.read(key, token, request);
     const decided = this.#atDecider([key], { ...request, level: 'eventual' }, undefined);
     if (level !== 'eventual') return this.#alsoAtLevel(decided, key, token, request);
     return decided instanceof Promise ? decided.then(([found]) => found as ReadOutcome) : (decided[0] as ReadOutcome);
@@ -70,8 +68,8 @@ export class DecidedReads {
     request: RunningRequest,
     count: NonNullable<Count>,
   ): Outcomes | Promise<Outcomes> {
-    const { catalog, upgrade } = this.#context;
-    const isHere = !keys[0] || !upgrade.isOn(REGIONS_SINCE) || catalog.isAloneWithKeysLike(keys[0]);
+    const { catalog } = this.#context;
+    const isHere = !keys[0] || catalog.isAloneWithKeysLike(keys[0]);
     return isHere ? this.#here(keys, request, count) : this.#atDecider(keys, request, count);
   }
 
@@ -81,9 +79,9 @@ export class DecidedReads {
     turn: string,
     { requestId, timeoutMs }: Pick<RunningRequest, 'requestId' | 'timeoutMs'>,
   ): void {
-    const { calls, upgrade } = this.#context;
+    const { calls } = this.#context;
     this.#turns.end(turn);
-    const [peer] = upgrade.isOn(REGIONS_SINCE) && keys.length > 0 ? routeOf(this.#context, keys).peers : [];
+    const [peer] = keys.length > 0 ? routeOf(this.#context, keys).peers : [];
     if (peer) calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], turn], readStepResult).catch(() => undefined);
   }
 

@@ -2,17 +2,13 @@ import { recordKey } from '@meridian/core/base/ids';
 import { utf8BytesOf } from '@meridian/core/base/texts';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
-import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { type DeciderContext, haveOneDecider } from '../eventual/deciders.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { ensureStepBytes, LARGE_STEP_KEYS_MAX, NotAtomic, STEP_KEYS_MAX } from '../service/several-keys.ts';
-import type { NodeContext } from '../store/context.ts';
-
-export type StepContext = DeciderContext & Pick<NodeContext, 'upgrade'>;
 
 /** @throws NotAtomic if these keys cannot be used in one step */
 export function ensureAtomic(
-  context: StepContext,
+  context: DeciderContext,
   namespace: Namespace,
   keys: readonly string[],
   { isLargeStep }: RequestOptions,
@@ -29,12 +25,10 @@ export function ensureAtomic(
   }
   const keysMax = isLargeStep ? LARGE_STEP_KEYS_MAX : STEP_KEYS_MAX;
   if (keys.length > keysMax) throw new NotAtomic('size', `One step may use at most ${keysMax} keys. Nothing was done.`);
-  const { catalog, upgrade } = context;
+  const { catalog } = context;
   if (catalog.isAloneWith(namespace)) return;
   const stored = keys.map((key) => recordKey(namespace.id, key));
-  // Nodes of 0.4.0 take no steps from other nodes.
-  if (upgrade.isOn(REGIONS_SINCE) ? haveOneDecider(context, stored) : stored.every((key) => catalog.isReplicaHere(key)))
-    return;
+  if (haveOneDecider(context, stored)) return;
   const remedy =
     namespace.partitionBy === 'tag'
       ? 'Give them the same hash tag, as in "{cart7}.items" and "{cart7}.total", or use'

@@ -1,6 +1,6 @@
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { LIVES_SINCE, OVERRULED_SINCE } from '@meridian/core/protocol/protocol';
+import { OVERRULED_SINCE } from '@meridian/core/protocol/protocol';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
 import { CollectionFields } from '@meridian/core/record/objects/collection-fields';
 import { compressedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/values/compressed-value';
@@ -48,10 +48,7 @@ export function seenValues(
       ? live.map((value) => seenValue(reader, value, value.writer ?? value.dot.store))
       : live.map((value) => ({
           ...seenValue(reader, value, value.writer ?? value.dot.store),
-          context: tokens.context(
-            key,
-            contextOfValue(record, value, showing.decompress, reader.upgrade.isOn(LIVES_SINCE)),
-          ),
+          context: tokens.context(key, contextOfValue(record, value, showing.decompress)),
           conflicts: value.conflicts,
         }));
   const lost = live[0] && overruledIn(record, live[0], showing);

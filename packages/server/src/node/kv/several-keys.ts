@@ -1,4 +1,5 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { DeciderContext } from '../eventual/deciders.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { KeyLocks } from '../runtime/key-locks.ts';
 import type { OperationAnswer, ReadAnswer } from '../service/key-values.ts';
@@ -7,12 +8,12 @@ import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, SeveralKeysService, StepOperation, UpdatedKeys } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import { refuseOutside } from '../store/readiness.ts';
-import { ensureAtomic, type StepContext } from './atomic-batch-limits.ts';
+import { ensureAtomic } from './atomic-batch-limits.ts';
 import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
-type Dependencies = StepContext & Pick<NodeContext, 'losses' | 'lostKeys' | 'refusals' | 'writesBlocked'>;
+type Dependencies = DeciderContext & Pick<NodeContext, 'losses' | 'lostKeys' | 'refusals' | 'writesBlocked'>;
 
 interface Parts {
   readonly namespaces: Namespaces;

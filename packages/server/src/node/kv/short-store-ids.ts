@@ -1,9 +1,8 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'peers' | 'store' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'peers' | 'store'>;
 
 /** Tokens of up to this many stores keep their full ids. */
 const FULL_IDS_MAX = 16;
@@ -28,7 +27,7 @@ export class ShortStoreIds {
   }
 
   shorten(token: SessionToken): SessionToken {
-    if (token.size <= FULL_IDS_MAX || !this.#context.upgrade.isOn(REGIONS_SINCE)) return token;
+    if (token.size <= FULL_IDS_MAX) return token;
     if (this.#context.clock.monotonicMs() - this.#refreshedAtMs > REFRESH_MS) this.#refresh();
     return renamed(token, this.#shortOf);
   }

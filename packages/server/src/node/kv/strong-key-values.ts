@@ -34,7 +34,6 @@ import {
   ABSENT_ENTRY,
   conditionAsAsked,
   conditionOf,
-  LASTING_IDS_SINCE,
   NO_VALUE,
   registerTag,
   requestIdsOf,
@@ -46,10 +45,7 @@ import { headOf } from './answer-heads.ts';
 import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'clusterClock' | 'hashes' | 'valueCompressor' | 'placement' | 'seal' | 'self' | 'upgrade'
->;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'hashes' | 'valueCompressor' | 'placement' | 'seal' | 'self' | 'upgrade'>;
 
 /** What the client originally asked for. A strong write carries this along with the prepared change, to recognize a retried request. */
 export interface AsAsked {
@@ -179,14 +175,10 @@ export class StrongKeyValues {
     const ids =
       conditions?.idempotencyKey === undefined
         ? undefined
-        : requestIdsOf(
-            this.#context,
-            namespace,
-            plainKeyOf(key),
-            conditions.idempotencyKey,
-            { mutation: asked, condition: conditionAsAsked(condition, conditions) },
-            this.#context.upgrade.isOn(LASTING_IDS_SINCE),
-          );
+        : requestIdsOf(this.#context, namespace, plainKeyOf(key), conditions.idempotencyKey, {
+            mutation: asked,
+            condition: conditionAsAsked(condition, conditions),
+          });
     const proposed: ChangeRequest = {
       mutation: toKeep(mutation),
       condition: refusal ? ONLY_AS_REPEAT : condition,

@@ -4,6 +4,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { Random } from '../../ports/random.ts';
 import type { DecidedReads } from '../eventual/decided-reads.ts';
+import type { DeciderContext } from '../eventual/deciders.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import type { KeyLocks } from '../runtime/key-locks.ts';
@@ -13,12 +14,12 @@ import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater, KeyUpdated, UpdatedKeys } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RegisterRequests } from '../strong/registers/register-requests.ts';
-import { ensureAtomic, type StepContext } from './atomic-batch-limits.ts';
+import { ensureAtomic } from './atomic-batch-limits.ts';
 import type { Commit, CommitOperation } from './commit.ts';
 import type { Reads } from './read.ts';
 import type { Writes } from './write.ts';
 
-type Dependencies = StepContext & Pick<NodeContext, 'clock'>;
+type Dependencies = DeciderContext & Pick<NodeContext, 'clock'>;
 
 interface Parts {
   readonly namespaces: Namespaces;

@@ -1,7 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { messageBytes } from '@meridian/core/protocol/message-bytes';
 import { BACKLOG, FRAGMENT, type Fragment, MARK, MARK_SEEN, type Message } from '@meridian/core/protocol/messages';
-import { LANES_SINCE } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import {
@@ -46,7 +45,7 @@ interface Counts {
   bytesPerSecond: number;
 }
 
-/** The bulk lane of an open connection. A connection to a node of release 0.4.0 has none. */
+/** The bulk lane of an open connection. */
 interface Bulk {
   readonly sender: BulkSender;
   readonly receiver: BulkReceiver;
@@ -79,7 +78,7 @@ export class Links {
   open(handler: TransportHandler): Promise<void> {
     return this.#parts.transport.start({
       onUp: (node, version) => {
-        if (version >= LANES_SINCE) this.#bulk.set(node, this.#newBulk(node));
+        this.#bulk.set(node, this.#newBulk(node));
         handler.onUp(node, version);
       },
       onDown: (node, reason) => {
@@ -128,11 +127,6 @@ export class Links {
     const sender = this.#bulk.get(node)?.sender;
     if (sender && flow !== undefined) return sender.queuedBytes(flow);
     return (sender?.queuedBytes() ?? 0) + this.#parts.transport.bufferedBytes(node);
-  }
-
-  /** Whether the connection to the peer is open, and has a bulk lane. */
-  hasLanes(node: NodeName): boolean {
-    return this.#bulk.has(node);
   }
 
   /** About what the link to a peer in another region carries in one round trip, or 0 if that is not measured. */

@@ -1,5 +1,4 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
-import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
@@ -13,7 +12,6 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -22,7 +20,7 @@ import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'losses' | 'placement' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'losses' | 'placement'>;
 
 /** The longest default lifetime and ledger retention: 100 years, the same limit as for the lifetime of a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
@@ -109,7 +107,7 @@ export class Namespaces implements NamespaceService {
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
     if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);
-    const partitionBy = await this.#partitioningOfNew(name, change, options);
+    const partitionBy = change.partitionBy === 'key' ? undefined : (change.partitionBy ?? 'tag');
     if (change.placement !== undefined) await this.#movePlacement(name, change, options);
     let isNew = false;
     const definition = await this.#definitions.change(name, options, (found) => {
@@ -141,24 +139,6 @@ export class Namespaces implements NamespaceService {
     if (marks.length === 0 || definition.mode !== 'strong') return definition;
     const { versionBase } = withVersionsAbove(definition, Math.max(...marks), clusterClock.wallMs());
     return { ...definition, versionBase };
-  }
-
-  /** Nodes of 0.4.0 would look for a key with a hash tag in the wrong store. So a namespace is partitioned by key until they are gone. */
-  async #partitioningOfNew(
-    name: string,
-    { partitionBy }: NamespaceChange,
-    options: RequestOptions,
-  ): Promise<PartitionBy | undefined> {
-    const { catalog, upgrade } = this.#context;
-    if (partitionBy === 'key' || (partitionBy === undefined && catalog.get(name) && !upgrade.isOn(REGIONS_SINCE)))
-      return undefined;
-    try {
-      await upgrade.ensureOn(REGIONS_SINCE, 'A namespace can keep keys together', options);
-      return partitionBy ?? 'tag';
-    } catch (error) {
-      if (partitionBy !== undefined) throw error;
-      return undefined;
-    }
   }
 
   /**

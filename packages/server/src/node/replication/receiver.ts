@@ -292,8 +292,7 @@ export class StreamReceiver {
    * is requested again.
    *
    * A batch that is merely slow must not count as lost, or it would be requested again and again, and dropped each time it arrives. So a
-   * stream moves as long as its sender says that batches are on their way. A node of release 0.4.0 does not say so, but its answer to a ping
-   * queues behind them, and the silence is measured only up to its last answer.
+   * stream moves as long as its sender says that batches are on their way. The silence is measured only up to its last answer to a ping.
    */
   onTick(): void {
     this.#updateOrigins();

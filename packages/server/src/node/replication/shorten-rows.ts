@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { DeltaRows } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { DELTAS_SINCE, STREAM_BASES_SINCE } from '@meridian/core/protocol/protocol';
+import { STREAM_BASES_SINCE } from '@meridian/core/protocol/protocol';
 import { deltaOf } from '@meridian/core/replication/delta';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
@@ -42,7 +42,7 @@ export class RowShortener {
   shorten(stream: Stream, whole: RowEntries): { readonly rows: RowEntries; readonly deltas: DeltaRows } | undefined {
     const { links, peers, self, store, upgrade } = this.#context;
     const peer = peers.get(stream.node);
-    if (!peer || peer.region === self.region || !upgrade.isOn(DELTAS_SINCE)) return undefined;
+    if (!peer || peer.region === self.region) return undefined;
     const keepsBases = !stream.isBootstrap && upgrade.isOn(STREAM_BASES_SINCE);
     const deltas: DeltaRows[number][] = [];
     const rows = whole.map((entry, at) => {

@@ -5,7 +5,6 @@ export const HOOKS_OF_LONE_STORE: LocalStoreHooks = {
   monotonicMs: () => 0,
   isSurelyBootstrapped: () => true,
   deltasFromBytes: Number.POSITIVE_INFINITY,
-  mayWriteNotes: () => true,
   onConflicts: () => undefined,
   readyToMerge: () => undefined,
   addChosen: (_key, state) => state,

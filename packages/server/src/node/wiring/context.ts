@@ -1,6 +1,5 @@
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
-import { LIVES_SINCE } from '@meridian/core/protocol/protocol';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Peers } from '../cluster/peers.ts';
@@ -73,7 +72,6 @@ export function buildContext(
     // A restarted store counts as bootstrapped only once it has verified that it lost no writes. Until then its disk may turn out to be outdated,
     // and would have to be bootstrapped from the peers again.
     isSurelyBootstrapped: () => bootstrap.isBootstrapped() && !gate.isHeld,
-    mayWriteNotes: () => upgrade.isOn(LIVES_SINCE),
     onConflicts: (count) => {
       metrics.conflicts += count;
     },

@@ -2,7 +2,7 @@ import { cp, mkdtemp, open as openFile, readdir, readFile, rm, writeFile } from 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';
-import { LIVES_SINCE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { SALVAGE_NOTE, type Store, type StoredRow, StoreFailedError, salvageIn } from '../../../ports/store.ts';
@@ -105,12 +105,15 @@ const WAYS: Readonly<Record<string, (store: Store) => Promise<void>>> = {
   changes: async (store) => expectRows((await store.changes(0 as Sequence, ALL)).rows),
 };
 
+/** A store that requires no version has rows without checksums, as releases before 0.5.0 wrote them. */
+const VERSIONS = [0, PROTOCOL_VERSION_MIN];
+
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'meridian-verified-'));
-  for (const version of [PROTOCOL_VERSION_MIN, LIVES_SINCE]) {
+  for (const version of VERSIONS) {
     for (const text of [() => 'an old value', latest]) {
       const store = await open(join(folder, String(version)));
-      await store.requireVersion(version);
+      if (version > 0) await store.requireVersion(version);
       await write(store, text);
       await store.close();
     }
@@ -123,7 +126,7 @@ afterEach(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-describe.each([PROTOCOL_VERSION_MIN, LIVES_SINCE])('a store that requires protocol %i', (version) => {
+describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
   it('gives the same rows in every way while it is intact', async () => {
     const store = await open(await copyOf(version));
     for (const read of Object.values(WAYS)) await read(store);
@@ -151,7 +154,7 @@ describe.each([PROTOCOL_VERSION_MIN, LIVES_SINCE])('a store that requires protoc
 });
 
 it('finds a wrong row in a table with right checksums, as a compaction just before a crash leaves it', async () => {
-  const path = await copyOf(LIVES_SINCE);
+  const path = await copyOf(PROTOCOL_VERSION_MIN);
   await damage(path, changeValue);
   const level = new ClassicLevel(rowsIn(path));
   await level.batch([FIRST_KEY, LAST_KEY].map((key) => ({ type: 'put', key, value: '' })));
@@ -172,13 +175,4 @@ it('finds a wrong row in a table with right checksums, as a compaction just befo
   expect(rows.length).toBeGreaterThan(200);
   const lost = salvageIn(salvaged.note(SALVAGE_NOTE))?.lost;
   expect(lost?.map(({ from, to }) => from <= FROM && to > TO)).toEqual([true]);
-});
-
-it('writes rows as release 0.4.0 reads them until the upgrade is finished', async () => {
-  const level = new ClassicLevel<string, Buffer>(rowsIn(await copyOf(PROTOCOL_VERSION_MIN)), {
-    valueEncoding: 'buffer',
-  });
-  const value = (await level.get(`r${KEYS[1]}`)) as Buffer;
-  await level.close();
-  expect([value.readBigUInt64BE(), value.toString('utf8', 8)]).toEqual([401n, latest(KEYS[1] as RecordKey)]);
 });

@@ -4,7 +4,6 @@ import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { NOTHING, plus, rounded, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
-import { REGIONS_SINCE } from '@meridian/core/protocol/protocol';
 import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
 import { isDoneWithin } from '../../runtime/timing.ts';
 import type {
@@ -41,7 +40,6 @@ type Dependencies = Pick<
   | 'self'
   | 'store'
   | 'storeChunks'
-  | 'upgrade'
 >;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
@@ -110,8 +108,6 @@ export class LayoutRequests implements LayoutService {
     version: number,
     options: RequestOptions,
   ): Promise<LayoutChangeStatus> {
-    if (wanted?.some(({ stores }) => stores.some(({ zone }) => zone !== undefined)))
-      await this.#context.upgrade.ensureOn(REGIONS_SINCE, 'Stores can have zones', options);
     // Plan the change first, because the planner refuses an impossible change and says why.
     const { moves } = await planChange(this.#context, this.#agreement, wanted, options);
     const { regions: present } = this.#context.placement.layout;

@@ -117,12 +117,9 @@ interface Hashing {
   readonly hashes: Hashes;
 }
 
-/** The first protocol version whose nodes look for a request under its `lastingIdOf`. */
-export const LASTING_IDS_SINCE = 13;
-
 /**
  * Computes the ids by which a register recognizes retries of a request: the one to store, and all others that it may have been stored
- * under. `storesLasting` says whether the lasting id may be stored, because all nodes know it.
+ * under.
  * @throws INVALID_PARAMETER
  */
 export function requestIdsOf(
@@ -131,16 +128,13 @@ export function requestIdsOf(
   key: string,
   idempotencyKey: string,
   asked: Asked,
-  storesLasting: boolean,
 ): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
-  const [keyed, ...others] = [id, ...formerIds.toReversed()].flatMap((namespace) =>
+  const keyed = [id, ...formerIds.toReversed()].flatMap((namespace) =>
     [seal, ...(seal.others ?? [])].map(
       (one) => requestIdOf({ seal: one, hashes }, recordKey(namespace, key), idempotencyKey, asked) as string,
     ),
-  ) as [string, ...string[]];
-  const lasting = lastingIdOf(hashes, idempotencyKey, asked);
-  const [idempotencyId, second] = storesLasting ? [lasting, keyed] : [keyed, lasting];
-  return { idempotencyId, otherIds: [second, ...others].slice(0, OTHER_IDS_MAX) };
+  );
+  return { idempotencyId: lastingIdOf(hashes, idempotencyKey, asked), otherIds: keyed.slice(0, OTHER_IDS_MAX) };
 }
 
 /**
@@ -169,7 +163,7 @@ function versionIn(tag: string): number | undefined {
 }
 
 /**
- * The id of a request before `LASTING_IDS_SINCE`: a hash of its idempotency key, followed by a hash of its content, both keyed with the
+ * The id of a request up to release 0.4.0: a hash of its idempotency key, followed by a hash of its content, both keyed with the
  * cluster's secret. The second hash detects a key that is reused for a different request. Returns `null` without an idempotency key.
  * @throws INVALID_PARAMETER
  */

@@ -15,7 +15,6 @@ import {
 } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, extraOf, type SentTurn, sentTurn } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
-import { OFFERS_SINCE } from '@meridian/core/protocol/protocol';
 import { valueIn } from '@meridian/core/record/mutation';
 import { CallFailed } from '../../cluster/calls.ts';
 import type { Peer } from '../../cluster/peer.ts';
@@ -32,10 +31,7 @@ import { isConditional, isLarge, type LocalCall, type LocalRequests } from './lo
 import { GaveWay, type Meeting } from './proposing/operation-run.ts';
 import type { RegisterAnswer } from './registers.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self' | 'store' | 'upgrade'
->;
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self' | 'store'>;
 
 /** The wait for a turn at another node gets this share of a read's time. The rest is for a plain read if that node does not answer. */
 const TURN_SHARE = 0.9;
@@ -122,13 +118,13 @@ export class RegisterRequests {
     key: RecordKey,
     { requestId, deadline, turn }: Pick<RunningRequest, 'requestId' | 'deadline' | 'turn'>,
   ): Routed {
-    const { self, upgrade } = this.#context;
+    const { self } = this.#context;
     return {
       key,
       requestId,
       deadline,
       from: self.node,
-      turn: turn && upgrade.isOn(OFFERS_SINCE) ? turn : undefined,
+      turn: turn || undefined,
       isFinal: false,
     };
   }
@@ -240,8 +236,7 @@ export class RegisterRequests {
   }
 
   #meetingPeer({ key, turn, isFinal }: Routed): Peer | undefined {
-    const goes =
-      !isFinal && (turn !== undefined || this.#hotKeys.isHot(key)) && this.#context.upgrade.isOn(OFFERS_SINCE);
+    const goes = !isFinal && (turn !== undefined || this.#hotKeys.isHot(key));
     return goes ? this.#hotKeys.meetingPeer(namespaceIdOf(key), key) : undefined;
   }
 

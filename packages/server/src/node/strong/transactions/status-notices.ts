@@ -38,8 +38,6 @@ export class StatusNotices {
   readonly #context: Dependencies;
   readonly #parts: IntentParts;
   readonly #distances = new BoundedMap<NamespaceId, Map<NodeName, number>>(NAMESPACES_MAX);
-  /** Nodes of release 0.4.0 do not say which namespace they mean. */
-  readonly #unnamedDistances = new Map<NodeName, number>();
   readonly #pending = new PendingBatch<Notice>({
     create: () => ({ committed: [], resolved: [], hot: [], distances: new Map() }),
     schedule: (send) => this.#context.clock.timer(TELL_MS, send),
@@ -56,7 +54,7 @@ export class StatusNotices {
    * on where the namespace is placed. With one figure for all, busy keys of two namespaces would make each other's meeting node change.
    */
   distanceMs(namespace: NamespaceId, node: NodeName): number | undefined {
-    return this.#distances.get(namespace)?.get(node) ?? this.#unnamedDistances.get(node);
+    return this.#distances.get(namespace)?.get(node);
   }
 
   #setDistance(namespace: NamespaceId, node: NodeName, distanceMs: number): void {
@@ -101,14 +99,12 @@ export class StatusNotices {
   }
 
   onDecided(from: NodeName, notice: Decided): void {
-    const [, committed, resolved, distanceMs] = notice;
+    const [, committed, resolved] = notice;
     for (const [key, isChanging] of extraOf(notice, EXTRA.hotKeys, toldHotKeys) ?? [])
       if (this.#context.catalog.replicas(key).length > 0) this.onHot(key, isChanging);
     for (const id of committed) this.#parts.statusCache.learn(id, 'committed');
     for (const id of resolved) this.#parts.statusCache.learn(id, 'resolved');
     const distances = extraOf(notice, EXTRA.distances, toldDistances);
-    if (distances) this.#unnamedDistances.delete(from);
-    else this.#unnamedDistances.set(from, distanceMs);
     for (const [namespace, ms] of distances ?? []) this.#setDistance(namespace, from, ms);
   }
 }

@@ -12,7 +12,6 @@ import {
   shortRegisterResult,
 } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import { DELTAS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Patience } from '../../../cluster/calls.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { CALLS_PENDING_MAX, LARGE_BYTES } from '../../../runtime/limits.ts';
@@ -23,7 +22,7 @@ import { bytesOf, type Shortened, shortened, withKnownValue } from '../known-val
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
+  'calls' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self' | 'store'
 >;
 
 type Replies = readonly (Reply | undefined)[];
@@ -107,8 +106,8 @@ export class AskReplicas {
   }
 
   #shortenedFor(to: StoreName, { keys, questions }: Batch): Shortened | undefined {
-    const { peers, self, upgrade } = this.#context;
-    if (peers.ofStore(to)?.region === self.region || !upgrade.isOn(DELTAS_SINCE)) return undefined;
+    const { peers, self } = this.#context;
+    if (peers.ofStore(to)?.region === self.region) return undefined;
     if (this.#lastShortened?.of !== questions)
       this.#lastShortened = { of: questions, short: shortened(this.#context, keys, questions) };
     return this.#lastShortened.short;

@@ -4,7 +4,6 @@ import { isEnough, type Quorum } from '@meridian/core/cluster/placement/quorum';
 import type { Floor } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Attempt, Proposer } from '@meridian/core/consensus/paxos/operation';
-import { OFFERS_SINCE } from '@meridian/core/protocol/protocol';
 import { AWAY } from '../../../cluster/grade.ts';
 import { quorumUnavailable, whyMissing } from '../../../runtime/errors.ts';
 import { roundMs } from '../../../runtime/timing.ts';
@@ -16,16 +15,7 @@ import type { ProposerIdentity } from './proposer-identity.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  | 'catalog'
-  | 'localStore'
-  | 'upgrade'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'valueCompressor'
-  | 'peers'
-  | 'self'
-  | 'store'
+  'catalog' | 'localStore' | 'clock' | 'clusterClock' | 'bootstrap' | 'valueCompressor' | 'peers' | 'self' | 'store'
 >;
 
 /** How long a proposer waits for the replies to a round of Paxos messages, in addition to the time allowed for network round trips. */
@@ -147,9 +137,9 @@ export class ReplicaSet {
   }
 
   #nearOf(members: Members): Members | null {
-    const { self, catalog, upgrade, localStore, peers } = this.#context;
+    const { self, catalog, localStore, peers } = this.#context;
     const { required, layouts } = this.quorum;
-    if (required < 2 || layouts || catalog.layout.isChanging || !upgrade.isOn(OFFERS_SINCE)) return null;
+    if (required < 2 || layouts || catalog.layout.isChanging) return null;
     const isWorking = ({ name }: Member): boolean => {
       if (!isReachable(this.#context, name, required)) return false;
       if (name === self.store) return localStore.failure === undefined && !localStore.isStalled;
