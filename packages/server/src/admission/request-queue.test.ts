@@ -100,6 +100,14 @@ describe('a node that gets three times the requests that it can answer', () => {
     expect(withoutLimit.run(5_000, CAPACITY * 3).p99Ms).toBeGreaterThan(connections * HANDLE_MS);
   });
 
+  it('refuses the excess of long requests too, and is soon done after it', () => {
+    const node = new SimulatedNode(1_000, 100);
+    const { accepted, refused, p99Ms } = node.run(10_000, 30);
+    expect([accepted > 70, refused > 100, p99Ms < 2_500]).toEqual([true, true, true]);
+    node.run(5_000, 1);
+    expect(node.run(5_000, 1).p99Ms).toBeLessThan(200);
+  });
+
   it('accepts about as many in each moment', () => {
     const node = new SimulatedNode(1_000);
     node.run(2_000, CAPACITY * 3);

@@ -12,10 +12,12 @@ const REFUSE_SHARE = 0.25;
 /** How long all requests must have waited too long before some are refused. Programs send thousands at once, and then none. */
 const PATIENCE_MS = 1_000;
 /**
- * Requests that may wait then. So up to this many connections with one request each are never refused, however slow the node is: their
- * clients wait for answers before they send more.
+ * Requests that may wait then. So up to this many connections with one small request each are not refused: their clients wait for
+ * answers before they send more.
  */
 const WAITING_MAX = 256;
+/** That many batches would take a minute. So a request that has waited this long is refused too, unless only a few wait. */
+const OVERDUE = { ms: 2_000, waitingMin: 16 };
 /** How often to check whether the node has time for all requests again. */
 const CHECK_MS = 1_000;
 /** The share of this time in which it then had nothing to do. After a pause of the process, many requests arrive at once even so. */
@@ -127,7 +129,13 @@ export class RequestQueue<Request> {
   }
 
   #watch(nowMs: number): void {
-    if (this.#isShort) return;
+    if (this.#isShort) {
+      const isOverdue = (at: number): boolean => nowMs - (this.#waiting[at]?.sinceMs ?? nowMs) > OVERDUE.ms;
+      let count = 0;
+      while (this.#waiting.length - count > OVERDUE.waitingMin && isOverdue(count)) count += 1;
+      if (count > 0) this.#refused.push(...this.#waiting.splice(0, count).map(({ request }) => request));
+      return;
+    }
     const longestMs = nowMs - (this.#waiting[0]?.sinceMs ?? nowMs);
     if (longestMs <= this.#waitMsMax) {
       this.#lateSinceMs = undefined;
