@@ -75,7 +75,8 @@ type Dependencies = Pick<
 const ROWS_GROWTH = 4;
 /** Applying this many bytes of changes to their objects takes a few milliseconds. An item itself counts as `ITEM_BYTES` of them. */
 const CHANGE_BYTES_AT_ONCE = 64 * 1024;
-const ITEM_BYTES = 1024;
+const ITEM_BYTES = 2048;
+const PROVEN_AT_ONCE = CHANGE_BYTES_AT_ONCE / ITEM_BYTES;
 const ROWS_MAX = 4_096;
 /**
  * The most rows per page if a listing reads only this node's embedded store. Larger pages would save no round trips there, and would only
@@ -318,6 +319,7 @@ export class Listing implements ListingService {
       for await (const [key, item] of this.#items.provenOrRead(progress, rows, proofs)) {
         taken += 1;
         if (add(progress, key, item)) break;
+        if (taken % PROVEN_AT_ONCE === 0) await yieldToOthers(this.#context.clock);
       }
     } else {
       // This loop pauses only now and then, because an `await` for each item would cost more than the rest of the work.
