@@ -29,7 +29,7 @@ export function welcomeLines(
   const steps = credentials
     ? secureSteps(file, protection, credentials, command, folder)
     : openSteps(file, hasWan, command);
-  const lines = steps.flatMap(([what, line]) => [...(what === '' ? [] : [style('dim', `# ${what}`)]), line]);
+  const lines = steps.flatMap(([what, line]) => [...(what === '' ? [] : [style('dim', `To ${what}:`)]), line]);
   const tokens = credentials
     ? ['', `administrator's token  ${credentials.admin.token}`, `reader's token         ${credentials.reader.token}`]
     : [];
@@ -100,7 +100,7 @@ function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonl
       ['cut a link, then restore it', `${command} wan split ${first?.name} ${second.name}${endpoint}`],
       ['', `${command} wan heal${endpoint}`],
     );
-  steps.push(['the API', `${firstUrl}/docs`]);
+  steps.push(['read about the API', `${firstUrl}/docs`]);
   return steps;
 }
 
@@ -124,7 +124,7 @@ function secureSteps(
     ['', `export MERIDIAN_CA_FILE=${ca} MERIDIAN_TOKEN_FILE=${adminFile}`],
     [`write in ${file.regions.at(0)?.name}, read in ${file.regions.at(-1)?.name}`, `${command} put hello world`],
     ['', `${command} get hello --endpoint ${lastUrl}`],
-    ['this is refused, because the reader may not write', `${command} put hello moon --token-file ${readerFile}`],
+    ['see a refusal, because the reader may not write', `${command} put hello moon --token-file ${readerFile}`],
     ['read with curl', `curl --cacert ${ca} -H "Authorization: Bearer $(cat ${readerFile})" ${firstUrl}/kv/hello`],
   ];
 }
