@@ -23,15 +23,16 @@ export const expiryPart: Part = async ({ session, options, say }) => {
   const [startMs, forMs] = [performance.now(), options.expiryMinutes * 60_000];
   const until = (ms: number) => sleep(Math.max(0, startMs + ms - performance.now()));
   const samples: Sample[] = [];
-  let written = 0;
+  let [written, failed] = [0, 0];
 
   const write = async (mode: string, rate: number): Promise<void> => {
     const url = `${node.url}/namespaces/${mode}`;
     await http.json('PUT', url, { mode });
     for (let dueMs = 0; dueMs < forMs; dueMs += (1_000 * BATCH_KEYS) / rate) {
       await until(dueMs);
-      await writeBatch(http, url);
-      written += BATCH_KEYS;
+      const count = await writeBatch(http, url);
+      written += count;
+      failed += BATCH_KEYS - count;
     }
   };
   const watch = async (): Promise<void> => {
@@ -43,19 +44,19 @@ export const expiryPart: Part = async ({ session, options, say }) => {
   };
   try {
     await Promise.all([watch(), ...Object.entries(RATES).map(([mode, rate]) => write(mode, rate))]);
-    return figuresOf(samples, written);
+    return figuresOf(samples, `${written} expiring keys and ${failed} failed writes`);
   } finally {
     http.close();
     await node.stop();
   }
 };
 
-async function writeBatch(http: HttpClient, url: string): Promise<void> {
+/** Returns how many writes were acknowledged. */
+async function writeBatch(http: HttpClient, url: string): Promise<number> {
   const put = () => ({ op: 'put', key: randomUUID(), value: VALUE, ttl: TTL_SECONDS });
   const operations = Array.from({ length: BATCH_KEYS }, put);
   const { results } = await http.json<{ results: { status: number }[] }>('POST', `${url}/kv/batch`, { operations });
-  const failed = results.find(({ status }) => status >= 300);
-  if (failed) throw new Error(`a write has failed: ${JSON.stringify(failed)}`);
+  return results.filter(({ status }) => status < 300).length;
 }
 
 async function sampleOf(http: HttpClient, node: Server, written: number): Promise<Sample> {
@@ -69,7 +70,7 @@ async function sampleOf(http: HttpClient, node: Server, written: number): Promis
 }
 
 /** In the first quarter, caches and logs still fill up. */
-function figuresOf(samples: readonly Sample[], written: number): Figure[] {
+function figuresOf(samples: readonly Sample[], load: string): Figure[] {
   const peak = (name: string, quarter: number): number => {
     const within = samples.slice(((quarter - 1) * SAMPLES) / 4, (quarter * SAMPLES) / 4);
     return Math.max(...within.map((sample) => sample[name as keyof Sample]));
@@ -77,7 +78,7 @@ function figuresOf(samples: readonly Sample[], written: number): Figure[] {
   return Object.entries(MEASURES).map(([name, unit]) =>
     figure({
       part: 'expiry',
-      what: `peak of ${name} in the last quarter of ${written} expiring keys`,
+      what: `peak of ${name} in the last quarter of ${load}`,
       unit,
       measured: peak(name, 4),
       beside: { what: 'in the second quarter', value: peak(name, 2) },

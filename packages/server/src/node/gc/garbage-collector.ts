@@ -20,6 +20,7 @@ import type { RegisterGc } from './register-gc.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import { WaitingPages } from './waiting-pages.ts';
 import { WaitingRows } from './waiting-rows.ts';
+import type { WriterBrake } from './writer-brake.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -75,6 +76,7 @@ interface Pass {
 }
 
 interface GcParts {
+  readonly brake: WriterBrake;
   readonly reports: ClaimReports;
   readonly promises: ExpiryPromises;
   readonly removedKeys: RemovedKeys;
@@ -142,6 +144,7 @@ export class GarbageCollector {
   #passAfter(delayMs: number): void {
     const { clock, log } = this.#context;
     const { everyMs } = this.#parts;
+    if (delayMs > 0) this.#parts.brake.release();
     if (this.#isStopped) return;
     this.#cancelTimer = clock.timer(delayMs, () => {
       const pass = { startedAtMs: clock.monotonicMs(), waiting: new WaitingRows(), useful: 0, futile: 0 };
@@ -269,7 +272,7 @@ export class GarbageCollector {
     let next = place;
     let wanted = rowsMax > PAGE.rowsMax ? rowsMax : 0;
     do {
-      const page = await store.deadRows(atMs, next, { ...PAGE, rowsMax });
+      const page = await store.deadRows(atMs, next, { ...PAGE, rowsMax: Math.max(rowsMax, wanted - rows.length) });
       rows.push(...page.rows);
       for (const { record } of page.rows) bytes += record.length;
       next = page.next;

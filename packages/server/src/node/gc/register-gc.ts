@@ -32,6 +32,7 @@ import type { Registers } from '../strong/registers/registers.ts';
 import type { WaitingRow } from './dead-rows.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import type { TombstoneQuestions } from './tombstone-questions.ts';
+import type { WriterBrake } from './writer-brake.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -87,6 +88,7 @@ interface Outcome {
 }
 
 interface RegisterGcParts {
+  readonly brake: WriterBrake;
   readonly registers: Registers;
   readonly chosenFlags: ChosenFlags;
   readonly questions: TombstoneQuestions;
@@ -141,6 +143,11 @@ export class RegisterGc {
       if (isEarly || (state.accepted && !tombstone)) left.push({ ...row, waitsFor: [] });
       else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
+    const removable = [...groups.values()].filter(({ stores }) => this.#absentOf(stores).length === 0);
+    this.#parts.brake.onPage([
+      ...expired,
+      ...removable.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
+    ]);
     const replaced = await this.#deleteExpired(expired);
     const outcomes = await Promise.all([...groups.values()].map((group) => this.#removeGroup(group, mayRemove)));
     return {
@@ -176,9 +183,13 @@ export class RegisterGc {
     return own.length - failed;
   }
 
-  async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
+  #absentOf(stores: readonly StoreName[]): readonly StoreName[] {
     const { peers, self } = this.#context;
-    const absent = stores.filter((store) => store !== self.store && !peers.isStoreLive(store));
+    return stores.filter((store) => store !== self.store && !peers.isStoreLive(store));
+  }
+
+  async #removeGroup({ id, stores, tombstones }: Group, mayRemove: () => boolean): Promise<Outcome> {
+    const absent = this.#absentOf(stores);
     const members = this.#parts.questions.membersOf(stores);
     // A row that has only promised a Paxos ballot, and accepted nothing, can be removed without asking the other replicas. Its promise is
     // preserved by raising the namespace's floor, the ballot that the store treats as promised for every key without a row.

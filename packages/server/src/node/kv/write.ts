@@ -3,9 +3,11 @@ import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { CHECKED_MERGES_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR, join, withDot } from '@meridian/core/record/causality/version-vector';
+import { createsKey } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { countsAllRegions, type RecordWrites } from '../eventual/record-writes.ts';
+import type { WriterBrake } from '../gc/writer-brake.ts';
 import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { WriteOutcome } from '../routing/outcomes.ts';
@@ -44,6 +46,7 @@ type Dependencies = Pick<
 >;
 
 export interface WriteParts {
+  readonly brake: WriterBrake;
   readonly catalogWatch: CatalogWatch;
   readonly namespaces: Namespaces;
   readonly preparer: Preparer;
@@ -95,7 +98,7 @@ export class Writes {
   async commit(name: string, commit: Commit, options: RequestOptions): Promise<Committed> {
     refuseOutside(this.#context);
     const { catalog, clock } = this.#context;
-    const { catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
+    const { brake, catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
     // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
@@ -105,6 +108,8 @@ export class Writes {
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
       if (typeof request.refusesOverlap === 'string')
         await this.#context.upgrade.ensureOn(CHECKED_MERGES_SINCE, 'This overlap can be refused', request);
+      const braked = brake.holds(namespace.id) ? placesOfNewKeys(commit, request) : undefined;
+      if (braked) await brake.take(namespace.id, braked.length, request.deadline);
       const run = { namespace, session: tokens.openSession(request.session), request };
 
       const sessionToStore = namespace.mode === 'strong' || request.level === 'session' ? run.session : EMPTY_VECTOR;
@@ -118,6 +123,10 @@ export class Writes {
       } else {
         const written = await recordWrites.writeEach(unrefused(prepared as Mutations), request);
         committed = { outcomes: this.#answerEach(run, prepared, written) };
+      }
+      for (const at of braked ?? []) {
+        const outcome = committed.outcomes[at];
+        if (outcome instanceof Error || outcome?.existed) brake.giveBack(1);
       }
     } catch (thrown) {
       const failure = asFailure(thrown);
@@ -216,4 +225,11 @@ function throwFailureOf({ kind, checks }: Commit, { outcomes, failure }: Committ
   const thrown = kind === 'each' ? checks && outcomes[0] : failure;
   if (!(thrown instanceof Error)) return;
   throw checks && thrown instanceof MeridianError && thrown.code === 'CONDITION_FAILED' ? new Conflict() : thrown;
+}
+
+/** Which operations may create a key. A write on the condition of a version cannot, so the renewal of a lock is not among them. */
+function placesOfNewKeys({ operations }: Commit, { conditions }: RequestOptions): readonly number[] {
+  const mayCreate = ({ action }: CommitOperation): boolean =>
+    typeof action !== 'string' && (action.kind === 'edit' ? createsKey(action.edit) : action.kind !== 'delete');
+  return conditions?.ifMatch === undefined ? operations.flatMap((one, at) => (mayCreate(one) ? at : [])) : [];
 }

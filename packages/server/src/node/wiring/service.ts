@@ -67,7 +67,7 @@ export function connectService(
     transactionRouting,
   }: RegisterParts,
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
-  { backups, storeComparison, removedKeys, removal, erasure }: UpkeepParts,
+  { backups, brake, storeComparison, removedKeys, removal, erasure }: UpkeepParts,
 ) {
   const tokens = new Tokens(context.seal, new ShortStoreIds(context));
   const changes = new OverflowingChanges(context, registerRequests, transactionRouting);
@@ -87,6 +87,7 @@ export function connectService(
   const operations = new OperationRecords(context, options.meter, slowRequests, demand);
   const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
   const writes = new Writes(context, {
+    brake,
     catalogWatch,
     namespaces,
     preparer: new Preparer(context, tokens, quotaCheck),

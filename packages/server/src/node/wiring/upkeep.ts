@@ -9,6 +9,7 @@ import { RegisterGc } from '../gc/register-gc.ts';
 import { learnRemovals } from '../gc/removed-elsewhere.ts';
 import { RemovedKeys } from '../gc/removed-keys.ts';
 import { TombstoneQuestions } from '../gc/tombstone-questions.ts';
+import { WriterBrake } from '../gc/writer-brake.ts';
 import { Purge } from '../namespaces/purge.ts';
 import { BackgroundCount } from '../repair/background-count.ts';
 import { ClaimsOfLostStores } from '../repair/claims-of-lost-stores.ts';
@@ -56,10 +57,12 @@ export function connectUpkeep(
   });
   const removedKeys = new RemovedKeys(clock);
   const questions = new TombstoneQuestions(context, knownStores);
-  const registerGc = new RegisterGc(context, { registers, chosenFlags, questions, removedKeys, keptMs });
+  const brake = new WriterBrake(clock);
+  const registerGc = new RegisterGc(context, { brake, registers, chosenFlags, questions, removedKeys, keptMs });
   const backups = new Backups(context, linkOwner, options);
   const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
   const removal = new GarbageCollector(context, {
+    brake,
     reports: claimReports,
     promises: expiryPromises,
     removedKeys,
@@ -72,6 +75,7 @@ export function connectUpkeep(
   });
   return {
     removeAbsent,
+    brake,
     damagedRecords: damaged,
     backups,
     storeComparison,

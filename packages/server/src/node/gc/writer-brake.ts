@@ -1,0 +1,79 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import type { Clock } from '../../ports/clock.ts';
+import type { Deadline } from '../runtime/deadline.ts';
+import { sleep } from '../runtime/timing.ts';
+
+/** Removal is behind once it has worked on registers for this long without a pause. */
+const BEHIND_MS = 10_000;
+/** A namespace with fewer rows in a page is not what keeps removal busy. */
+const ROWS_MIN = 256;
+/** A dead key is handled twice at each of its replicas, and each of these may have writers of its own. */
+const ROWS_FOR_A_KEY = 16;
+/** Writers get so many keys a second even while removal waits for a slow replica. */
+const KEYS_PER_SECOND_MIN = 100;
+const WAIT_MS_MAX = 2_000;
+const POLL_MS = 50;
+
+/**
+ * Limits the new keys of strong namespaces whose dead keys come faster than they are removed. Removing a register takes more work than
+ * writing it did, so a fair share of the processor is not enough. While removal is behind, its progress earns the writers their new keys.
+ */
+export class WriterBrake {
+  readonly #clock: Clock;
+  readonly #namespaces = new Set<NamespaceId>();
+  /** It rises while removal works on registers that are due, and falls while it works on other rows. */
+  #busyMs = 0;
+  #isBusy = false;
+  #keysLeft = 0;
+  #updatedAtMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Called before removal works on a page, with the keys of its registers that are due. Rows that only wait hold up no writer. */
+  onPage(due: readonly RecordKey[]): void {
+    this.#update();
+    const many = [...Map.groupBy(due, namespaceIdOf)].filter(([, keys]) => keys.length >= ROWS_MIN);
+    for (const [id] of many) this.#namespaces.add(id);
+    this.#isBusy = many.length > 0;
+    this.#keysLeft += due.length / ROWS_FOR_A_KEY;
+  }
+
+  /** Called when removal has time for a pause. */
+  release(): void {
+    this.#namespaces.clear();
+    [this.#busyMs, this.#isBusy, this.#keysLeft] = [0, false, 0];
+  }
+
+  holds(id: NamespaceId): boolean {
+    if (!this.#namespaces.has(id)) return false;
+    this.#update();
+    return this.#busyMs >= BEHIND_MS;
+  }
+
+  /** Waits until so many keys may be created. @throws RATE_LIMITED */
+  async take(id: NamespaceId, keys: number, deadline: Deadline): Promise<void> {
+    const wait = deadline.share(1 / 2, WAIT_MS_MAX);
+    for (; keys > 0 && this.holds(id) && this.#keysLeft <= 0; await sleep(this.#clock, POLL_MS))
+      if (wait.isOver)
+        throw new MeridianError(
+          'RATE_LIMITED',
+          'This namespace gets new keys faster than its expired and deleted ones can be removed. Nothing was written. Try again later.',
+        );
+    this.#keysLeft -= keys;
+  }
+
+  /** Takes back the keys that turned out to exist already. */
+  giveBack(keys: number): void {
+    this.#keysLeft += keys;
+  }
+
+  #update(): void {
+    const ms = this.#clock.monotonicMs() - this.#updatedAtMs;
+    this.#updatedAtMs += ms;
+    this.#busyMs = Math.min(Math.max(0, this.#busyMs + (this.#isBusy ? ms : -ms)), 2 * BEHIND_MS);
+    if (this.#busyMs >= BEHIND_MS) this.#keysLeft += (KEYS_PER_SECOND_MIN * ms) / 1_000;
+  }
+}
