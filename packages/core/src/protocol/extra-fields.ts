@@ -142,7 +142,11 @@ export const EXTRA = {
   held: 58,
   /** REQUEST with a MERGE of no rows: large records to fetch if they differ little, in the shape `changedKeys`. */
   changed: 59,
+  /** REQUEST with a WRITE: `KeyWrite.siblings`, in the shape `sentSiblings`. Sent only once all nodes know version 14. */
+  siblings: 60,
 } as const;
+/** The body, content type and time of expiry of each value. */
+export const sentSiblings = list(tuple(bytes, text(255), nullable(whole)), 100_000);
 /**
  * The versions that a node announces. Fields:
  * - the version of its program, as text;

@@ -34,5 +34,8 @@ export const CHECKED_MERGES_SINCE = 14;
 /** From this version on, a key takes any number of writes with idempotency keys. */
 export const OVERFLOW_SINCE = 14;
 
+/** From this version on, one write can bring several concurrent values. */
+export const SIBLING_WRITES_SINCE = 14;
+
 /** In a cluster that this version or a later one has made, the namespace `default` has three copies and heeds hash tags. */
 export const NEW_DEFAULTS_SINCE = 14;

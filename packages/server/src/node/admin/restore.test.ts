@@ -50,6 +50,55 @@ describe.each(SHAPES)('a restore into %o', (regions) => {
     }));
 });
 
+describe('concurrent values', () => {
+  const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];
+  const RECORDS = KEYS.map((key) => recordOf(key, 'x', 'y', 'z'));
+
+  it.each(SHAPES)('are all there after a crash and a second restore into %o', (regions) =>
+    onCluster(regions, async (cluster) => {
+      const { store } = cluster.member('us-1').process!;
+      const update = store.update.bind(store);
+      store.update = async (keys, decide) => {
+        const result = await update(keys, decide);
+        if (keys.length > 0) cluster.crash('us-1');
+        return result;
+      };
+      void codeOf(restore(cluster, RECORDS));
+      await cluster.settle();
+      await cluster.start('us-1');
+      await cluster.settle();
+      expect((await restore(cluster, RECORDS)).kept).toBeGreaterThan(0);
+      await cluster.settle();
+      for (const key of KEYS) expect(await cluster.get('eu-1', key)).toEqual(['x', 'y', 'z']);
+    }),
+  );
+
+  it.each([13, 14])('keep their own ends when they are forwarded to a node of protocol %i', (protocol) =>
+    onCluster(
+      { us: 1, eu: 1 },
+      async (cluster) => {
+        const { service, clusterClock } = cluster.node('us-1');
+        await service.namespaces.put('far', { placement: { eu: 1 }, defaultTtlSeconds: 5 }, optionsOf());
+        const ends = [Math.floor(clusterClock.wallMs()) + 60_000, undefined, undefined];
+        const values = recordOf('', 'x'.repeat(9_000), 'y', 'z').values.map((one, at) => ({
+          ...one,
+          expiresAtMs: ends[at],
+        }));
+        await service.backupRestore.write('far', [{ key: 'key', values }], { replace: false }, optionsOf());
+        const found = (await service.keyValues.get('far', 'key', optionsOf())).values;
+        expect(found.map(({ body, expiresAtMs }) => [body.length, expiresAtMs])).toEqual([
+          [9_000, ends[0]],
+          [1, null],
+          [1, null],
+        ]);
+      },
+      (cluster) => {
+        cluster.member('eu-1').protocol = protocol;
+      },
+    ),
+  );
+});
+
 it('a restore gives each value the sequence of its own row, also after a key that is kept', () =>
   onCluster({ us: 1 }, async (cluster) => {
     await cluster.put('us-1', 'b', 'present');

@@ -5,6 +5,7 @@ import { type Former, withFilling } from '@meridian/core/cluster/definitions/nam
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
+import { SIBLING_WRITES_SINCE } from '@meridian/core/protocol/protocol';
 import { type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { DELETE } from '@meridian/core/record/mutation';
@@ -106,10 +107,11 @@ export class Restore implements RestoreService {
       const [first, ...others] = keepsOne ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
+    const isOneWrite = into === known.name && this.#context.upgrade.isOn(SIBLING_WRITES_SINCE);
     const outcomes =
       known.mode === 'strong'
         ? await this.#writeRegisters(known, records, live, how, options)
-        : await this.#writeAll(known, live, how, options);
+        : await this.#writeAll(known, live, how, isOneWrite, options);
     const count = (wanted: Outcome): number => outcomes.filter((outcome) => outcome === wanted).length;
     const keys = records.filter(({ values, past }) => values.length > 0 || !past).length;
     const counts = { written: count('written'), kept: count('kept'), expired: keys - live.length };
@@ -120,25 +122,33 @@ export class Restore implements RestoreService {
    * Restores keys into an eventual namespace, and returns what became of each. A key may have several concurrent values. The
    * first is written by a put, or by a create if existing keys are to be kept. The others are written with an empty context, so that they
    * replace nothing and become siblings.
+   *
+   * Where clients see the keys, that must be one write: a later restore cannot tell a key that was cut off between its values from one whose
+   * owner has chosen among them. The values go one by one into a prepared namespace, and while nodes of 0.5.0 may take the write.
    */
   async #writeAll(
     namespace: Namespace,
     records: readonly LiveRecord[],
     { replace, repeated }: RestoreWay,
+    isOneWrite: boolean,
     options: RequestOptions,
   ): Promise<readonly Outcome[]> {
     const { clock } = this.#context;
     const firsts: KeyWrite[] = [];
-    for (const { key, first } of records) {
+    for (const { key, first, others } of records) {
       const compression = this.#context.valueCompressor.compress(first);
       const stored = compression instanceof Promise ? await compression : compression;
-      firsts.push(this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, replace ? 'put' : 'create'));
+      const write = this.#writeOf(recordKey(namespace.id, key), first, stored, undefined, replace ? 'put' : 'create');
+      const siblings = [];
+      for (const one of isOneWrite ? others : [])
+        siblings.push({ ...(await this.#context.valueCompressor.compress(one)), expiresAtMs: one.expiresAtMs ?? null });
+      firsts.push(siblings.length > 0 ? { ...write, siblings } : write);
     }
     const outcomes = await this.#writeFirsts(namespace, records, firsts, options);
     const mayBeCutOff = repeated && this.#isLive(namespace);
     const addOthers = async (record: LiveRecord, at: number): Promise<void> => {
       const isWritten = outcomes[at] === 'written';
-      if (!isWritten && !(mayBeCutOff && outcomes[at] === 'kept')) return;
+      if (isWritten ? isOneWrite : !(mayBeCutOff && outcomes[at] === 'kept')) return;
       for (const value of isWritten ? record.others : await this.#leftOver(namespace, record, options)) {
         const stored = await this.#context.valueCompressor.compress(value);
         const write = this.#writeOf(recordKey(namespace.id, record.key), value, stored, NOTHING_SEEN, 'put');
