@@ -75,6 +75,13 @@ it('tells a time that has passed from one that cannot be read', async () => {
   ]);
 });
 
+it('says how many keys an export has left values out of, and what keeps them', async () => {
+  const values = ['x', 'y'].map((text) => ({ body: btoa(text), contentType: 'text/plain' }));
+  await new MeridianClient({ endpoint: node.endpoint }).restoreRecords('default', [{ key: 'key', values }]);
+  for (const flags of [[], ['--json']])
+    expect((await meridian(['export', ...flags])).err).toMatch(/1 key had concurrent .*left out.*backup create/);
+});
+
 it('says that an export is no snapshot', async () => {
   expect((await meridian(['export'])).err).toContain('no snapshot');
 });

@@ -27,6 +27,8 @@ interface Exported {
 }
 
 const PAGE_SIZE = 500;
+const ONLY_WINNERS =
+  'had concurrent values, and all but the winner were left out. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
 const NO_SNAPSHOT =
   'An export is no snapshot: of the writes made meanwhile, it may have some and lack others. A backup keeps transactions whole.';
 
@@ -49,17 +51,15 @@ export async function exportRows(
   // The reader closed the pipe before the end, so the summary would be wrong.
   if (!isFile && !isOpen(dependencies.stdout)) return;
   const tookMs = Math.round(performance.now() - startedMs);
+  if (exported.conflicts > 0)
+    await printNote(dependencies.stderr, `${plural(exported.conflicts, 'key')} ${ONLY_WINNERS}`, flags);
   if (flags.json && isFile) {
     await printLine(dependencies.stdout, JSON.stringify({ ...exported, snapshot: false, tookMs }));
     return;
   }
   const perSecond = countText((exported.rows * 1_000) / Math.max(1, tookMs));
-  const conflicts =
-    exported.conflicts > 0
-      ? `; ${plural(exported.conflicts, 'key')} had concurrent values, and the winner was written`
-      : '';
   const place = isFile ? ` to ${file}` : '';
-  const summary = `exported ${plural(exported.rows, 'row')}${place} in ${durationText(tookMs)}, ${perSecond}/s${conflicts}. ${NO_SNAPSHOT}`;
+  const summary = `exported ${plural(exported.rows, 'row')}${place} in ${durationText(tookMs)}, ${perSecond}/s. ${NO_SNAPSHOT}`;
   await printNote(dependencies.stderr, summary, flags);
 }
 
