@@ -200,6 +200,12 @@ export interface MachineFigures {
   readonly openFilesMax: number | null;
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
+  /** Redis commands that have run in parts. */
+  readonly nonAtomic?: readonly {
+    readonly namespace: string;
+    readonly command: string;
+    readonly count: number;
+  }[];
   /** Digests of the settings and the secret in use, and of the layout in the cluster file. */
   readonly files: {
     readonly settings: string;

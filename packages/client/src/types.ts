@@ -281,6 +281,8 @@ export interface NamespaceSettings {
   readonly quotaBytes?: number | null;
   /** How long deleted and expired keys stay on the disks, and so how long a watcher may be away without a reset. Without it, 30. */
   readonly keepDeletedSeconds?: number;
+  /** Whether a Redis command that cannot be atomic is refused. Otherwise it runs in parts. */
+  readonly atomicOnly?: boolean;
   /** In mode strong: the regions that answer linearizable reads alone. Writes wait for all of them. */
   readonly localReads?: 'none' | 'all' | readonly string[];
 }

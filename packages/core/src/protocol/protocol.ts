@@ -37,5 +37,8 @@ export const OVERFLOW_SINCE = 14;
 /** From this version on, one write can bring several concurrent values. */
 export const SIBLING_WRITES_SINCE = 14;
 
+/** From this version on, nodes keep and heed `Namespace.atomicOnly`. */
+export const ATOMIC_ONLY_SINCE = 14;
+
 /** In a cluster that this version or a later one has made, the namespace `default` has three copies and heeds hash tags. */
 export const NEW_DEFAULTS_SINCE = 14;

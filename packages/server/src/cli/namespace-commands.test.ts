@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { optionsOf } from '../node/cluster.testing.ts';
 import { runCommand } from './command-line.testing.ts';
 import { ServedNode } from './served-node.testing.ts';
 
@@ -185,4 +186,18 @@ describe('meridian namespace', () => {
     expect((await meridian('restore', 'shop', '--id', 'shop.1')).code).toBe(0);
     expect(lastRequest()).toEqual(['POST', '/namespaces/shop/restore', { id: 'shop.1' }]);
   });
+});
+
+it('doctor names commands that were not atomic, until their namespace refuses them', async () => {
+  const run = async (...args: string[]) => (await runCommand(args, { env: { MERIDIAN_ENDPOINT: node.endpoint } })).out;
+  await createShop();
+  expect(await run('doctor')).not.toContain('atomicity');
+  await node.simulated.service.namespaces.permitNonAtomic('shop', 'mset', new Error(), optionsOf());
+  expect(await run('doctor')).toMatch(/atomicity .* in shop .*mset.*\n.*create shop --update --atomic-only/);
+  await run('namespace', 'create', 'shop', '--update', '--atomic-only');
+  await run('namespace', 'create', 'shop', '--update', '--quota', 'null');
+  expect(await run('namespace', 'show', 'shop')).toContain('atomic only yes');
+  expect(await run('doctor')).not.toContain('atomicity');
+  await run('namespace', 'create', 'shop', '--update', '--no-atomic-only');
+  expect(await run('namespace', 'show', 'shop')).not.toContain('atomic only');
 });

@@ -73,6 +73,8 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
       '--local-reads <REGIONS>',
       'in mode strong, read without a round trip in these regions: all, none, or us-east,eu-central. Writes wait for them',
     )
+    .option('--atomic-only', 'refuse a Redis command, such as MULTI or MSET, if it cannot be atomic')
+    .option('--no-atomic-only', 'run such a command in parts, as by default')
     .option('--update', 'if the namespace exists, change its settings (without this flag, exit code 4)')
     .addHelpText(
       'after',

@@ -35,8 +35,6 @@ export interface Door {
   readonly searches: KeyOrder;
   /** How often each command was refused because it is not supported. */
   readonly refused: Map<string, number>;
-  /** How many transactions have run as a pipeline in each namespace, because they could not be one step. */
-  readonly pipelined: Map<string, number>;
   readonly statistics: Statistics;
   /** The kinds of refusals that are in the log. */
   readonly loggedRefusals: Set<string>;

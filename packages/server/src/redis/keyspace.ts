@@ -5,6 +5,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { addedBytesMax } from '@meridian/core/record/edits/edit-value';
 import type { AnswerHead, PutValue, ReadAnswer, Updated, Updater, WriteAnswer } from '../node/service/key-values.ts';
+import type { NonAtomic } from '../node/service/namespaces.ts';
 import { type Outcome, resultOf } from '../node/service/outcome.ts';
 import type { RequestOptions } from '../node/service/request.ts';
 import type { Service } from '../node/service/service.ts';
@@ -70,6 +71,16 @@ export class Keyspace {
   /** For a command that makes several calls, before the first one. @throws FORBIDDEN */
   checkAhead(verb: Verb, key: string): void {
     this.service.checkAhead({ verb, namespace: this.name, key }, this.options);
+  }
+
+  /** Runs a command that `obstacle` keeps from being atomic. @throws `obstacle` if the namespace does not allow that */
+  inParts<Result>(
+    command: NonAtomic['command'],
+    obstacle: unknown,
+    run: () => Result | Promise<Result>,
+  ): Result | Promise<Result> {
+    const asking = this.service.namespaces.permitNonAtomic(this.name, command, obstacle, this.options);
+    return asking ? asking.then(run) : run();
   }
 
   /** Reads the winning value of a key. `use` must not keep more of it than it returns. */

@@ -69,7 +69,6 @@ export class RespServer implements Turns {
       scripts: new Remembered(limits.scriptsMax, limits.loadedScriptsBytesMax),
       searches: new KeyOrder(),
       refused: new Map(),
-      pipelined: new Map(),
       statistics: new Statistics(),
       loggedRefusals: new Set(),
       refusedForLoad: 0,

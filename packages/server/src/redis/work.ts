@@ -1,7 +1,6 @@
 import { type Coroutine, eachWithPauses, stepsOf } from '@meridian/core/base/coroutine';
-import type { Verb } from '@meridian/core/cluster/access/grants';
 import type { ReadAnswer, WriteAnswer } from '../node/service/key-values.ts';
-import { STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
+import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
 import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
 import type { Client } from './client.ts';
 import { encoded, Gathering } from './gathering.ts';
@@ -99,9 +98,12 @@ export function runOn(work: Work, copies: WorkingCopies): ReturnType<OnCopies> {
   throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
 }
 
+const COUNTED_AS = { read: 'read', write: 'mset', delete: 'del' } as const;
+const TOO_MANY_KEYS = new NotAtomic('size', 'These are too many keys for one step. Nothing was done.');
+
 /** A command that does the same to each of several keys, and decides nothing by what it reads. */
 export interface ForEachKey {
-  readonly verb: Verb;
+  readonly verb: keyof typeof COUNTED_AS;
   readonly keys: readonly string[];
   /** Called when a key has its turn. It must not throw, and its work must not wait on working copies. */
   readonly workOf: (key: string, at: number) => Work;
@@ -134,7 +136,7 @@ export function together(client: Client, command: ForEachKey): Work {
   const atOnce = command.atOnce ?? ((): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true }));
   return {
     keys,
-    run: () => atOnceOr(keys, atOnce, () => keyByKey(client, command)),
+    run: () => atOnceOr(keys, atOnce, (obstacle) => keyByKey(client, command, obstacle)),
     onCopies,
     reads: command.verb === 'read' ? client.keyspace() : undefined,
     deletes: command.verb === 'delete',
@@ -145,20 +147,26 @@ export function together(client: Client, command: ForEachKey): Work {
 export function atOnceOr(
   keys: readonly string[],
   atOnce: () => Promise<Reply>,
-  otherwise: () => Promise<Reply>,
+  otherwise: (obstacle?: unknown) => Promise<Reply>,
 ): Promise<Reply> {
-  if (keys.length === 1 || keys.length > STEP_KEYS_MAX) return otherwise();
-  return atOnce().catch((thrown: unknown) => (mayGoKeyByKey(thrown) ? otherwise() : Promise.reject(thrown)));
+  if (keys.length === 1) return otherwise();
+  if (keys.length > STEP_KEYS_MAX) return otherwise(TOO_MANY_KEYS);
+  return atOnce().catch((thrown: unknown) => (mayGoKeyByKey(thrown) ? otherwise(thrown) : Promise.reject(thrown)));
 }
 
 /** It does nothing unless the client has the right on all keys. If one fails later, that is the answer. */
-export async function keyByKey(client: Client, { verb, keys, workOf, combine }: ForEachKey): Promise<Reply> {
+export async function keyByKey(
+  client: Client,
+  { verb, keys, workOf, combine }: ForEachKey,
+  obstacle: unknown,
+): Promise<Reply> {
   const space = client.keyspace();
   function* parts(): Iterable<Work> {
     for (const [at, key] of keys.entries()) yield workOf(key, at);
   }
   await client.budget.queue.run(eachWithPauses(keys, (key) => space.checkAhead(verb, key)));
-  const replies = await runAll(client, parts());
+  const run = () => runAll(client, parts());
+  const replies = await (obstacle ? space.inParts(COUNTED_AS[verb], obstacle, run) : run());
   const failure = replies.find((reply) => reply instanceof RedisError);
   if (!failure) return combine(replies);
   const isUntouched = (reply: Single): boolean =>

@@ -43,6 +43,7 @@ export async function openRedisPort(
     tls: tls?.redisPort(),
   });
   const { host, port } = splitAddress(address);
+  const nonAtomic = () => meridian.service.namespaces.nonAtomic();
   return {
     listen: () => server.listen(host, port),
     stop: (graceMs) => server.stop(graceMs),
@@ -58,7 +59,14 @@ export async function openRedisPort(
         name: 'redis_pipelined_transactions_total',
         help: 'Transactions of Redis clients that could not be atomic, and ran as a pipeline',
         labels: ['namespace'],
-        read: () => [...server.door.pipelined].map(([namespace, value]) => ({ labels: { namespace }, value })),
+        read: () =>
+          nonAtomic().flatMap(({ command, count, ...labels }) => (command === 'multi' ? { labels, value: count } : [])),
+      },
+      {
+        name: 'redis_non_atomic_total',
+        help: 'Commands of Redis clients that could not be atomic, and ran in parts',
+        labels: ['namespace', 'command'],
+        read: () => nonAtomic().map(({ count, ...labels }) => ({ labels, value: count })),
       },
       {
         name: 'redis_connections',

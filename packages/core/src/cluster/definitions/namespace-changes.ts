@@ -105,6 +105,7 @@ export function withFilling(
     ledgerKeepSeconds,
     quotaBytes: quotaBytes ?? undefined,
     keepDeletedSeconds,
+    atomicOnly: settings.atomicOnly ?? former.atomicOnly,
     droppedAtMs: nowMs,
     keptUntilMs: nowMs + keepMs,
     isFilling: true,

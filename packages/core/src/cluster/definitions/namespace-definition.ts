@@ -75,7 +75,7 @@ export function namespaceOf(name: string, definition: Definition | KeptDrop): Na
 /** Takes the settings of a namespace from an object that has other fields too. */
 export function settingsOf(of: Settings): Settings {
   const { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds } = of;
-  const { partitionBy, quotaBytes, localReads, keepDeletedSeconds, versionBase, formerIds } = of;
+  const { partitionBy, quotaBytes, localReads, keepDeletedSeconds, atomicOnly, versionBase, formerIds } = of;
   return {
     mode,
     conflict,
@@ -86,6 +86,7 @@ export function settingsOf(of: Settings): Settings {
     quotaBytes,
     localReads,
     keepDeletedSeconds,
+    atomicOnly,
     versionBase,
     formerIds,
   };

@@ -36,6 +36,8 @@ export interface Namespace extends Placed {
   readonly localReads?: LocalReads | undefined;
   /** How long deleted and expired keys stay at least, so that watchers can learn of them. `undefined` means the default. */
   readonly keepDeletedSeconds?: number | undefined;
+  /** Whether a Redis command that cannot be atomic is refused. Otherwise it runs in parts. */
+  readonly atomicOnly?: boolean | undefined;
   /** Set after a restore or an accepted loss, or if it has replaced another one. Each change of a strong key gets a version above it. */
   readonly versionBase?: number | undefined;
   /** The namespaces that a strong one was restored from, the latest last. The ids of some restored requests were made from theirs. */

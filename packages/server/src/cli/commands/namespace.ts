@@ -11,7 +11,7 @@ import type { Column } from '../output/table.ts';
 import { localReadsOf, placementText } from '../placement.ts';
 import { survivalOf } from '../survival.ts';
 
-interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement'> {
+interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement' | 'atomicOnly'> {
   readonly defaultTtl?: number | 'null';
   readonly partitionBy?: NamespaceSettings['partitionBy'];
   readonly ledgerKeep?: number;
@@ -49,6 +49,7 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
     ...(keepDeleted === undefined ? {} : { keepDeletedSeconds: keepDeleted }),
     ...(quota === undefined ? {} : { quotaBytes: quota === 'null' ? null : quota }),
     ...(localReads === undefined ? {} : { localReads: localReadsOf(localReads) }),
+    ...(flags.atomicOnly === undefined ? {} : { atomicOnly: flags.atomicOnly }),
   };
   const before = await findNamespace(client, name);
   if (before && !flags.update) {
@@ -88,6 +89,7 @@ export async function show(name: string, flags: ClientFlags, dependencies: Depen
   const lines = titles.map((title, at) => `${out('dim', title.padEnd(12))}${values[at]}`);
   if (found.partitionBy) lines.push(`${out('dim', 'partitions  ')}by ${found.partitionBy}`);
   if (found.localReads) lines.push(`${out('dim', 'local reads ')}${[found.localReads].flat().join(',')}`);
+  if (found.atomicOnly) lines.push(`${out('dim', 'atomic only ')}yes`);
   if (found.keepDeletedSeconds !== undefined)
     lines.push(`${out('dim', 'deleted keys')} stay for ${durationText(found.keepDeletedSeconds * 1_000)}`);
   await printOutcome(lines.join('\n'), found, flags, dependencies);

@@ -1,5 +1,5 @@
 import { type ClusterStatus, concernsOf } from '@meridian/client/reports/attention';
-import { bytesText, countText, durationText, namesText } from '@meridian/client/reports/figures';
+import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import type { FileDigests } from '../../config/file-digests.ts';
 import { survivalOf, zonelessOf } from '../survival.ts';
@@ -290,6 +290,20 @@ function survivalFindings({ agreed }: Examination): readonly Found[] {
   );
 }
 
+function atomicityFindings({ nodes, agreed }: Examination): readonly Found[] {
+  const all = nodes.flatMap(({ machine }) => machine?.nonAtomic ?? []);
+  return (typeof agreed === 'string' ? [] : agreed.namespaces).flatMap(({ name, atomicOnly }) => {
+    const some = all.filter(({ namespace }) => namespace === name);
+    const total = some.reduce((sum, { count }) => sum + count, 0);
+    if (atomicOnly || total === 0) return [];
+    const commands = [...new Set(some.map(({ command }) => command))].join(', ');
+    return advice(
+      `${plural(total, 'Redis command')} in ${name} could not be atomic (${commands})`,
+      `The logs say why. To refuse them: meridian namespace create ${name} --update --atomic-only`,
+    );
+  });
+}
+
 function alertFindings({ nodes }: Examination): readonly Found[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
     return [ok('a webhook gets them; try it with --test-alert')];
@@ -310,6 +324,7 @@ const CHECKS = {
   backups: backupFindings,
   zones: zoneFindings,
   survival: survivalFindings,
+  atomicity: atomicityFindings,
   alerts: alertFindings,
 };
 

@@ -1,6 +1,8 @@
+import { DEFAULT_DEFINITION } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { expect, it } from 'vitest';
-import { fittedPlacement, newRegions } from './restored-settings.ts';
+import type { BackupNamespace } from './merged-rows.ts';
+import { fittedPlacement, newRegions, restoredSettings } from './restored-settings.ts';
 
 const REGIONS = new Map([
   ['us', 1],
@@ -15,4 +17,9 @@ it.each<[Placement, Placement, string[]]>([
 ])('fits the placement %j to a cluster as %j, which takes its data to the new regions %j', (before, after, regions) => {
   expect(fittedPlacement(before, REGIONS)).toEqual(after);
   expect(newRegions(before, after, REGIONS)).toEqual(regions);
+});
+
+it.each([true, false, undefined])('restores atomicOnly: %s', (atomicOnly) => {
+  const inBackup = { definition: { ...DEFAULT_DEFINITION, atomicOnly } } as BackupNamespace;
+  expect(restoredSettings(inBackup, 'all', REGIONS).atomicOnly).toBe(atomicOnly);
 });

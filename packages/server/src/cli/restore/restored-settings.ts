@@ -39,6 +39,7 @@ export function restoredSettings(
     quotaBytes,
     ...(mode === 'strong' ? { localReads: readers.length > 0 ? readers : 'none' } : {}),
     ...(definition.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: definition.keepDeletedSeconds }),
+    ...(definition.atomicOnly === undefined ? {} : { atomicOnly: definition.atomicOnly }),
     formerGeneration: definition.lastGeneration ?? definition.generation,
     ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
     ...(mode === 'strong' ? { formerIds: [...(definition.formerIds ?? []), id].slice(-FORMER_IDS_MAX) } : {}),

@@ -4,6 +4,7 @@ import { jsonHandler } from '../response/handler.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { Figure, model, NoQuery, nullable } from './schemas.ts';
 
+const NonAtomic = model('NonAtomicCount', { namespace: Type.String(), command: Type.String(), count: Type.Integer() });
 const MachineFigures = model('MachineFigures', {
   node: Type.String(),
   clockMs: Type.Integer({ description: "The node's own clock." }),
@@ -12,6 +13,7 @@ const MachineFigures = model('MachineFigures', {
   openFilesMax: Figure,
   certificateExpiresAtMs: Figure,
   hasAlertWebhook: Type.Boolean(),
+  nonAtomic: Type.Optional(Type.Array(NonAtomic, { description: 'Redis commands that have run in parts.' })),
   files: model(
     'FileDigests',
     { settings: Type.String(), secret: Type.String(), layout: Type.String() },
@@ -36,7 +38,8 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
     },
     handler: jsonHandler(http, async (service, options) => {
       service.permit('monitor', options);
-      return { body: { node: service.node, ...(await http.machine.figures()) } };
+      const nonAtomic = service.namespaces.nonAtomic(options);
+      return { body: { node: service.node, nonAtomic, ...(await http.machine.figures()) } };
     }),
   });
   app.route({

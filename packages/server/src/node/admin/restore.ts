@@ -5,7 +5,7 @@ import { type Former, withFilling } from '@meridian/core/cluster/definitions/nam
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
-import { SIBLING_WRITES_SINCE } from '@meridian/core/protocol/protocol';
+import { ATOMIC_ONLY_SINCE, SIBLING_WRITES_SINCE } from '@meridian/core/protocol/protocol';
 import { type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { DELETE } from '@meridian/core/record/mutation';
@@ -73,6 +73,8 @@ export class Restore implements RestoreService {
     options: RequestOptions,
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
+    if (settings.atomicOnly)
+      await this.#context.upgrade.ensureOn(ATOMIC_ONLY_SINCE, '"atomicOnly" can be set', options);
     if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#parts.definitions.change(name, options, (found) => {

@@ -12,15 +12,17 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { NamespaceChange, NamespaceService } from '../service/namespaces.ts';
+import { ATOMIC_ONLY_SINCE } from '@meridian/core/protocol/protocol';
+import type { NamespaceChange, NamespaceService, NonAtomic } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
+import { NotAtomic } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'losses' | 'placement'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'>;
 
 /** The longest default lifetime and ledger retention: 100 years, the same limit as for the lifetime of a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
@@ -35,6 +37,7 @@ export class Namespaces implements NamespaceService {
   readonly #move: MoveNamespace;
   /** The running lookups of `learnOf`, by namespace name, so that concurrent requests for one unknown namespace share a lookup. */
   readonly #learning = new Map<string, Promise<void>>();
+  readonly #nonAtomic = new Map<string, NonAtomic>();
 
   /** `move` takes the keys of a namespace to the replicas of another placement. */
   constructor(
@@ -66,6 +69,31 @@ export class Namespaces implements NamespaceService {
       if (found) return found;
     }
     throw namespaceNotFound(name, this.#context.catalog.restorable());
+  }
+
+  permitNonAtomic(
+    name: string,
+    command: NonAtomic['command'],
+    obstacle: unknown,
+    options: RequestOptions,
+  ): void | Promise<void> {
+    const known = this.#context.catalog.get(name);
+    if (!known) return this.find(name, options).then(() => this.permitNonAtomic(name, command, obstacle, options));
+    if (known.atomicOnly) throw obstacle;
+    const count = (this.#nonAtomic.get(`${name} ${command}`)?.count ?? 0) + 1;
+    this.#nonAtomic.set(`${name} ${command}`, { namespace: name, command, count });
+    if (count > 1) return;
+    // The text of an error is left out, because it may quote a key.
+    const code = obstacle instanceof MeridianError ? obstacle.code : 'unnamed keys';
+    const cause = obstacle instanceof NotAtomic ? obstacle.obstacle : code;
+    this.#context.log.warn(
+      { requestId: options.requestId, address: options.address, namespace: name, command, cause },
+      'a command could not be atomic, and runs in parts; further ones in this namespace are only counted',
+    );
+  }
+
+  nonAtomic(): readonly NonAtomic[] {
+    return [...this.#nonAtomic.values()];
   }
 
   /** Rereads from a quorum the definitions of all known namespaces, the tokens and roles, and the layout. @throws QUORUM_UNAVAILABLE */
@@ -104,6 +132,7 @@ export class Namespaces implements NamespaceService {
     checkSeconds('ledger.keepSeconds', change.ledgerKeepSeconds);
     checkSeconds('keepDeletedSeconds', change.keepDeletedSeconds, 0);
     checkQuota(change.quotaBytes);
+    if (change.atomicOnly) await this.#context.upgrade.ensureOn(ATOMIC_ONLY_SINCE, '"atomicOnly" can be set', options);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
     if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);
@@ -186,6 +215,7 @@ function changed(former: Definition | undefined, change: NamespaceChange): Defin
     ...(change.defaultTtlSeconds === undefined ? {} : { defaultTtlSeconds: change.defaultTtlSeconds }),
     ...(change.ledgerKeepSeconds === undefined ? {} : { ledgerKeepSeconds: change.ledgerKeepSeconds }),
     ...(change.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: change.keepDeletedSeconds }),
+    ...(change.atomicOnly === undefined ? {} : { atomicOnly: change.atomicOnly }),
     ...(change.quotaBytes === undefined ? {} : { quotaBytes: change.quotaBytes ?? undefined }),
     ...(change.localReads === undefined
       ? {}

@@ -3,8 +3,8 @@ import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namesp
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import type { ConflictRule, LocalReads, Namespace, NamespaceMode } from '@meridian/core/cluster/placement/namespace';
 import type { SeenValue, WriteAnswer } from './key-values.ts';
-import type { RequestOptions } from './request.ts';
-import { ofSeenNamespaces, onKey, onNamespace, type Rights } from './rights.ts';
+import type { Caller, RequestOptions } from './request.ts';
+import { ofSeenNamespaces, onCluster, onKey, onNamespace, type Rights } from './rights.ts';
 
 export interface NamespaceService {
   all(): readonly Namespace[];
@@ -19,12 +19,32 @@ export interface NamespaceService {
     change: NamespaceChange,
     options: RequestOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }>;
+  /**
+   * Must be asked before a command runs in parts because `obstacle` keeps it from being atomic. It counts the command.
+   * @throws `obstacle` if the namespace is `atomicOnly`, and as `find`
+   */
+  permitNonAtomic(
+    name: string,
+    command: NonAtomic['command'],
+    obstacle: unknown,
+    options: RequestOptions,
+  ): void | Promise<void>;
+  /** The commands that this node has let run in parts since it started. */
+  nonAtomic(caller: Caller): readonly NonAtomic[];
+}
+
+export interface NonAtomic {
+  readonly namespace: string;
+  readonly command: 'multi' | 'mset' | 'del' | 'rename' | 'eval' | 'read';
+  readonly count: number;
 }
 
 export const NAMESPACE_RIGHTS: Rights<NamespaceService> = {
   all: ofSeenNamespaces,
   find: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
   put: onNamespace('set namespace'),
+  permitNonAtomic: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
+  nonAtomic: onCluster('monitor'),
 };
 
 export interface DropService {
@@ -73,6 +93,7 @@ export interface NamespaceChange {
   /** The limit on the namespace's size, or `null` for no limit. */
   readonly quotaBytes?: number | null | undefined;
   readonly keepDeletedSeconds?: number | undefined;
+  readonly atomicOnly?: boolean | undefined;
   readonly localReads?: LocalReads | 'none' | undefined;
 }
 

@@ -41,7 +41,7 @@ function combining(kind: Kind): Command {
     const atOnce = (): Promise<Reply> => inAtomicBatch(client, keys, onCopies, { isReadOnly: true });
     return {
       keys,
-      run: () => atOnceOr(keys, atOnce, () => combinedKeyByKey(client, kind, keys)),
+      run: () => atOnceOr(keys, atOnce, (obstacle) => combinedKeyByKey(client, kind, keys, obstacle)),
       onCopies,
       reads: client.keyspace(),
     };
@@ -81,17 +81,19 @@ function* combined(
 }
 
 /** Each set goes into the result as soon as it is read, so only few are in memory at once. */
-async function combinedKeyByKey(client: Client, kind: Kind, keys: readonly string[]): Promise<Reply> {
+async function combinedKeyByKey(
+  client: Client,
+  kind: Kind,
+  keys: readonly string[],
+  obstacle: unknown,
+): Promise<Reply> {
   const space = client.keyspace();
   const result = new Combination(client, kind);
   try {
     await space.look(keys[0] as string, (copy) => result.add(copy));
-    return await keyByKey(client, {
-      verb: 'read',
-      keys: keys.slice(1),
-      workOf: (key) => reading(space, key, (copy) => result.add(copy)),
-      combine: () => result.members,
-    });
+    const workOf = (key: string) => reading(space, key, (copy) => result.add(copy));
+    const others = { verb: 'read', keys: keys.slice(1), workOf, combine: () => result.members } as const;
+    return await keyByKey(client, others, obstacle);
   } finally {
     result.end();
   }

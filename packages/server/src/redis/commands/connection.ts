@@ -138,15 +138,10 @@ async function ensureDatabase(client: Client): Promise<Reply> {
     if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
       throw thrown;
     try {
-      const { mode, conflict, placement, defaultTtlSeconds, quotaBytes, localReads } = await service.namespaces.find(
-        client.user,
-        options,
-      );
-      await service.namespaces.put(
-        name,
-        { mode, conflict, placement, defaultTtlSeconds, quotaBytes, localReads },
-        options,
-      );
+      const like = await service.namespaces.find(client.user, options);
+      const { mode, conflict, placement, partitionBy, defaultTtlSeconds, quotaBytes, localReads, atomicOnly } = like;
+      const same = { mode, conflict, placement, partitionBy, defaultTtlSeconds, quotaBytes, localReads, atomicOnly };
+      await service.namespaces.put(name, same, options);
       return OK;
     } catch (refusal) {
       throw hasCode(refusal, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : refusal;

@@ -46,7 +46,7 @@ export function* executing(client: Client, planned: Planned): Coroutine<Work> {
 
 /**
  * Runs the queued commands as one atomic step. If that is impossible, a strong namespace refuses the transaction. An eventual namespace
- * falls back to running the commands as a pipeline, but refuses too if keys are watched.
+ * falls back to running the commands as a pipeline, but refuses too if keys are watched or if it is `atomicOnly`.
  */
 async function execute(client: Client, planned: Planned, keys: readonly string[]): Promise<Reply> {
   const { works, watched, mayWrite } = planned;
@@ -54,8 +54,10 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
   if (watched && (watched.unconfirmed > 0 || watched.namespace !== space.name))
     throw new RedisError('EXECABORT Transaction discarded, because WATCH has failed, or was for another database.');
   const canBeAtomic = works.every(({ onCopies }) => onCopies);
+  const inOrder = () => runAll(client, works);
   // Without WATCH, no step is needed for a single command, which is atomic anyway, or for commands that name no keys and cannot be in one.
-  if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeAtomic))) return runAll(client, works);
+  if (!watched && (works.length <= 1 || (keys.length === 0 && !canBeAtomic)))
+    return works.length > 1 && mayWrite ? space.inParts('multi', NAMES_NO_KEYS, inOrder) : inOrder();
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
   let gathering = new Gathering(client);
@@ -74,22 +76,10 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     const isImpossible =
       thrown instanceof NotAtomic || thrown === NAMES_NO_KEYS || (hasCode(thrown, 'FORBIDDEN') && !hasRead);
     if (!isImpossible || watched || (await space.namespace()).mode === 'strong') throw thrown;
-    notePipelined(client, space.name, thrown);
-    return runAll(client, works);
+    return space.inParts('multi', thrown, inOrder);
   } finally {
     gathering.end();
   }
-}
-
-function notePipelined({ door, options }: Client, namespace: string, why: unknown): void {
-  const count = door.pipelined.get(namespace) ?? 0;
-  door.pipelined.set(namespace, count + 1);
-  if (count > 0) return;
-  const cause = why instanceof NotAtomic ? why.obstacle : why === NAMES_NO_KEYS ? 'unnamed keys' : 'rights';
-  door.log.warn(
-    { requestId: options.requestId, address: options.address, namespace, cause },
-    'a MULTI could not be atomic, and ran as a pipeline; further ones in this namespace are only counted',
-  );
 }
 
 const NAMES_NO_KEYS = new RedisError(

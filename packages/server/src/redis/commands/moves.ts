@@ -45,7 +45,9 @@ function renaming(client: Client, from: string, to: string): Work {
     space.checkAhead('delete', from);
     return inAtomicBatch(client, [from], onCopies, { replaced: [to] }).catch((thrown: unknown) => {
       if (!(thrown instanceof NotAtomic) || thrown.obstacle === 'placement') throw thrown;
-      return space.budget.withMemory((reserve) => copyAndDelete(space, from, to, reserve));
+      return space.inParts('rename', thrown, () =>
+        space.budget.withMemory((reserve) => copyAndDelete(space, from, to, reserve)),
+      );
     });
   };
   return { keys: [from, to], run, onCopies };

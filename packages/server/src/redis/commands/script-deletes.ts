@@ -33,6 +33,8 @@ export class ScriptDeletes {
   #existed: Map<string, boolean> | undefined;
   /** The messages of the present attempt, if they have to wait for its deletes. */
   #effects: WorkingCopies['effects'] = [];
+  /** Why the step was too large, until the namespace has allowed deletes outside of it. */
+  #obstacle: NotAtomic | undefined;
 
   constructor(client: Client) {
     this.#client = client;
@@ -56,6 +58,7 @@ export class ScriptDeletes {
           return this.unread.size === 0 ? reply : await this.#deleteUnread(reply);
         } catch (thrown) {
           if (!(thrown instanceof NotAtomic && thrown.obstacle === 'size' && this.#included.length > 0)) throw thrown;
+          this.#obstacle = thrown;
         }
         await this.#exclude(names);
       }
@@ -79,7 +82,7 @@ export class ScriptDeletes {
     return unknown.length === 0 ? count : this.#countNow(unknown).then((more) => count + more);
   }
 
-  /** Decides at the end of an attempt whether its step is repeated with the unread keys, or is committed without them. @throws FORBIDDEN */
+  /** Decides at the end of an attempt whether its step is repeated with the unread keys, or is committed without them. @throws FORBIDDEN, NotAtomic */
   #place({ missing, effects }: WorkingCopies): void | Promise<void> {
     if (this.#existed && missing.length > 0) return;
     for (const key of missing) this.unread.delete(key);
@@ -92,7 +95,11 @@ export class ScriptDeletes {
     }
     this.#effects = effects.splice(0);
     const space = this.#client.keyspace();
-    return space.budget.queue.run(eachWithPauses(this.unread, (key) => space.checkAhead('delete', key)));
+    const checkRights = () => {
+      this.#obstacle = undefined;
+      return space.budget.queue.run(eachWithPauses(this.unread, (key) => space.checkAhead('delete', key)));
+    };
+    return this.#obstacle ? space.inParts('eval', this.#obstacle, checkRights) : checkRights();
   }
 
   /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */

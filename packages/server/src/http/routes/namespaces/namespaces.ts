@@ -11,6 +11,7 @@ import { jsonHandler, type Outcome } from '../../response/handler.ts';
 import { jsonAnswer, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, oneOf, strictModel, strictObject } from '../schemas.ts';
 import {
+  AtomicOnly,
   DefaultTtl,
   DroppedJson,
   KeepDeletedSeconds,
@@ -35,6 +36,7 @@ export const NamespaceBody = strictModel('NamespaceChange', {
   quotaBytes: Type.Optional(QuotaBytes),
   localReads: Type.Optional(LocalReads),
   keepDeletedSeconds: Type.Optional(KeepDeletedSeconds),
+  atomicOnly: Type.Optional(AtomicOnly),
 });
 
 const ListQuery = strictObject({
@@ -132,5 +134,6 @@ export function changeOf(sent: Static<typeof NamespaceBody>): NamespaceChange {
     quotaBytes: sent.quotaBytes,
     localReads: sent.localReads,
     keepDeletedSeconds: sent.keepDeletedSeconds,
+    atomicOnly: sent.atomicOnly,
   };
 }

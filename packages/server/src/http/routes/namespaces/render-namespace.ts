@@ -36,6 +36,7 @@ export const KeepDeletedSeconds = Type.Integer({
   maximum: TTL_SECONDS_MAX,
   description: `How long deleted and expired keys stay on the disks, and so how long a watcher may be away without a reset. Without it, ${KEEP_DELETED_SECONDS_DEFAULT}.`,
 });
+export const AtomicOnly = Type.Boolean({ description: 'Refuses Redis commands that cannot be atomic.' });
 export const QuotaBytes = nullable(
   Type.Integer({
     minimum: 1,
@@ -66,6 +67,7 @@ export const NamespaceJson = model('Namespace', {
   quotaBytes: QuotaBytes,
   localReads: Type.Optional(LocalReads),
   keepDeletedSeconds: Type.Optional(KeepDeletedSeconds),
+  atomicOnly: Type.Optional(AtomicOnly),
 });
 
 export function renderNamespace(namespace: Namespace): object {
@@ -81,6 +83,7 @@ export function renderNamespace(namespace: Namespace): object {
     quotaBytes: namespace.quotaBytes ?? null,
     ...(namespace.localReads === undefined ? {} : { localReads: namespace.localReads }),
     ...(namespace.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: namespace.keepDeletedSeconds }),
+    ...(namespace.atomicOnly === undefined ? {} : { atomicOnly: namespace.atomicOnly }),
   };
 }
 
