@@ -4,7 +4,7 @@ export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
 # `make chaos` checks real processes while they have faults (test/chaos). SHAPE, MIX, REGIONS,
 # SECONDS_EACH and SEED are options.
-.PHONY: run check test test-long lint package bench duel sim soak chaos format clean
+.PHONY: run check test test-long lint package bench duel sim bug-seeds soak chaos format clean
 run: .stamp-install
 	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE))
 # Lint and the unit tests.
@@ -30,6 +30,9 @@ duel: .stamp-install
 # Simulated clusters. KIND, SEED, SEEDS, FROM and BUG are options.
 sim: .stamp-install
 	@npm run --silent sim -- $(if $(KIND),--kind $(KIND)) $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM)) $(if $(BUG),--bug $(BUG))
+# Records the seed that finds each planted bug, which the tests then try first. BUG, MISSING and JOBS are options.
+bug-seeds: .stamp-install
+	@exec npm run --silent bug-seeds -- $(if $(BUG),--bug $(BUG)) $(if $(MISSING),--missing) $(if $(JOBS),--jobs $(JOBS))
 # Random seeds of all simulations. MINUTES, JOBS and KIND are options.
 soak: .stamp-install
 	@exec npm run --silent soak -- $(if $(MINUTES),--minutes $(MINUTES)) $(if $(JOBS),--jobs $(JOBS)) $(if $(KIND),--kind $(KIND))
