@@ -7,6 +7,12 @@ import { SlowFirst } from './test/support/slow-first.ts';
 // The folder or the suffix of a test file says of which kind it is. docs/internals/testing.md describes the kinds.
 const ALL = ['packages/*/src/**/*.test.ts', 'test/**/*.test.ts'];
 const LONG = ['test/*/long-runs/*.test.ts', '{packages/*/src,test}/**/*.long.test.ts'];
+/** The long runs that wait for nothing in real time, so that a lack of processor time cannot change their results. */
+const LONG_COMPUTING = [
+  'test/simulation/long-runs/*.test.ts',
+  '{test/simulation,test/explorer,test/histories,packages/core/src,packages/server/src/node}/**/*.long.test.ts',
+  'packages/server/src/adapters/cache/cached-store.long.test.ts',
+];
 const MOCKED = ['packages/*/src/**/*.mocked.test.ts'];
 const INTEGRATION = ['test/integration/**/*.test.ts'];
 const PROPERTY = ['{packages/*/src,test}/**/*.{property,fuzz}.test.ts'];
@@ -25,6 +31,8 @@ const QUICK: Limits = { testMs: 30_000, waitMs: 10_000 };
 const MODERATE: Limits = { testMs: 120_000, waitMs: 30_000 };
 /** These only end tests that hang. With `CI=true` they hold for all kinds, because nobody waits for the result. */
 const GENEROUS: Limits = { testMs: 600_000, waitMs: 300_000 };
+/** For a test that gets only the processor time that others leave, and may have to wait until they have all ended. */
+const STARVED_TEST_MS = 3_600_000;
 
 /** The limits grow with `TEST_PATIENCE`, and with the number of processes that compete for each processor. */
 const PATIENCE = Number(process.env.TEST_PATIENCE ?? 1) * Math.max(1, (loadavg()[0] ?? 0) / availableParallelism());
@@ -68,9 +76,18 @@ const projects = [
   {
     name: 'long',
     include: LONG,
+    exclude: [LIBRARIES, ...LONG_COMPUTING],
     globalSetup: 'test/support/system-packages.ts',
     ...WITHOUT_VITE,
     ...within(GENEROUS, { TEST_RUN: 'long' }),
+  },
+  {
+    name: 'long-computing',
+    include: LONG_COMPUTING,
+    // `test/everything.ts` relies on this: vitest gives a new process one minute to start, however little it may run.
+    ...IN_SHARED_PROCESSES,
+    ...within(GENEROUS, { TEST_RUN: 'long' }),
+    testTimeout: STARVED_TEST_MS,
   },
 ];
 

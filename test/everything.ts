@@ -1,15 +1,40 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import { constants, getPriority } from 'node:os';
+import { availableParallelism, constants, getPriority } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { NOT_RUN_HEADING } from './support/not-run-reporter.ts';
 
 /**
- * About a third of the usual CPU share. With the lowest priority on a busy machine, a vitest worker may not start
- * within its limit of one minute.
+ * Two runs of vitest that keep the processors busy together. The tests in the foreground often wait for processes, disks
+ * and timers, and those in the background use the processors in the meantime.
  */
-const LOW_PRIORITY = Math.min(getPriority() + 5, constants.priority.PRIORITY_LOW);
+interface Plan {
+  readonly foreground: readonly string[];
+  readonly background: readonly string[];
+  /** The priority of the background while the foreground runs. */
+  readonly priority: number;
+  /** How long the background runs alone at first. */
+  readonly headStartMs: number;
+}
+
+const SHORT: Plan = {
+  foreground: ['--project', 'integration'],
+  background: ['--project', '!integration', '--project', '!long', '--project', '!long-computing'],
+  // About a third of the usual share. With less on a busy machine, a vitest worker may not start within its limit of one minute.
+  priority: Math.min(getPriority() + 5, constants.priority.PRIORITY_LOW),
+  headStartMs: 0,
+};
+const LONG: Plan = {
+  foreground: ['--project', 'long'],
+  // Four files have most of the work.
+  background: ['--project', 'long-computing', '--maxWorkers', String(Math.min(availableParallelism(), 4))],
+  // Real processes under faults need all the time that they ask for. The workers start only once, in the head start.
+  priority: constants.priority.PRIORITY_LOW,
+  headStartMs: 20_000,
+};
+
 /** Two runs share the processors here, so each test may take this many times as long as its kind usually allows. */
 const PATIENCE = 3 * Number(process.env.TEST_PATIENCE ?? 1);
 /** The reporters write their summaries there. */
@@ -40,17 +65,18 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-// Keeps the processors busy: integration tests often wait for processes, disks and timers, and the others use the
-// processors in the meantime.
-const background = vitest(['--project', '!integration', '--project', '!long'], true);
-const integration = await vitest(['--project', 'integration']);
+const plan = process.argv[2] === 'long' ? LONG : SHORT;
+const background = vitest(plan.background, true);
+await Promise.race([background, sleep(plan.headStartMs, undefined, { ref: false })]);
+for (const { pid } of lowPriority) setPriority(pid, plan.priority);
+const foreground = await vitest(plan.foreground);
 // On a busy machine, a run with low priority might never end.
 for (const { pid } of lowPriority) setPriority(pid, getPriority());
 const others = await background;
 process.stdout.write(others.output);
-const notRun = integration.notRun + others.notRun;
+const notRun = foreground.notRun + others.notRun;
 if (notRun !== '') process.stdout.write(NOT_RUN_HEADING + notRun);
-const failed = [integration, others].filter(({ code }) => code !== 0);
+const failed = [foreground, others].filter(({ code }) => code !== 0);
 if (failed.length > 0) {
   process.exitCode = 1;
   process.stdout.write(
@@ -58,7 +84,7 @@ if (failed.length > 0) {
   );
 }
 
-/** With `isBackground`, the run has low priority, and its output is returned instead of printed. */
+/** With `isBackground`, the run can be given a low priority, and its output is returned instead of printed. */
 function vitest(options: readonly string[], isBackground = false): Promise<Ended> {
   if (isStopped) return Promise.resolve({ code: 1, output: '', failures: '', notRun: '' });
   const stdio = isBackground ? 'pipe' : 'inherit';
@@ -85,9 +111,7 @@ function vitest(options: readonly string[], isBackground = false): Promise<Ended
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('spawn', () => {
-      if (!isBackground) return;
-      lowPriority.add(child);
-      setPriority(child.pid, LOW_PRIORITY);
+      if (isBackground) lowPriority.add(child);
     });
     child.once('close', (code) => {
       running.delete(child);
