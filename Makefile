@@ -1,6 +1,11 @@
 # `make run` and `make test` work on a fresh machine. Each target runs an npm script.
 MANIFESTS := package.json package-lock.json $(wildcard packages/*/package.json)
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
+# With OFFLINE=1, npm uses only its cache, and the tests that would download something are listed as not run.
+ifeq ($(OFFLINE),1)
+export npm_config_offline := true
+export npm_config_update_notifier := false
+endif
 
 # `make chaos` checks real processes while they have faults (test/chaos). SHAPE, MIX, REGIONS,
 # SECONDS_EACH and SEED are options.

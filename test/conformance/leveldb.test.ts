@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { requireLinux } from '../support/requirements.ts';
 import { runs } from '../support/runs.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { describeStore, STORE_NAME } from './store.ts';
@@ -88,7 +89,10 @@ describe('opening an embedded store', () => {
       message: expect.stringContaining(path),
     });
     await expect(open(join(path, 'below'))).rejects.toMatchObject({ problem: 'NOT_A_DIRECTORY' });
-    // The system allows no new folders here.
+  });
+
+  it('refuses a path where the system allows no new folders', async () => {
+    requireLinux('/proc');
     await expect(open('/proc/none/store')).rejects.toMatchObject({ problem: 'NOT_WRITABLE' });
   });
 

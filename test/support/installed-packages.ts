@@ -4,6 +4,7 @@ import { copyFile, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { requireDownload } from './requirements.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Only ends a program that hangs. Beside other long tests, an install from a git URL can take over five minutes. */
@@ -14,6 +15,7 @@ const execute = promisify(execFile);
 /**
  * Runs a program, and returns its output.
  * @throws Error with its output if it fails
+ * @throws MissingError if it would install packages, and the tests may download nothing
  */
 export async function runProgram(
   folder: string,
@@ -21,6 +23,7 @@ export async function runProgram(
   args: readonly string[],
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<string> {
+  if (command === 'npm' && (args[0] === 'ci' || args[0] === 'install')) requireDownload('packages from npm');
   const options = { cwd: folder, env, timeout: INSTALL_MS_MAX, maxBuffer: 64 * 1024 * 1024 };
   return (await execute(command, args, options)).stdout;
 }

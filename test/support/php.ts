@@ -3,6 +3,7 @@ import { delimiter, join } from 'node:path';
 import { filledOnce } from './cache-folder.ts';
 import { libraryFolders, unpackDebianPackages } from './debian-packages.ts';
 import { MissingError } from './missing-error.ts';
+import { requireDownload } from './requirements.ts';
 import type { Command } from './web-program.ts';
 
 const PACKAGES = ['php-cli', 'php-redis', 'php-laravel-framework', 'php-symfony-cache', 'php-symfony-lock'];
@@ -38,6 +39,7 @@ function unpacked(): string {
   try {
     return filledOnce(`debian-${PACKAGES.join('+')}`, (folder) => unpackDebianPackages(folder, PACKAGES));
   } catch {
+    requireDownload('PHP');
     return missing();
   }
 }

@@ -4,6 +4,7 @@ import { delimiter, join } from 'node:path';
 import { filledOnce } from './cache-folder.ts';
 import { unpackDebianProgram } from './debian-packages.ts';
 import { MissingError } from './missing-error.ts';
+import { isOffline, requireDownload, requireLinux } from './requirements.ts';
 
 interface Source {
   /** The first one is what a user installs. */
@@ -12,6 +13,7 @@ interface Source {
   readonly conda?: string;
   /** It finds its files only where the system's package manager puts them. */
   readonly mustBeInstalled?: boolean;
+  readonly needsLinux?: boolean;
 }
 
 /** Programs that the tests need, and where they come from. */
@@ -20,7 +22,7 @@ const PROGRAMS = {
   chromium: { debian: ['chromium'], mustBeInstalled: true },
   curl: { debian: ['curl'] },
   etcd: { debian: ['etcd-server'], conda: 'etcd' },
-  faketime: { debian: ['faketime'], mustBeInstalled: true },
+  faketime: { debian: ['faketime'], mustBeInstalled: true, needsLinux: true },
   go: { debian: ['golang-go'] },
   nginx: { debian: ['nginx'] },
   openssl: { debian: ['openssl'] },
@@ -29,7 +31,7 @@ const PROGRAMS = {
   promtool: { debian: ['prometheus'] },
   python3: { debian: ['python3'], conda: 'python' },
   'redis-server': { debian: ['redis-server', 'redis-tools'], conda: 'redis-server' },
-  strace: { debian: ['strace'], conda: 'strace' },
+  strace: { debian: ['strace'], conda: 'strace', needsLinux: true },
 } satisfies Record<string, Source>;
 type Program = keyof typeof PROGRAMS;
 
@@ -41,7 +43,7 @@ const found = new Map<Program, boolean>();
  * this themselves, because two package managers would block each other.
  */
 export function setup(): void {
-  if (process.getuid?.() !== 0 || !canRun('apt-get')) return;
+  if (isOffline() || process.getuid?.() !== 0 || !canRun('apt-get')) return;
   const missing = Object.entries<Source>(PROGRAMS)
     .filter(([program, { mustBeInstalled }]) => mustBeInstalled && !canRun(program))
     .map(([program]) => program);
@@ -62,8 +64,10 @@ export function setup(): void {
  */
 export function requireSystemPackage(program: Program): void {
   const source: Source = PROGRAMS[program];
+  if (source.needsLinux) requireLinux(program);
   if (!found.has(program)) found.set(program, canRun(program) || addToPath(program, source));
   if (found.get(program)) return;
+  if (!source.mustBeInstalled) requireDownload(program);
   throw new MissingError(`${program} is missing. Install it, for example with "apt-get install ${source.debian[0]}".`);
 }
 

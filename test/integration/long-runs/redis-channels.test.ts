@@ -8,6 +8,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import '../../support/property-seed.ts';
 import { RedisServerProcess } from '../../support/redis.ts';
+import { requireDownload } from '../../support/requirements.ts';
 import { encodeCommand, RespClient, type RespReply } from '../../support/resp-client.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
@@ -39,6 +40,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.remove());
 
 it("serves socket.io's Redis adapters between three regions", async () => {
+  requireDownload('packages from npm');
   const cwd = join(cluster.folder, 'clients');
   cpSync(join(import.meta.dirname, '../../redis-clients'), cwd, { recursive: true });
   const run = (program: string, ...args: readonly string[]) =>

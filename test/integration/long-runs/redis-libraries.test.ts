@@ -4,12 +4,14 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
+import { requireDownload } from '../../support/requirements.ts';
 import { pythonWithRedisClients } from '../../support/system-packages.ts';
 
 let cluster: Cluster;
 let urls: readonly string[];
 
 beforeAll(async () => {
+  requireDownload('packages from npm');
   cluster = await newCluster({ us: ['us-1'] });
   const address = `127.0.0.1:${await freeBasePort(1)}`;
   await cluster.start('us-1', { args: ['--redis-listen', address, '--request-timeout-ms', '30000'] });

@@ -10,6 +10,7 @@ import { eventually } from '../../support/eventually.ts';
 import { ask } from '../../support/http.ts';
 import { PostgresServer } from '../../support/postgres.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
+import { requireLinux } from '../../support/requirements.ts';
 
 const STOP_TIMEOUT_MS = 300;
 /**
@@ -104,6 +105,7 @@ describe('a node whose database stops answering', () => {
 
 describe('a node whose log is on a full disk', () => {
   it('serves without a log, and stops normally', async () => {
+    requireLinux('/dev/full');
     cluster = await newCluster({ 'us-east': ['us-1'] });
     const url = cluster.url('us-1');
     const args = ['serve', '--cluster', cluster.file, '--node', 'us-1', '--stop-delay-ms', '0'];

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
+import { requireLinux } from '../../../../test/support/requirements.ts';
 import { ListeningSockets } from './listening-sockets.ts';
 
 async function listening(port: number) {
@@ -11,7 +12,8 @@ async function listening(port: number) {
   return { server, sockets, port: bound.port };
 }
 
-it.runIf(process.platform === 'linux')('accepts many connections in a turn of the event loop', async () => {
+it('accepts many connections in a turn of the event loop', async () => {
+  requireLinux('several sockets that share the connections of a port');
   const { server, port } = await listening(0);
   let [accepted, turns] = [0, 0];
   server.on('connection', () => accepted++);

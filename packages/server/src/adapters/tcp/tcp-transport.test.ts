@@ -5,6 +5,7 @@ import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf, Listener } from '../../../../../test/conformance/transport.ts';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
+import { requireLinux } from '../../../../../test/support/requirements.ts';
 import type { Refusal } from '../../ports/transport.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { encodeHello, encodeRefusal, NONCE_CHARS } from './handshake-frames.ts';
@@ -198,27 +199,25 @@ describe('the tcp transport', () => {
     });
   });
 
-  it.runIf(process.platform === 'linux')(
-    'has room for a peer, however many strangers knock from another address',
-    async () => {
-      const b = await start(B, { limits: { unprovedMax: 8 } });
-      const knock = (localAddress: string): Socket => {
-        const socket = connect({ host: '127.0.0.1', port: portOf(B), localAddress });
-        socket.on('error', () => {});
-        transports.cleanups.push(() => socket.destroy());
-        return socket;
-      };
-      const peer = stranger(B);
-      peer.socket.write(hello());
-      await peer.frame();
-      for (let count = 0; count < 40; count++) knock('127.0.0.2');
-      await until(() => b.transport.metrics().rejected.crowded >= 33);
-      expect(peer.isClosed).toBe(false);
-      // Connections of one address only replace each other.
-      for (let count = 0; count < 20; count++) knock('127.0.0.1');
-      await until(() => peer.isClosed);
-    },
-  );
+  it('has room for a peer, however many strangers knock from another address', async () => {
+    requireLinux('a second loopback address');
+    const b = await start(B, { limits: { unprovedMax: 8 } });
+    const knock = (localAddress: string): Socket => {
+      const socket = connect({ host: '127.0.0.1', port: portOf(B), localAddress });
+      socket.on('error', () => {});
+      transports.cleanups.push(() => socket.destroy());
+      return socket;
+    };
+    const peer = stranger(B);
+    peer.socket.write(hello());
+    await peer.frame();
+    for (let count = 0; count < 40; count++) knock('127.0.0.2');
+    await until(() => b.transport.metrics().rejected.crowded >= 33);
+    expect(peer.isClosed).toBe(false);
+    // Connections of one address only replace each other.
+    for (let count = 0; count < 20; count++) knock('127.0.0.1');
+    await until(() => peer.isClosed);
+  });
 
   describe('with a proved peer', () => {
     const msgpack = new Packr({ useRecords: false });

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { requireLinux } from '../../../../../test/support/requirements.ts';
 import { sourceOf } from './source.ts';
 
 let folder: string;
@@ -12,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-/** The files in the folder that this process has open (Linux only). */
+/** The files in the folder that this process has open. */
 const openFiles = () =>
   readdirSync('/proc/self/fd').flatMap((descriptor) => {
     try {
@@ -24,6 +25,7 @@ const openFiles = () =>
   });
 
 it('opens a file when it is read, and closes it afterwards', async () => {
+  requireLinux('/proc');
   const source = await sourceOf('in.ndjson', { folder } as Parameters<typeof sourceOf>[1]);
   await sleep(50);
   expect(openFiles()).toEqual([]);
