@@ -1,22 +1,25 @@
+const FLOAT = new Float64Array(1);
+const FLOAT_WORDS = new Int32Array(FLOAT.buffer);
+
 /** A hash of all that happened, to compare two runs of a seed. Keeps the last lines, which are shown with a failure. */
 export class Trace {
-  #high = 0x9e3779b9;
-  #low = 0x85ebca6b;
-  readonly #last: string[] = [];
+  #high = 0x9e3779b9 | 0;
+  #low = 0x85ebca6b | 0;
+  readonly #last: (readonly unknown[])[] = [];
   readonly #kept: number;
 
   constructor(kept = 40) {
     this.#kept = kept;
   }
 
-  add(line: string): void {
-    for (let at = 0; at < line.length; at++) {
-      const code = line.charCodeAt(at);
-      this.#high = Math.imul(this.#high ^ code, 0x01000193);
-      this.#low = Math.imul(this.#low + code, 0x9e3779b1) ^ (this.#high >>> 13);
+  /** Adds a line. Give a frequent one as separate words: they are joined, and numbers printed, only if the line is shown. */
+  add(...words: readonly unknown[]): void {
+    for (const word of words) {
+      if (typeof word === 'number') this.#mixNumber(word);
+      else this.#mixText(String(word));
     }
     if (this.#kept === 0) return;
-    this.#last.push(line);
+    this.#last.push(words);
     if (this.#last.length > this.#kept) this.#last.shift();
   }
 
@@ -25,6 +28,21 @@ export class Trace {
   }
 
   get last(): readonly string[] {
-    return this.#last;
+    return this.#last.map((words) => words.join(' '));
+  }
+
+  #mixNumber(number: number): void {
+    FLOAT[0] = number;
+    this.#mix(FLOAT_WORDS[0] as number);
+    this.#mix(FLOAT_WORDS[1] as number);
+  }
+
+  #mixText(text: string): void {
+    for (let at = 0; at < text.length; at++) this.#mix(text.charCodeAt(at));
+  }
+
+  #mix(code: number): void {
+    this.#high = Math.imul(this.#high ^ code, 0x01000193);
+    this.#low = Math.imul(this.#low + code, 0x9e3779b1) ^ (this.#high >>> 13);
   }
 }

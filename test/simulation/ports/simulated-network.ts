@@ -29,14 +29,20 @@ class Link {
   version = PROTOCOL_VERSION;
 }
 
+/** The way from one node to another. Each connection gives it a new link. */
+interface Direction {
+  link: Link;
+  isCut: boolean;
+}
+
 /** The network of a simulated cluster: links with delays, between processes that may restart. */
 export class SimulatedNetwork {
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
   readonly #trace: Trace;
   readonly #endpoints = new Map<NodeName, SimulatedTransport>();
-  readonly #links = new Map<string, Link>();
-  readonly #cut = new Set<string>();
+  /** By sender, and then by receiver. One key made of both names would have to be built several times for each message. */
+  readonly #directions = new Map<NodeName, Map<NodeName, Direction>>();
   readonly wires: SimulatedWires;
   weather: Weather = CALM;
   /** How long a message takes one way, without jitter. */
@@ -74,13 +80,15 @@ export class SimulatedNetwork {
   }
 
   link(from: NodeName, to: NodeName): Link {
-    const name = `${from}>${to}`;
-    let link = this.#links.get(name);
-    if (!link) {
-      link = new Link();
-      this.#links.set(name, link);
-    }
-    return link;
+    return this.#direction(from, to).link;
+  }
+
+  #direction(from: NodeName, to: NodeName): Direction {
+    const known = this.#directions.get(from)?.get(to);
+    if (known) return known;
+    const direction = { link: new Link(), isCut: false };
+    this.#directions.set(from, new Map(this.#directions.get(from)).set(to, direction));
+    return direction;
   }
 
   attach(transport: SimulatedTransport): void {
@@ -105,27 +113,28 @@ export class SimulatedNetwork {
 
   /** Cuts one direction. Call it for both to separate two nodes. */
   cut(from: NodeName, to: NodeName): void {
-    this.#cut.add(`${from}>${to}`);
+    this.#direction(from, to).isCut = true;
     this.#time.at(this.#random.between(0, NOTICE_MS_MAX), () => {
-      if (this.#cut.has(`${from}>${to}`)) this.#disconnect(from, to, 'no answer');
+      if (this.#isCut(from, to)) this.#disconnect(from, to, 'no answer');
     });
   }
 
   heal(): void {
-    this.#cut.clear();
+    for (const ofSender of this.#directions.values())
+      for (const direction of ofSender.values()) direction.isCut = false;
     const nodes = [...this.#endpoints.keys()];
     for (const from of nodes) for (const to of nodes) if (from < to) this.#connectSoon(from, to);
   }
 
   /** Repairs both directions. */
   mend(one: NodeName, other: NodeName): void {
-    this.#cut.delete(`${one}>${other}`);
-    this.#cut.delete(`${other}>${one}`);
+    this.#direction(one, other).isCut = false;
+    this.#direction(other, one).isCut = false;
     this.#connectSoon(one, other);
   }
 
   #isCut(from: NodeName, to: NodeName): boolean {
-    return this.#cut.has(`${from}>${to}`);
+    return this.#direction(from, to).isCut;
   }
 
   #connectSoon(left: NodeName, right: NodeName): void {
@@ -139,8 +148,8 @@ export class SimulatedNetwork {
     if (this.#isCut(left, right) || this.#isCut(right, left)) return;
     const version = Math.min(a.newestVersion, b.newestVersion);
     if (version < Math.max(a.oldestVersion, b.oldestVersion)) return;
-    this.#links.set(`${left}>${right}`, new Link());
-    this.#links.set(`${right}>${left}`, new Link());
+    this.#direction(left, right).link = new Link();
+    this.#direction(right, left).link = new Link();
     for (const link of [this.link(left, right), this.link(right, left)]) Object.assign(link, { isUp: true, version });
     this.#trace.add(`${this.#time.nowMs} up ${left} ${right}`);
     a.take((handler) => handler.onUp(right, version));
@@ -196,7 +205,7 @@ export class SimulatedNetwork {
       // The connection broke while the message was on its way.
       if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
       this.delivered += 1;
-      this.#trace.add(`${this.#time.nowMs} ${from}>${to} ${message[0]} ${String(message[1])}`);
+      this.#trace.add(this.#time.nowMs, from, '>', to, message[0], message[1]);
       const received = this.#received(message);
       if (received) this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, received));
       else this.#disconnect(from, to, 'it sent an invalid message');
