@@ -133,14 +133,17 @@ class History {
    * Whether the key had this text at some time after `sinceMs` and after the first transaction that includes the token.
    */
   allows(key: RecordKey, text: string | undefined, token: VersionVector, sinceMs: number): boolean {
+    const needed = [...token];
     const covering = this.#claims.findIndex((claims) =>
-      [...token].every(([store, seen]) => (claims.get(store) ?? 0) >= seen),
+      needed.every(([store, seen]) => (claims.get(store) ?? 0) >= seen),
     );
     const versions = this.#of(key);
-    return versions.some((version, at) => {
+    // From the end, because most reads return one of the newest versions.
+    const found = versions.findLast((version, at) => {
       const next = versions[at + 1];
       return version.text === text && (!next || (next.turn > covering && next.resolvedAtMs >= sinceMs));
     });
+    return found !== undefined;
   }
 
   /**
