@@ -52,6 +52,12 @@ const WITHOUT_VITE = { experimental: { viteModuleRunner: false, nodeLoader: fals
 /** Runs many files in one process, because starting a process and loading shared modules takes longer than most tests. */
 const IN_SHARED_PROCESSES = { ...WITHOUT_VITE, isolate: false };
 
+/**
+ * Each store that a test opens allocates large buffers, and V8 would collect its whole heap after every few of them. That
+ * would be half of the processor time of such tests. Real nodes do not get these flags.
+ */
+const FEWER_COLLECTIONS = ['--external-memory-accounted-in-global-limit', '--initial-old-space-size=512'];
+
 const projects = [
   {
     name: 'unit',
@@ -99,6 +105,7 @@ export default defineConfig({
   test: {
     // More than there are processors, because many tests wait for processes, disks and timers.
     maxWorkers: 3,
+    execArgv: FEWER_COLLECTIONS,
     sequence: { sequencer: SlowFirst },
     reporters: [
       'default',
