@@ -7,10 +7,13 @@ import { SlowFirst } from './test/support/slow-first.ts';
 // The folder or the suffix of a test file says of which kind it is. docs/internals/testing.md describes the kinds.
 const ALL = ['packages/*/src/**/*.test.ts', 'test/**/*.test.ts'];
 const LONG = ['test/*/long-runs/*.test.ts', '{packages/*/src,test}/**/*.long.test.ts'];
-/** The long runs that wait for nothing in real time, so that a lack of processor time cannot change their results. */
+/**
+ * Long runs that wait for nothing in real time, so that a lack of processor time cannot change their results. They share
+ * processes. The explorer is not among them, because it keeps what it has computed until its process ends.
+ */
 const LONG_COMPUTING = [
   'test/simulation/long-runs/*.test.ts',
-  '{test/simulation,test/explorer,test/histories,packages/core/src,packages/server/src/node}/**/*.long.test.ts',
+  '{test/simulation,test/histories,packages/core/src,packages/server/src/node}/**/*.long.test.ts',
   'packages/server/src/adapters/cache/cached-store.long.test.ts',
 ];
 const MOCKED = ['packages/*/src/**/*.mocked.test.ts'];
