@@ -17,7 +17,7 @@ export async function findMutation(name: string): Promise<Finding | undefined> {
   const { foundBy } = MUTATIONS[name] as Mutation;
   if ('scenario' in foundBy) {
     const play = (await importMutated(foundBy.module, name))[foundBy.scenario] as () => Promise<void>;
-    const message = await failureIn(async () => void (await play()));
+    const message = await failureIn(() => play().then(() => undefined));
     return message === undefined ? undefined : { message };
   }
   const { module, names } = kindOf(foundBy.kind);
