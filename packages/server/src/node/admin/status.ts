@@ -31,38 +31,31 @@ import type {
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
 import { problemsOf } from '../store/problems.ts';
-import { isDamaged, stepsAside, whyOutside } from '../store/readiness.ts';
+import { isDamaged, type Readiness, stepsAside, whyOutside } from '../store/readiness.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import type { WriteProbe } from '../store/write-probe.ts';
 import { ringOf } from './ring.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'absence'
-  | 'adapterProblems'
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'hashes'
-  | 'lifecycle'
-  | 'localStore'
-  | 'losses'
-  | 'lostKeys'
-  | 'metrics'
-  | 'valueCompressor'
-  | 'links'
-  | 'peers'
-  | 'placement'
-  | 'quotas'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
-  | 'upgrade'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<
+    NodeContext,
+    | 'absence'
+    | 'adapterProblems'
+    | 'calls'
+    | 'catalog'
+    | 'clock'
+    | 'clusterClock'
+    | 'hashes'
+    | 'lifecycle'
+    | 'localStore'
+    | 'losses'
+    | 'metrics'
+    | 'valueCompressor'
+    | 'links'
+    | 'quotas'
+    | 'storeChunks'
+    | 'upgrade'
+  >;
 
 /** How long a `/ring` request waits to look up a namespace that this node does not know yet. */
 const RING_TIMEOUT_MS = 5_000;

@@ -10,26 +10,11 @@ import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.
 import type { Peer } from '../cluster/peer.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isCounted } from '../store/readiness.ts';
+import { isCounted, type Readiness } from '../store/readiness.ts';
 import { removedOf, untracedRemoval } from '../store/removed-notes.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clusterClock'
-  | 'coverage'
-  | 'bootstrap'
-  | 'localStore'
-  | 'lostKeys'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<NodeContext, 'calls' | 'catalog' | 'clusterClock' | 'coverage' | 'localStore' | 'storeChunks'>;
 
 /** The maximum number of keys in one call that asks a peer which of them it lacks. */
 const KEYS_MAX = 1_000;

@@ -8,33 +8,26 @@ import { readFilled } from '../routing/replica-reads.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { KeyAccess } from '../store/next-record.ts';
-import { storeWithin } from '../store/readiness.ts';
+import { type Readiness, storeWithin } from '../store/readiness.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import { fetchMissed, mayHaveMissed } from './missed-writes.ts';
 import { readQuorum } from './quorum-reads.ts';
 import type { RecordReads } from './record-reads.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'absence'
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'coverage'
-  | 'bootstrap'
-  | 'lifecycle'
-  | 'localStore'
-  | 'log'
-  | 'lostKeys'
-  | 'metrics'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'sharedCalls'
-  | 'store'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<
+    NodeContext,
+    | 'absence'
+    | 'calls'
+    | 'catalog'
+    | 'clock'
+    | 'coverage'
+    | 'lifecycle'
+    | 'localStore'
+    | 'log'
+    | 'metrics'
+    | 'sharedCalls'
+  >;
 
 export interface ReadBefore extends Pick<ReadOutcome, 'rounds' | 'hops'> {
   /**

@@ -18,25 +18,12 @@ import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isCounted } from '../store/readiness.ts';
+import { isCounted, type Readiness } from '../store/readiness.ts';
 import { countedRemoval, floorOf, raisedFloor } from '../store/register-floors.ts';
 import { sendRows } from '../store/send-rows.ts';
 import type { KnownStores } from '../strong/registers/known-stores.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'bootstrap'
-  | 'localStore'
-  | 'lostKeys'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness & Pick<NodeContext, 'calls' | 'catalog' | 'localStore'>;
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { requestId: 'removal', level: 'eventual', timeoutMs: TIMEOUT_MS } as const;

@@ -17,7 +17,7 @@ import { asFailure, mapAll, type Outcome } from '../service/outcome.ts';
 import { noteWrite, type RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
-import { refuseOutside } from '../store/readiness.ts';
+import { type Readiness, refuseOutside } from '../store/readiness.ts';
 import { stalenessMsIn } from '../store/staleness.ts';
 import { headOf } from './answer-heads.ts';
 import { countingReads } from './atomic-batch-limits.ts';
@@ -29,21 +29,7 @@ import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'catalog'
-  | 'clock'
-  | 'bootstrap'
-  | 'lostKeys'
-  | 'losses'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'upgrade'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness & Pick<NodeContext, 'catalog' | 'clock' | 'losses' | 'upgrade'>;
 
 export interface WriteParts {
   readonly brake: WriterBrake;

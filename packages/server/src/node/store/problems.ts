@@ -1,26 +1,10 @@
 import type { NodeContext } from './context.ts';
 import { storesIn } from './losses.ts';
-import { whyOutside } from './readiness.ts';
+import { type Readiness, whyOutside } from './readiness.ts';
 import { slowParts } from './slow-parts.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'absence'
-  | 'adapterProblems'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'links'
-  | 'localStore'
-  | 'losses'
-  | 'lostKeys'
-  | 'metrics'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<NodeContext, 'absence' | 'adapterProblems' | 'clusterClock' | 'links' | 'localStore' | 'losses' | 'metrics'>;
 
 /**
  * Lists this node's problems for operators, one phrase for each. Peers receive the list and show it in their status too. So it contains

@@ -4,7 +4,8 @@ import { notInLayout, storeTooSlow } from '../runtime/errors.ts';
 import { within } from '../runtime/timing.ts';
 import type { NodeContext } from './context.ts';
 
-type Dependencies = Pick<
+/** What a part needs to tell whether this store may answer for its keys. */
+export type Readiness = Pick<
   NodeContext,
   'bootstrap' | 'lostKeys' | 'peers' | 'placement' | 'refusals' | 'self' | 'store' | 'writesBlocked'
 >;
@@ -15,7 +16,7 @@ export type Membership = Pick<NodeContext, 'bootstrap' | 'losses' | 'peers' | 'p
  * Whether this store counts toward a quorum: it has finished its bootstrap, and is known to have lost no writes. Keep `writesBlocked` last:
  * a call of it counts as a waiting write, which can make the store take a new id if no peer has answered yet.
  */
-export function isCounted({ bootstrap, peers, writesBlocked }: Dependencies): boolean {
+export function isCounted({ bootstrap, peers, writesBlocked }: Readiness): boolean {
   return bootstrap.isBootstrapped() && peers.isAnyGreeted && writesBlocked() === undefined;
 }
 
@@ -23,7 +24,7 @@ export function isCounted({ bootstrap, peers, writesBlocked }: Dependencies): bo
  * Whether damaged files make the store refuse requests, in a way that other replicas cannot repair. It refuses either all requests, or
  * those for lost keys that have no other replica.
  */
-export function isDamaged({ store, lostKeys }: Dependencies): boolean {
+export function isDamaged({ store, lostKeys }: Readiness): boolean {
   return store.damagedFiles !== undefined || lostKeys.withoutReplica().length > 0;
 }
 

@@ -8,25 +8,10 @@ import { AWAY, type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
-import { refuseOutside } from '../store/readiness.ts';
+import { type Readiness, refuseOutside } from '../store/readiness.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'catalog'
-  | 'clock'
-  | 'bootstrap'
-  | 'hashes'
-  | 'layoutFingerprint'
-  | 'localStore'
-  | 'lostKeys'
-  | 'losses'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'localStore' | 'losses'>;
 
 /** A store that has given no page for this long is passed over for a while, although its node seems to be well. */
 const FAILING_MS = 1_000;

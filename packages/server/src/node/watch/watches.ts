@@ -12,6 +12,7 @@ import { inBackground, yieldToOthers } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
+import type { Readiness } from '../store/readiness.ts';
 import type { PromptFlags } from '../strong/registers/chosen/prompt-flags.ts';
 import type { RegisterRequests } from '../strong/registers/register-requests.ts';
 import { CatchUp } from './catch-up.ts';
@@ -29,31 +30,24 @@ import { type NamespaceView, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'hashes'
-  | 'layoutFingerprint'
-  | 'lifecycle'
-  | 'localStore'
-  | 'log'
-  | 'lostKeys'
-  | 'valueCompressor'
-  | 'losses'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'seal'
-  | 'self'
-  | 'store'
-  | 'unstreamed'
-  | 'upgrade'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<
+    NodeContext,
+    | 'calls'
+    | 'catalog'
+    | 'clock'
+    | 'clusterClock'
+    | 'hashes'
+    | 'layoutFingerprint'
+    | 'lifecycle'
+    | 'localStore'
+    | 'log'
+    | 'valueCompressor'
+    | 'losses'
+    | 'seal'
+    | 'unstreamed'
+    | 'upgrade'
+  >;
 
 interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;

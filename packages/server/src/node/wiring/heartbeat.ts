@@ -24,40 +24,33 @@ import type { StoreIdentity } from '../store/identity.ts';
 import { layoutProgress } from '../store/layout-notes.ts';
 import { problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
-import { lacksFormerData, stepsAside } from '../store/readiness.ts';
+import { lacksFormerData, type Readiness, stepsAside } from '../store/readiness.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 import { gradesFor } from '../store/slow-parts.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'absence'
-  | 'links'
-  | 'adapterProblems'
-  | 'alertNews'
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'coverage'
-  | 'bootstrap'
-  | 'layoutFingerprint'
-  | 'localStore'
-  | 'losses'
-  | 'log'
-  | 'lostKeys'
-  | 'metrics'
-  | 'peers'
-  | 'placement'
-  | 'quotas'
-  | 'refusals'
-  | 'requestLimits'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
-  | 'unstreamed'
-  | 'upgrade'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<
+    NodeContext,
+    | 'absence'
+    | 'links'
+    | 'adapterProblems'
+    | 'alertNews'
+    | 'calls'
+    | 'catalog'
+    | 'clock'
+    | 'clusterClock'
+    | 'coverage'
+    | 'layoutFingerprint'
+    | 'localStore'
+    | 'losses'
+    | 'log'
+    | 'metrics'
+    | 'quotas'
+    | 'requestLimits'
+    | 'storeChunks'
+    | 'unstreamed'
+    | 'upgrade'
+  >;
 
 /** How many unanswered pings are remembered for each peer: those of ten seconds. */
 const PINGS_UNANSWERED_MAX = 20;

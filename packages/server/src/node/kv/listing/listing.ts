@@ -32,7 +32,7 @@ import type {
 import type { RequestOptions } from '../../service/request.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
-import { refuseOutside } from '../../store/readiness.ts';
+import { type Readiness, refuseOutside } from '../../store/readiness.ts';
 import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
 import type { KeyValues } from '../key-values.ts';
 import { codeOf, type OperationRecords } from '../operation-records.ts';
@@ -45,28 +45,21 @@ import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, isWanted, type ListingProgress, pageRequest } from './listing-progress.ts';
 import { LocalPages, type Page } from './local-pages.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'coverage'
-  | 'bootstrap'
-  | 'hashes'
-  | 'localStore'
-  | 'losses'
-  | 'lostKeys'
-  | 'valueCompressor'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'seal'
-  | 'self'
-  | 'store'
-  | 'upgrade'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<
+    NodeContext,
+    | 'calls'
+    | 'catalog'
+    | 'clock'
+    | 'clusterClock'
+    | 'coverage'
+    | 'hashes'
+    | 'localStore'
+    | 'losses'
+    | 'valueCompressor'
+    | 'seal'
+    | 'upgrade'
+  >;
 
 /**
  * The factor by which the pages of one listing grow, up to `ROWS_MAX` rows. They grow because in a range with many deleted keys, each page

@@ -14,27 +14,13 @@ import { notReady, storeTooSlow } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { isCounted, untilReady } from '../../store/readiness.ts';
+import { isCounted, type Readiness, untilReady } from '../../store/readiness.ts';
 import { stalenessMs } from '../../store/staleness.ts';
 import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
 import { edgeBeyond, type Span } from './direction.ts';
 import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'coverage'
-  | 'bootstrap'
-  | 'lostKeys'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness & Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'coverage'>;
 
 /** One page of the rows that a store holds in a range of keys. */
 export interface Page {

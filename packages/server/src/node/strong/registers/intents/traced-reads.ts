@@ -8,7 +8,7 @@ import { forwardRead } from '../../../routing/forward.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import { noReplicaHere } from '../../../runtime/errors.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { isCounted, storeWithin } from '../../../store/readiness.ts';
+import { isCounted, type Readiness, storeWithin } from '../../../store/readiness.ts';
 import { floorOf, removalCountOf, startOfRemovalCount } from '../../../store/register-floors.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { LeasedReads } from '../leases/leased-reads.ts';
@@ -17,23 +17,8 @@ import type { Decisions } from './decisions.ts';
 import type { IntentProposer } from './intent-proposer.ts';
 import type { StatusCache } from './status-cache.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'localStore'
-  | 'lostKeys'
-  | 'metrics'
-  | 'peers'
-  | 'placement'
-  | 'refusals'
-  | 'self'
-  | 'store'
-  | 'writesBlocked'
->;
+type Dependencies = Readiness &
+  Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'metrics'>;
 
 /** What the nearest replica of a key knows without asking others. */
 export interface Peeked {
