@@ -134,7 +134,9 @@ describe('namespaces in three regions', () => {
         createAndUse(one, { conflict: 'siblings', defaultTtl: 111, placement }),
         createAndUse(other, { conflict: 'lww', defaultTtl: 222, placement }),
       ]);
-      expect(answers.toSorted()).toEqual([200, 201].map((status) => [status, undefined, 201, undefined]));
+      expect(answers.toSorted(([one], [other]) => Number(one) - Number(other))).toEqual(
+        [200, 201].map((status) => [status, undefined, 201, undefined]),
+      );
       const shown = await eventually(
         async () => {
           const [first, ...others] = await Promise.all(

@@ -27,7 +27,10 @@ import type { NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 import { type Membership, refuseOutside } from '../store/readiness.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'seal'> &
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'seal' | 'upgrade'
+> &
   Membership;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */

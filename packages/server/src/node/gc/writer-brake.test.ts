@@ -18,7 +18,7 @@ it('slows only the new keys of a strong namespace whose expired keys pile up, un
       return deadRows(asked[0], asked[1], { ...asked[2], rowsMax: 256 });
     };
     let count = 0;
-    const write = async (namespace: string, action: typeof DELETE | undefined = undefined) => {
+    const write = async (namespace: string, action?: typeof DELETE) => {
       const writes = Array.from({ length: BATCH_KEYS }, () => ({
         key: `key-${count++}`,
         action: action ?? ({ kind: 'put', value: VALUE } as const),

@@ -121,6 +121,6 @@ describe('a script whose deletes fit into a step', () => {
   it('is atomic, even if it would delete too many keys that are empty', async () => {
     const { client, other } = await openTagged('strong', 2);
     const take = evaluate(`for at = 0, 200 do if redis.call('DEL', 'page:' .. at) == 1 then return at end end`);
-    expect((await Promise.all([client.send(take), other.send(take)])).sort()).toEqual([0, 1]);
+    expect(new Set(await Promise.all([client.send(take), other.send(take)]))).toEqual(new Set([0, 1]));
   });
 });
