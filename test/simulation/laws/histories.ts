@@ -47,10 +47,8 @@ export const WORKLOADS = {
  * What happens around the clients:
  * - `clocks`: the clocks of the replicas differ.
  * - `removal`: replicas remove the record when it is dead, each at its own moment.
- * - `old-record`: the first writes have the format of release 0.4.0. All replicas meet and are upgraded, and the clients read again.
- * - `upgrade`: each replica begins to write the new format at another moment. Clients keep their contexts.
  */
-export const SETTINGS = ['plain', 'clocks', 'removal', 'old-record', 'upgrade'] as const;
+export const SETTINGS = ['plain', 'clocks', 'removal'] as const;
 
 /** Each action uses only some of these. */
 export interface Step {
@@ -90,7 +88,7 @@ export function historyOf(seed: number): History {
     to: (at + 1 + random.below(REPLICAS - 1)) % REPLICAS,
     client: random.pick([0, 0, 1]),
     field: random.pick(workload.repeats ? ['a', 'a', 'b'] : FIELDS),
-    value: workload.repeats ? random.pick(['red', 'green', 'blue']) : `text${steps.length}`,
+    value: workload.repeats ? random.pick(['red', 'green', 'blue']) : `v${steps.length}`,
     ttlMs: workload.hasTtls ? random.pick([undefined, 1_000, 1_000, 5_000]) : undefined,
     waitMs: random.pick([600, 1_500]),
     isUsual: random.below(3) > 0,
@@ -117,10 +115,6 @@ export function historyOf(seed: number): History {
       for (const one of ['heal', 'collect', 'collect']) add(one);
   }
 
-  const upgrades = Array.from({ length: REPLICAS }, (_, at) => stepOf('upgrade', at));
-  const insert = (...some: Step[]) => steps.splice(random.below(steps.length), 0, ...some);
-  if (setting === 'upgrade') for (const one of upgrades) insert(one);
-  if (setting === 'old-record') insert(stepOf('heal'), ...upgrades);
   const offsetsMs = setting === 'clocks' ? [0, 0, 45, 200, 2_000, 3_600_000] : [0];
   const aheadMs = Array.from({ length: REPLICAS }, () => random.pick(offsetsMs));
   return { name, workload, setting, isLww: random.below(3) === 0, aheadMs, steps };

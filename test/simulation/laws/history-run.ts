@@ -34,8 +34,6 @@ type Act = (writer: RecordWriter) => ReturnType<RecordWriter['edit' | 'overwrite
 export class HistoryRun {
   /** The first complaint for each broken law. */
   readonly broken = new Map<Law, string>();
-  /** The laws that cannot be kept for sure, because a write in the format of 0.4.0 had no way to note what they need. */
-  readonly lawsOfUnnotedWrites: Law[] = [];
   readonly story: string[] = [];
   readonly #history: History;
   readonly #replicas: readonly Replica[];
@@ -44,14 +42,12 @@ export class HistoryRun {
   readonly #clients: (Held | undefined)[] = [];
   #nowMs = 10_000;
   #increments = 0;
-  #hasOldWrites = false;
 
   constructor(history: History) {
-    const { aheadMs, isLww, setting, steps, workload } = history;
+    const { aheadMs, isLww, steps, workload } = history;
     this.#history = history;
     this.#replicas = aheadMs.map((ms, at) => new Replica(at, isLww, () => this.#nowMs + ms));
     this.#has = aheadMs.map(() => new Set());
-    for (const replica of this.#replicas) replica.isUpgraded = setting !== 'upgrade' && setting !== 'old-record';
     for (const step of steps) {
       this.#nowMs += STEP_MS;
       this.#actions[step.action]!(step);
@@ -72,11 +68,6 @@ export class HistoryRun {
       this.#send(at, to);
     },
     heal: () => this.#heal(),
-    upgrade: ({ at }) => {
-      this.#tell(`${at} turns the new format on`);
-      this.#replicas[at]!.isUpgraded = true;
-      if (this.#history.setting === 'old-record') this.#clients.length = 0;
-    },
     collect: ({ at }) => {
       const isEverywhere = this.#has.every((has) => has.symmetricDifference(this.#has[at]!).size === 0);
       if (!isEverywhere || !isDead(this.#replicas[at]!.bytes, this.#nowMs)) return;
@@ -168,8 +159,6 @@ export class HistoryRun {
     const isPart = isUsual && values.length > 1;
     const taken = isPart ? Math.min(rank, values.length - 1) : 0;
     const [value, context] = [values[taken], this.#replicas[at]!.context(isPart ? taken : undefined)];
-    // The `valueContext` of the old format does not say what the client has read either.
-    if (isPart && !this.#replicas[at]!.isUpgraded) this.lawsOfUnnotedWrites.push('alone', 'kept');
     const saw = this.#known(at);
     const hasLessContext = !saw.isSubsetOf(this.#has[at]!);
     this.#clients[client] = value && { ...value, isPart, isOfLoser: taken > 0, saw, context, hasLessContext };
@@ -236,27 +225,10 @@ export class HistoryRun {
       remakesInner: makesInner && [...met].some(({ sets = [] }) => sets.length > 1),
       replaces: (fact) => makesInner || (about.replaces?.(fact) ?? false),
     };
-    if (!replica.isUpgraded) this.#noteWeaknessOf(write);
     this.#has[at] = new Set([...met, write]);
     this.#tell(`at ${at}: ${name}${until(write.endMs)}`);
     this.#judge(at);
     return write;
-  }
-
-  /** The old format notes neither what a client has read beyond its replica, nor that a key begins anew. */
-  #noteWeaknessOf(write: Write): void {
-    const { body, isPart, saw, met } = write;
-    this.#hasOldWrites = true;
-    if (begins(write) && this.#replicas.some(({ isUpgraded }) => isUpgraded))
-      this.lawsOfUnnotedWrites.push('gone', 'kept');
-    // Keys that two replicas begin without knowing of each other stay one key with one lifetime, even after one of them is deleted.
-    const { hasTtls, mustEnd } = this.#history.workload;
-    if (begins(write) && (hasTtls || mustEnd) && this.#has.some((has) => !has.isSubsetOf(met)))
-      this.lawsOfUnnotedWrites.push('kept');
-    if (body && (isPart || !saw.isSubsetOf(met))) this.lawsOfUnnotedWrites.push('alone', 'kept');
-    // It cannot keep the dots of the other values either, so it writes out each version of each.
-    if (isPart && write.before.values.some(({ conflicts }) => conflicts.length > 0))
-      this.lawsOfUnnotedWrites.push('few');
   }
 
   #send(from: number, to: number): void {
@@ -295,9 +267,7 @@ export class HistoryRun {
       skewMs: Math.max(...aheadMs) - Math.min(...aheadMs),
     };
     const complaints = [...new Judge(workload, [...has], view, clocks).complaints()];
-    // The format of 0.4.0 does not say whether an edit came before or after a delete.
-    if (!this.#hasOldWrites)
-      for (const why of complaintsOfOverruled(workload, [...has], view)) complaints.push(['told', why]);
+    for (const why of complaintsOfOverruled(workload, [...has], view)) complaints.push(['told', why]);
     for (const [law, why] of complaints) {
       const shown = view.values.map(({ body, endMs }) => brief(body) + until(endMs)).join(' | ') || 'nothing';
       this.#complain(law, `${why}: at ${this.#nowMs} replica ${at} shows ${shown}`);

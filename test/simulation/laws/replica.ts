@@ -17,7 +17,6 @@ import { recordBefore } from '@meridian/core/replication/gc';
 /** One store's copy of a key. It is the only part of this check that touches records and contexts. */
 export class Replica {
   bytes: Uint8Array | undefined;
-  isUpgraded = false;
   readonly nowMs: () => number;
   readonly #store: StoreId;
   readonly #isLww: boolean;
@@ -57,7 +56,7 @@ export class Replica {
   context(rank: number | undefined): Context {
     return rank === undefined
       ? contextOfAll(this.record)
-      : contextOfValue(this.record!, this.values()[rank]!, NO_COMPRESSION.decompress, this.isUpgraded);
+      : contextOfValue(this.record!, this.values()[rank]!, NO_COMPRESSION.decompress, true);
   }
 
   /** The context in the answer to this store's last write. */
@@ -72,7 +71,7 @@ export class Replica {
       session: EMPTY_VECTOR,
       ledgerPolicy: this.#isLww ? { keepMs: 1e9 } : undefined,
       compression: NO_COMPRESSION,
-      mayWriteNotes: this.isUpgraded,
+      mayWriteNotes: true,
     });
     const answer = act(writer);
     const { record, steps } = writer;

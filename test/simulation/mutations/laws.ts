@@ -29,17 +29,6 @@ export const LAW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: 'packages/core/src/record/write/write-notes.ts', find: 'former.lastMs + 1', replacement: '0' }],
     foundBy: seeds('laws', 60),
   },
-  'notes-wait-for-own-upgrade': {
-    rule: 'a record with notes gets notes, also at a node that has not heard of the upgrade',
-    edits: [
-      {
-        file: 'packages/core/src/record/write/record-writer.ts',
-        find: '&& hasNotes(current)',
-        replacement: '&& false',
-      },
-    ],
-    foundBy: seeds('laws', 60),
-  },
   'put-compared-with-last-change': {
     rule: 'the first change that a put has not seen tells what its client had read',
     edits: [
