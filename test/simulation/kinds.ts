@@ -32,6 +32,8 @@ export function kindOf(name: string): Kind {
 /** What the runs of all kinds return. Each adds figures of its own. */
 export interface Outcome {
   readonly failure?: string | { readonly message: string; readonly story?: readonly string[] } | undefined;
+  /** A soak adds these up. */
+  readonly counts?: Readonly<Record<string, number>>;
 }
 
 /** Depends on nothing but its arguments, except for `engine`, which runs on a real disk. */

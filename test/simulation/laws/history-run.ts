@@ -7,8 +7,11 @@ import { CONTEXT_TALLIES_MAX } from '@meridian/core/record/view/contexts';
 import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { WholeValue } from '@meridian/core/record/view/whole-values';
 import type { RecordWriter } from '@meridian/core/record/write/record-writer';
+import { Exemptions } from '../exemptions.ts';
+import type { Exempt, Exemption } from './exemptions.ts';
 import { FIELDS, type History, type Step } from './histories.ts';
-import { begins, holds, Judge, type Law, type Value, type View, type Write } from './laws.ts';
+import { Judge } from './judge.ts';
+import { begins, holds, type Law, type Value, type View, type Write } from './laws.ts';
 import { complaintsOfOverruled } from './overruled.ts';
 import { isDead, Replica, withoutEndingLosers } from './replica.ts';
 
@@ -35,6 +38,8 @@ export class HistoryRun {
   /** The first complaint for each broken law. */
   readonly broken = new Map<Law, string>();
   readonly story: string[] = [];
+  readonly exemptions: Exemptions<Exemption>;
+  readonly #exempt: Exempt = (name, applies) => this.exemptions.grants(name, applies);
   readonly #history: History;
   readonly #replicas: readonly Replica[];
   /** The writes that have reached each replica. */
@@ -43,8 +48,9 @@ export class HistoryRun {
   #nowMs = 10_000;
   #increments = 0;
 
-  constructor(history: History) {
+  constructor(history: History, without?: Exemption) {
     const { aheadMs, isLww, steps, workload } = history;
+    this.exemptions = new Exemptions(without);
     this.#history = history;
     this.#replicas = aheadMs.map((ms, at) => new Replica(at, isLww, () => this.#nowMs + ms));
     this.#has = aheadMs.map(() => new Set());
@@ -107,9 +113,13 @@ export class HistoryRun {
       this.#write(at, `put ${brief(body)}`, this.#overwrite(body, endMs), about);
     },
     delete: ({ at }) => {
-      // Where the last writer wins, no write replaces what its replica lacks. So a delete has not seen that through an earlier put.
-      const about = this.#history.isLww ? { ...DELETE, saw: this.#has[at]! } : DELETE;
-      if (holdsValue(this.#replicas[at]!.record)) this.#write(at, 'delete', this.#overwrite(null, NEVER), about);
+      if (!holdsValue(this.#replicas[at]!.record)) return;
+      const has = this.#has[at]!;
+      const seesLess = this.#exempt(
+        'lww-delete-at-lagging-store',
+        this.#history.isLww && this.#known(at).size > has.size,
+      );
+      this.#write(at, 'delete', this.#overwrite(null, NEVER), seesLess ? { ...DELETE, saw: has } : DELETE);
     },
     read: (step) => this.#read(step),
     save: (step) => this.#save(step),
@@ -119,8 +129,9 @@ export class HistoryRun {
     },
     drain: ({ at, client }) => {
       const held = this.#clients[client];
-      // A node refuses such a delete if it cannot get what the client has read.
-      if (!held || held.isPart || ((this.#history.isLww || held.own) && !held.saw.isSubsetOf(this.#has[at]!))) return;
+      if (!held || this.#exempt('no-delete-of-one-value', held.isPart)) return;
+      const mustFetch = (this.#history.isLww || held.own) && !held.saw.isSubsetOf(this.#has[at]!);
+      if (this.#exempt('no-delete-at-lagging-store', mustFetch)) return;
       const act = this.#overwrite(null, NEVER, held.context);
       this.#write(at, `client ${client} deletes what it has read`, act, { ...DELETE, saw: held.saw });
     },
@@ -168,8 +179,8 @@ export class HistoryRun {
   /** Writes back what the client has read or last saved, with one field changed. */
   #save({ at, client, field, value, asksRefusal }: Step): void {
     const [held, replica] = [this.#clients[client], this.#replicas[at]!];
-    // A node first fetches the client's last write.
-    if (!held || held.endMs <= replica.nowMs() || (held.own && !this.#has[at]!.has(held.own))) return;
+    if (!held || this.#exempt('no-put-of-expired-value', held.endMs <= replica.nowMs())) return;
+    if (this.#exempt('no-put-ahead-of-own-write', held.own && !this.#has[at]!.has(held.own))) return;
     const { saw, endMs, isPart, isOfLoser, context } = held;
     const body = { ...held.body, [field]: value };
     const name = `client ${client} saves ${brief(body)}${asksRefusal ? ' unless that is a conflict' : ''}`;
@@ -209,12 +220,14 @@ export class HistoryRun {
 
   #write(at: number, name: string, act: Act, about: Partial<Write & Pick<Held, 'hasLessContext'>>): Write | undefined {
     const [replica, met, before] = [this.#replicas[at]!, this.#has[at]!, this.#view(at)];
-    // An edit that has to make the object around its field writes that object again, which ends a conflict about it.
     const makesInner = this.#history.workload.isNested && !about.isWhole && !jsonOf(replica.values()[0])?.inner;
     const { answer, isStored } = replica.write(act);
     if (!isStored) {
       this.#tell(`at ${at}: ${name} is refused`);
-      if (about.saw?.symmetricDifference(met).size === 0 && !about.hasLessContext)
+      if (
+        about.saw?.symmetricDifference(met).size === 0 &&
+        !this.#exempt('context-has-less-than-seen', about.hasLessContext)
+      )
         this.#complain('taken', `${name} is refused`);
       return undefined;
     }
@@ -222,8 +235,9 @@ export class HistoryRun {
     const write: Write = {
       ...{ name: `"${name}"`, at, timeMs: replica.nowMs(), saw: this.#known(at), met, before, facts: [], endMs },
       ...about,
+      makesInner,
       remakesInner: makesInner && [...met].some(({ sets = [] }) => sets.length > 1),
-      replaces: (fact) => makesInner || (about.replaces?.(fact) ?? false),
+      replaces: about.replaces ?? (() => false),
     };
     this.#has[at] = new Set([...met, write]);
     this.#tell(`at ${at}: ${name}${until(write.endMs)}`);
@@ -245,9 +259,12 @@ export class HistoryRun {
     for (const from of [1, 2]) this.#send(from, 0);
     for (const to of [1, 2]) this.#send(0, to);
     const records = [inOtherOrder, ...this.#replicas.map(({ bytes }) => bytes)];
-    const mayBeRemoved = this.#history.setting === 'removal' && records.every((one) => isDead(one, this.#nowMs));
-    const compared = this.#history.setting === 'clocks' ? records.map(withoutEndingLosers) : records;
-    if (!mayBeRemoved && new Set(compared.map((bytes) => bytes?.toBase64())).size > 1)
+    const { setting } = this.#history;
+    if (
+      !areEqual(records) &&
+      !this.#exempt('dead-records-differ', setting === 'removal' && records.every((one) => isDead(one, this.#nowMs))) &&
+      !this.#exempt('ending-losers-differ', setting === 'clocks' && areEqual(records.map(withoutEndingLosers)))
+    )
       this.#complain('agree', 'the records differ');
   }
 
@@ -257,17 +274,12 @@ export class HistoryRun {
   }
 
   #judge(at: number): void {
-    const { workload, aheadMs } = this.#history;
-    const has = this.#has[at]!;
-    // A client can carry what it has read to a replica that lacks it. That replica is judged once it has caught up.
-    if (this.#known(at).size > has.size) return;
-    const view = this.#view(at);
-    const clocks = {
-      latestMs: this.#nowMs + Math.max(...aheadMs),
-      skewMs: Math.max(...aheadMs) - Math.min(...aheadMs),
-    };
-    const complaints = [...new Judge(workload, [...has], view, clocks).complaints()];
-    for (const why of complaintsOfOverruled(workload, [...has], view)) complaints.push(['told', why]);
+    const [view, has, writes] = [this.#view(at), this.#has[at]!, [...this.#known(at)]];
+    const complaints = [
+      ...new Judge(this.#history, { view, has, writes, nowMs: this.#nowMs }, this.#exempt).complaints(),
+    ];
+    for (const why of complaintsOfOverruled(this.#history.workload, writes, view, this.#exempt))
+      if (!this.#exempt('replica-behind-client', writes.length > has.size)) complaints.push(['told', why]);
     for (const [law, why] of complaints) {
       const shown = view.values.map(({ body, endMs }) => brief(body) + until(endMs)).join(' | ') || 'nothing';
       this.#complain(law, `${why}: at ${this.#nowMs} replica ${at} shows ${shown}`);
@@ -304,6 +316,10 @@ const DELETE = { isWhole: true, deletes: true, replaces: () => true };
 
 function edit(made: Edit): Act {
   return (writer) => writer.edit(made);
+}
+
+function areEqual(records: readonly (Uint8Array | undefined)[]): boolean {
+  return new Set(records.map((bytes) => bytes?.toBase64())).size === 1;
 }
 
 function jsonOf(value: Sibling | undefined) {

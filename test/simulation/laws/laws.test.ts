@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../support/runs.ts';
+import { EXEMPTIONS, type Exemption } from './exemptions.ts';
 import { historyOf } from './histories.ts';
 import { HistoryRun } from './history-run.ts';
 import { parseHistory, printHistory } from './history-text.ts';
@@ -16,6 +17,14 @@ it(`keeps the laws of merging in ${SEEDS * HISTORIES_PER_SEED} random histories`
 it.each(RARE_HISTORIES)('keeps them in a rare history: %s', (_about, text) => {
   const { broken, story } = new HistoryRun(parseHistory(text));
   expect([...broken], story.join('\n')).toEqual([]);
+});
+
+it.each(Object.keys(EXEMPTIONS) as Exemption[])('needs the exemption %s for its history', (name) => {
+  const history = parseHistory(EXEMPTIONS[name].history);
+  expect([...new HistoryRun(history).broken]).toEqual([]);
+  expect(new HistoryRun(history, name).broken.size, 'Remove it, or give it a history that needs it.').toBeGreaterThan(
+    0,
+  );
 });
 
 describe('the text of a history', () => {

@@ -1,4 +1,6 @@
+import { countUses, type Exemptions } from '../exemptions.ts';
 import type { Outcome } from '../kinds.ts';
+import { EXEMPTIONS, type Exemption } from './exemptions.ts';
 import { type History, historyOf } from './histories.ts';
 import { HistoryRun } from './history-run.ts';
 import { printHistory } from './history-text.ts';
@@ -9,12 +11,16 @@ export const HISTORIES_PER_SEED = 500;
 
 /** Judges random histories of one key by the laws of merging. A failure has the shortest history that still breaks its law. */
 export function runSeed(seed: number): Outcome {
+  const all: Exemptions<Exemption>[] = [];
   for (let at = 0; at < HISTORIES_PER_SEED; at++) {
     const history = historyOf(seed * HISTORIES_PER_SEED + at);
-    const [law] = new HistoryRun(history).broken.keys();
+    const { broken, exemptions } = new HistoryRun(history);
+    const [law] = broken.keys();
     if (law) return { failure: failureOf(history, law) };
+    all.push(exemptions);
   }
-  return {};
+  const historiesJudged = all.filter(({ used }) => used.size === 0).length;
+  return { counts: { histories: all.length, historiesJudged, ...countUses('laws', EXEMPTIONS, all) } };
 }
 
 function failureOf(history: History, law: Law) {

@@ -3,8 +3,8 @@ import { PLAIN_STEP } from './history-text.ts';
 
 /** Takes steps, options and settings away for as long as the history still `fails`. */
 export function shortened(history: History, fails: (history: History) => boolean): History {
-  const simpler = simplerThan(history).find(fails);
-  return simpler ? shortened(simpler, fails) : history;
+  for (const simpler of simplerThan(history)) if (fails(simpler)) return shortened(simpler, fails);
+  return history;
 }
 
 function* simplerThan(history: History): Generator<History> {
