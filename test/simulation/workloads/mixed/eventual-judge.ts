@@ -55,7 +55,8 @@ export class EventualJudge {
     const key = keyIn(namespace, name);
     const history = this.histories.get(key) ?? new KeyHistory(namespace, name);
     this.histories.set(key, history);
-    history.isJudged &&= !this.hasRetirements && !this.#front.cluster.hasHadWrongClock;
+    history.stopJudging('retirements', this.hasRetirements);
+    history.stopJudging('wrong-clock', this.#front.cluster.hasHadWrongClock);
     return history;
   }
 
@@ -71,9 +72,8 @@ export class EventualJudge {
         `${route.member.name} ${operation.isRedis ? 'redis' : route.level}: ${operation.text}`,
       );
       const open = this.#writers.get(history) ?? [];
-      // Nodes of a database that is being bootstrapped forward to each other, so a write cannot be told from that of a twin.
-      if (open.some((one) => one.route.member.disk === route.member.disk) && !isWhole(route.member))
-        history.isJudged = false;
+      const hasTwin = open.some((one) => one.route.member.disk === route.member.disk);
+      history.stopJudging('twins-in-bootstrap', hasTwin && !isWhole(route.member));
       this.#writers.set(history, [...open, request]);
     }
     const reply = await this.#front.send(route, operation.send, request);
@@ -91,8 +91,10 @@ export class EventualJudge {
   }
 
   #checkUnsupported({ text }: Operation, { member }: Route, histories: readonly KeyHistory[]): void {
-    if (this.hasLayoutChanges || this.hasRetirements) return;
-    if (histories.every((history) => this.holdersOf(history).some(({ storeName }) => storeName === member.storeName)))
+    const isHeld = (history: KeyHistory) =>
+      this.holdersOf(history).some(({ storeName }) => storeName === member.storeName);
+    if (histories[0]!.exempt('retirements', this.hasRetirements) || !histories.every(isHeld)) return;
+    if (!histories[0]!.exempt('unsupported-in-layout-change', this.hasLayoutChanges))
       throw histories[0]!.broken(SHOWN, `is refused for "${text}" at ${member.name}, whose store holds all its keys`);
   }
 
@@ -107,8 +109,8 @@ export class EventualJudge {
   /** The time by a node's clock. If that is wrong, these keys are no longer judged. */
   #timeAt({ process }: Member, histories: readonly KeyHistory[]): number {
     const { nowMs, cluster } = this.#front;
-    if (cluster.hasHadWrongClock || (process && process.node.clusterClock.wallMs() !== nowMs))
-      for (const history of histories) history.isJudged = false;
+    const isWrong = cluster.hasHadWrongClock || (!!process && process.node.clusterClock.wallMs() !== nowMs);
+    for (const history of histories) history.stopJudging('wrong-clock', isWrong);
     return nowMs;
   }
 
@@ -175,9 +177,9 @@ export class EventualJudge {
     const [request, second] = writers.length > 1 ? writers.filter(({ route }) => route.member === member) : writers;
     if (writers.length === 0 && history.isJudged)
       throw history.broken(8, `is written by ${member.name}, though all its requests were answered`);
-    // Several requests are open, and one of them was forwarded or comes late.
-    if (writers.some(({ operation }) => operation !== request?.operation) || second) history.isJudged = false;
-    if (!request) history.isJudged = false;
+    history.stopJudging('no-known-request', !request);
+    const isUnclear = !!second || writers.some(({ operation }) => operation !== request?.operation);
+    history.stopJudging('several-open-requests', isUnclear);
     const decision = { dot, nowMs: this.#timeAt(member, [history]), before: held && decodeRecord(held), after };
     const write = request?.onDecision(history.name, decision);
     if (write) this.#doubtful.add(write);

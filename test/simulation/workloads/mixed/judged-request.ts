@@ -161,12 +161,17 @@ export class JudgedRequest implements Listener {
       steps = [draft.missedTouch];
     const isLoose = (step: Step) =>
       this.operation.hasLooseEnd || (this.operation.isRedis && namesShortLifetime(step, [...drafts.values()], draft));
-    steps = steps.map((step) => (isLoose(step) ? withEndOf(after, step) : step));
-    if (steps.some((step) => namesOneOfEqualValues(step, history, moment))) history.isJudged = false;
-    if (steps.some((step) => namesAnotherSpelling(step, after))) history.isJudged = false;
-    // The value may come from another key.
-    if (!this.operation.isListing)
-      history.isJudged &&= [...this.#contacts.values()].every((one) => one.history.isJudged);
+    steps = steps.map((step) => (isLoose(step) ? withEndOf(after, step, history) : step));
+    history.stopJudging(
+      'equal-values',
+      steps.some((step) => namesOneOfEqualValues(step, history, moment)),
+    );
+    history.stopJudging(
+      'other-order-of-members',
+      steps.some((step) => namesAnotherSpelling(step, after)),
+    );
+    const hasUnjudgedKey = [...this.#contacts.values()].some((one) => !one.history.isJudged);
+    history.stopJudging('unjudged-key-in-request', hasUnjudgedKey && !this.operation.isListing);
     history.tell(nowMs, `  ${dot.store}:${dot.sequence} writes it on ${describeVector(moment.vector)}`);
     if (history.isJudged) {
       if (steps.length === 0 || (earlier.length > 0 && !this.operation.isStepwise))
@@ -193,6 +198,7 @@ export class JudgedRequest implements Listener {
       nextOrder: history.nextOrder,
       read: read && seenIn(history, read.vector),
       knows: (fact) => known.has(fact),
+      exempt: (name, applies) => history.exempt(name, applies),
       joinedMs: after.siblings[0]?.notes?.life.firstMs,
       lacksWins: after.siblings[0]?.notes?.wins.includes(UNKNOWN_DIGEST) ?? false,
       disputes: ({ type, path }) =>
@@ -262,7 +268,8 @@ export class JudgedRequest implements Listener {
     for (const write of writes)
       if (write.state === 'committed') write.told = this.#asksMajority ? 'done-by-majority' : 'done';
     const parts = this.operation.playApart && !this.#isOneStep && Array.isArray(reply) ? reply : [reply];
-    if (parts.includes('-WRONG_TYPE') && this.#update && contacts.some(hasChangedSinceRead)) return;
+    const mayHaveOtherType = (one: Contact) => one.history.exempt('wrong-type-after-change', hasChangedSinceRead(one));
+    if (parts.includes('-WRONG_TYPE') && this.#update && contacts.some(mayHaveOtherType)) return;
     if (!contacts.every(({ history }) => history.isJudged)) return;
     const { watched } = this.operation;
     if (watched) this.#checkWatched(watched, reply === null);
@@ -273,8 +280,12 @@ export class JudgedRequest implements Listener {
   #checkWatched(watched: readonly string[], isGivenUp: boolean): void {
     const changes = watched.map((key) => changeSinceWatch(this.#contact(key)));
     const hasWritten = [...this.#contacts.values()].some((contact) => committed(contact).length > 0);
-    if (isGivenUp ? !hasWritten && changes.some((change) => change !== 'none') : !changes.includes('shown')) return;
-    throw this.#contact(watched[0] as string).history.broken(
+    const { history } = this.#contact(watched[0] as string);
+    const hasChanged = changes.includes('shown');
+    const isRight =
+      history.exempt('watch-of-absent-key', !hasChanged && changes.includes('unseen')) || isGivenUp === hasChanged;
+    if (isRight && !(isGivenUp && hasWritten)) return;
+    throw history.broken(
       SHOWN,
       `${isGivenUp ? 'gives up' : 'runs'} "${this.operation.text}", though the changes of the watched keys are: ${changes.join()}`,
     );
@@ -293,7 +304,9 @@ export class JudgedRequest implements Listener {
     const plays = choices.map((choice) => this.#play(choice, reply));
     if (
       reply === '-CONDITION_FAILED' &&
-      [...this.#contacts].some(([key, one]) => mayMissVersion(one, plays[0]?.drafts.get(key)))
+      [...this.#contacts].some(([key, one]) =>
+        one.history.exempt('delete-misses-version', mayMissVersion(one, plays[0]?.drafts.get(key))),
+      )
     )
       return;
     const fitting = plays.filter((play) => matches(play.reply, reply));
@@ -360,22 +373,20 @@ function changeSinceWatch({ history, firstRead, read }: Contact): 'none' | 'unse
 
 /** One of these writes that the vector does not cover, and that has not been removed. */
 function lacking(history: KeyHistory, writes: readonly KnownWrite[], vector: VersionVector): Dot | undefined {
-  return writes.find(({ dot, mayBeLost }) => !mayBeLost && !covers(vector, dot) && !covers(history.removed, dot))?.dot;
+  return writes.find(
+    ({ dot, mayBeLost }) =>
+      !covers(vector, dot) && !covers(history.removed, dot) && !history.exempt('lost-disk', mayBeLost),
+  )?.dot;
 }
 
 /** Steps need a write, unless they leave no value where there is none. */
 function isCarriedOut(contact: Contact, { steps, winner, before }: Draft): boolean {
   if (steps.length === 0 || committed(contact).length > 0) return true;
-  // A delete of one value writes nothing if the key no longer shows that value.
-  if (
-    steps.every(
-      (step) =>
-        step.kind === 'delete' && typeof step.context === 'object' && (step.context.named || step.context.isOfOne),
-    )
-  )
-    return true;
   const wasAbsent = contact.glimpses.some(({ vector, nowMs }) => contact.history.shownIn(vector, nowMs).length === 0);
-  return !winner && (before.length === 0 || wasAbsent);
+  if (!winner && (before.length === 0 || wasAbsent)) return true;
+  const deletesOne = (step: Step) =>
+    step.kind === 'delete' && typeof step.context === 'object' && (step.context.named || step.context.isOfOne);
+  return contact.history.exempt('delete-of-one-writes-nothing', steps.every(deletesOne));
 }
 
 /** Such a lifetime counts from the write, and not from the read before it. An end that a put keeps or copies does not move. */
@@ -384,10 +395,10 @@ function namesShortLifetime(step: Step, all: readonly Draft[], { nowMs }: Draft)
   return !all.some(({ before }) => before[0]?.endMs === step.endMs);
 }
 
-function withEndOf({ siblings: [written] }: VersionedRecord, step: Step): Step {
+function withEndOf({ siblings: [written] }: VersionedRecord, step: Step, history: KeyHistory): Step {
   const endMs = written?.expiresAtMs ?? NEVER;
   const isNear = step.kind === 'put' && endMs >= step.endMs - 1 && endMs < step.endMs + 10_000;
-  return isNear ? { ...step, endMs } : step;
+  return isNear && history.exempt('copied-end', endMs !== step.endMs) ? { ...step, endMs } : step;
 }
 
 /** A check of the rules themselves: where a key has one value, a write does at its own store what it would do in a single place. */
@@ -400,12 +411,12 @@ function checkSequential(
 ): void {
   const hasContext = (step: Step) =>
     'context' in step && typeof (step.context as Seen | string | undefined) === 'object';
-  if (draft.before.length > 1 || draft.before[0]?.conflicts?.length || steps.some(hasContext)) return;
+  const hasSeveral = draft.before.length > 1 || !!draft.before[0]?.conflicts?.length;
   const [shown] = history.shownIn(vector, nowMs);
   const wanted = draft.winner && draft.winner.endMs > nowMs ? draft.winner : undefined;
   // An object that exists only through its members goes with the last of them.
   const [got, due] = [shown, wanted].map((one) => one && describe(withoutEmptyObjects(one.value)));
-  if (history.isLww || got === due) return;
+  if (got === due || history.exempt('not-sequential', hasSeveral || steps.some(hasContext) || history.isLww)) return;
   throw history.broken(
     SHOWN,
     `is ${describeShown(shown ? [shown] : [])} by the rules, but ${describeShown(wanted ? [wanted] : [])} in a single place`,

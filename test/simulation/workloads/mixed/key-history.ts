@@ -3,7 +3,9 @@ import type { Dot } from '@meridian/core/record/causality/dot';
 import { covers, EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { keyIn } from '../../cluster/targets.ts';
+import { Exemptions } from '../../exemptions.ts';
 import { EPOCH_MS } from '../../ports/virtual-time.ts';
+import type { Exemption } from './exemptions.ts';
 import type { MixedNamespace } from './namespaces.ts';
 import type { KeptContext } from './operation.ts';
 import type { WriteEffect } from './oracle/effect.ts';
@@ -38,8 +40,8 @@ export class KeyHistory {
   readonly contexts: KeptContext[] = [];
   /** Covers the records of this key that any store has removed. */
   removed: VersionVector = EMPTY_VECTOR;
-  /** Off once the oracle cannot know what has happened. The replicas then only have to agree. */
-  isJudged = true;
+  readonly exemptions = new Exemptions<Exemption>();
+  #isJudged = true;
   readonly #story: string[] = [];
   #order = 0;
 
@@ -51,6 +53,20 @@ export class KeyHistory {
   }
 
   readonly nextOrder = (): number => ++this.#order;
+
+  /** Off once the oracle cannot know what has happened. The replicas then only have to agree. */
+  get isJudged(): boolean {
+    return this.#isJudged;
+  }
+
+  stopJudging(reason: Exemption, applies: boolean): void {
+    if (this.exempt(reason, applies)) this.#isJudged = false;
+  }
+
+  /** Returns `applies`. It counts as a use only while the key is judged. */
+  exempt(name: Exemption, applies: boolean): boolean {
+    return this.#isJudged ? this.exemptions.grants(name, applies) : applies;
+  }
 
   writesIn(vector: VersionVector): readonly KnownWrite[] {
     return this.writes.filter(({ dot, state }) => state !== 'void' && covers(vector, dot));

@@ -6,6 +6,7 @@ import { isWhole } from '../../cluster/member.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import { SimulatedDisk } from '../../ports/simulated-store.ts';
 import type { EventualJudge } from './eventual-judge.ts';
+import type { Exemption } from './exemptions.ts';
 import type { Front, Route } from './front.ts';
 import { describeShown, type KeyHistory, SHOWN } from './key-history.ts';
 import { isFailure, type Operation } from './operation.ts';
@@ -43,16 +44,22 @@ export async function checkLedger(
   const facts = history.factsIn(vector);
   const moved = history.writesIn(vector).flatMap(({ dot, ledger }) => (covers(history.removed, dot) ? [] : ledger));
   const listed = items.map(({ value }) => shownOf(value));
+  const isDue = (loser: Loser) => loser.endMs > nowMs && !isListed(loser, listed);
+  const loosen = (name: Exemption, loser: Loser, looser: Loser): Loser => {
+    history.exempt(name, isDue(loser) && !isDue(looser));
+    return looser;
+  };
   const losers: readonly Loser[] = [
-    ...losersAmong(wholeValues(facts, nowMs, true)).map((loser) =>
-      withoutFieldsLostBefore(asListedBeside(loser, moved), moved),
-    ),
+    ...losersAmong(wholeValues(facts, nowMs, true))
+      .map((loser) => loosen('ledger-earlier-form', asListedBeside(loser, []), asListedBeside(loser, moved)))
+      .map((loser) => loosen('ledger-field-lost-before', loser, withoutFieldsLostBefore(loser, moved))),
     ...hiddenValues(facts, nowMs),
-    ...moved.map((loser, at) => withEarliestEnd(withoutFieldsLostBefore(loser, moved.slice(0, at)), moved)),
+    ...moved
+      .map((loser, at) => loosen('ledger-field-lost-before', loser, withoutFieldsLostBefore(loser, moved.slice(0, at))))
+      .map((loser) => loosen('ledger-earliest-end', loser, withEarliestEnd(loser, moved))),
   ];
-  const missing = losers.find(
-    (loser) => loser.endMs > nowMs && !formsOf(loser, moved).some((form) => isListed(form, listed)),
-  );
+  const hasOtherForm = (loser: Loser) => formsOf(loser, moved).some((form) => isListed(form, listed));
+  const missing = losers.find((loser) => isDue(loser) && !history.exempt('ledger-either-form', hasOtherForm(loser)));
   if (missing)
     throw history.broken(
       SHOWN,

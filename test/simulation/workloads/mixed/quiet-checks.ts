@@ -38,7 +38,8 @@ export function checkNothingIsLost(judge: EventualJudge, nowMs: number): void {
     const held = records.map((bytes) => decodeVector(bytes)).reduce(join, EMPTY_VECTOR);
     const all = join(held, history.removed);
     const lost = history.writes.find(
-      ({ told, mayBeLost, dot }) => told.startsWith('done') && !mayBeLost && !covers(all, dot),
+      ({ told, mayBeLost, dot }) =>
+        told.startsWith('done') && !covers(all, dot) && !history.exempt('lost-disk', mayBeLost),
     );
     if (lost) throw history.broken(1, `has lost the acknowledged write ${lost.dot.store}:${lost.dot.sequence}`);
     const [isLive] = liveRecords(judge, history, nowMs);

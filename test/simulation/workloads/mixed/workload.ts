@@ -1,9 +1,11 @@
 import type { Member } from '../../cluster/member.ts';
 import { until } from '../../cluster/waits.ts';
+import { countUses } from '../../exemptions.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import type { Run, Workload } from '../../runner/parts.ts';
 import { checkBackup, takeBackup } from './backup-check.ts';
 import { EventualJudge } from './eventual-judge.ts';
+import { EXEMPTIONS } from './exemptions.ts';
 import { Front } from './front.ts';
 import { MixedClient } from './mixed-client.ts';
 import { type MixedNamespace, someNamespaces } from './namespaces.ts';
@@ -74,6 +76,11 @@ export class MixedWorkload implements Workload {
       removed: this.#judge.removals,
       keys: histories.length,
       keysJudged: histories.filter(({ isJudged }) => isJudged).length,
+      ...countUses(
+        'mixed',
+        EXEMPTIONS,
+        histories.map(({ exemptions }) => exemptions),
+      ),
       ...Object.fromEntries([...this.#front.made].map((name) => [`made ${name}`, 1])),
     };
   }

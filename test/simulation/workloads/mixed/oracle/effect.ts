@@ -1,4 +1,5 @@
 import type { ObjectType } from '@meridian/core/record/values/object-types';
+import type { Exemption } from '../exemptions.ts';
 import { counterAmong, type FieldStep, type Step } from './draft.ts';
 import {
   type Count,
@@ -48,6 +49,8 @@ export interface Writer {
   readonly lacksWins: boolean;
   /** Whether the product has noted a field as disputed. It decides only where a stored field may have been blanked. */
   readonly disputes: (change: FieldChange) => boolean;
+  /** Counts that the oracle has relied on one of these notes. */
+  readonly exempt: (name: Exemption, applies: boolean) => boolean;
   /** All that the record had seen before the write. */
   readonly past: ReadonlySet<Fact>;
 }
@@ -138,7 +141,8 @@ class Write {
     const { joinedMs, nowMs } = this.#writer;
     if (joinedMs === undefined || joinedMs >= this.#life[0]) return;
     const read = context === 'read' ? undefined : context.life;
-    if (!read || (read.firstMs === joinedMs && read.endMs > nowMs)) this.#life = [joinedMs, this.#life[1]];
+    if (this.#writer.exempt('copied-life', !read || (read.firstMs === joinedMs && read.endMs > nowMs)))
+      this.#life = [joinedMs, this.#life[1]];
   }
 
   #values(): readonly Whole[] {
@@ -215,14 +219,14 @@ class Write {
       values.find(({ base }) => base && base === seen?.own) ??
       values.find(({ base, changes }) => isRead(base ?? changes[0]));
     const base = last?.base;
-    const lacksWins = seen !== undefined && this.#writer.lacksWins;
+    const lacksWins = seen !== undefined && this.#writer.exempt('copied-unknown-wins', this.#writer.lacksWins);
     if (!base) return { past, disputed: [], wins: [], lacksWins };
     const form = formOf(base, facts);
     const disputed = ofKind(last.changes, 'field').flatMap((change) => {
       const [first, name] = [firstUnseen(change, read), [change.type, ...change.path].join()];
       if (read.has(change) || first?.change !== firstUnseen(change, form.past)?.change) return [];
       if (change.saw.has(base) && (first?.change === change || !seen?.own)) return [];
-      if (change.saw.has(base) && this.#writer.disputes(change)) return name;
+      if (change.saw.has(base) && this.#writer.exempt('copied-dispute', this.#writer.disputes(change))) return name;
       return base.disputed.includes(name) || !hasFound(first, fieldOf(form.value, change.path)) ? name : [];
     });
     const wins = ofKind(last.changes, 'field')
