@@ -3,6 +3,7 @@ import { randomInt } from 'node:crypto';
 import { availableParallelism, constants } from 'node:os';
 import { kindCalled, positiveNumber, readOptions, wholeNumber } from '../arguments.ts';
 import { CLUSTER, replayCommand } from '../kinds.ts';
+import { describeJudged, judgedIn } from './judged.ts';
 import { type Failure, Soak } from './soak.ts';
 
 /** The other kinds have only a fixed number of cases. */
@@ -96,17 +97,19 @@ function summary() {
       failed,
       seconds: Math.round(spentMs / 1000),
     })),
+    checks: judgedIn(soak.counts),
     failures: failures.map((failure) => ({ ...failure, again: replayCommand(failure.kind, failure.seed) })),
   };
 }
 
 function summaryText(): string {
-  const { kinds: rows, failures: failed } = summary();
+  const { kinds: rows, checks, failures: failed } = summary();
   const width = Math.max(20, ...rows.map(({ kind }) => kind.length));
   const line = ([kind, ...figures]: readonly (string | number)[]): string =>
     String(kind).padEnd(width) + figures.map((figure) => String(figure).padStart(9)).join('');
   return [
     '',
+    ...describeJudged(checks),
     line(['kind', 'seeds', 'failed', 'seconds']),
     ...rows.map((row) => line(Object.values(row))),
     '',

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import type { Kind } from '../kinds.ts';
+import type { Kind, Outcome } from '../kinds.ts';
 
 /** Several times what the largest run needs. A run that leaks then ends its thread, and not the whole soak. */
 const HEAP_MB_MAX = 2_048;
@@ -10,10 +10,10 @@ export class SeedThread {
   #worker: Worker | undefined;
 
   /**
-   * Returns how the seed failed, or `undefined` if it passed. To throw, to run out of memory and to take longer than `limitMs` are
+   * Returns what the seed has counted, and how it failed. To throw, to run out of memory and to take longer than `limitMs` are
    * failures too. The next seed then gets a new thread.
    */
-  async run(kind: Kind, seed: number, limitMs: number): Promise<string | undefined> {
+  async run(kind: Kind, seed: number, limitMs: number): Promise<Outcome & { readonly failure?: string }> {
     this.#worker ??= new Worker(new URL('thread-main.ts', import.meta.url), {
       execArgv: [],
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
@@ -22,12 +22,12 @@ export class SeedThread {
     const timer = setTimeout(() => late.abort(), limitMs);
     try {
       this.#worker.postMessage([kind, seed]);
-      const [failure] = await once(this.#worker, 'message', { signal: late.signal });
-      return failure;
+      const [outcome] = await once(this.#worker, 'message', { signal: late.signal });
+      return outcome;
     } catch (error) {
       await this.stop();
-      if (late.signal.aborted) return `it has not ended after ${limitMs / 1000} s`;
-      return `it throws ${error instanceof Error ? error.stack : String(error)}`;
+      if (late.signal.aborted) return { failure: `it has not ended after ${limitMs / 1000} s` };
+      return { failure: `it throws ${error instanceof Error ? error.stack : String(error)}` };
     } finally {
       clearTimeout(timer);
     }

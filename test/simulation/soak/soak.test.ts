@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { importRunSeed, OTHER_KINDS } from '../kinds.ts';
+import { describeJudged, judgedIn } from './judged.ts';
 import { SeedThread } from './seed-thread.ts';
 import { type Failure, Soak } from './soak.ts';
 import { SEEDS } from './troubled-runs.testing.ts';
@@ -27,13 +28,13 @@ describe('a thread for seeds', () => {
     ['loops', 50, /^it has not ended after 0.05 s$/],
     ['waits', 50, /^it has not ended after 0.05 s$/],
   ] as const)('reports the seed that %s, and runs the next one', async (way, limitMs, message) => {
-    expect(await thread.run(TROUBLED, SEEDS[way], limitMs)).toMatch(message);
-    expect(await thread.run(TROUBLED, SEEDS.passes, NEVER_MS)).toBeUndefined();
+    expect((await thread.run(TROUBLED, SEEDS[way], limitMs)).failure).toMatch(message);
+    expect((await thread.run(TROUBLED, SEEDS.passes, NEVER_MS)).failure).toBeUndefined();
   });
 });
 
 describe('a soak', () => {
-  it('draws seeds of every kind, and goes on after a failure', async () => {
+  it('draws seeds of every kind, goes on after a failure, and adds up the exemptions', async () => {
     const kinds = { one: TROUBLED, other: TROUBLED };
     const seeds = [SEEDS.fails, SEEDS.passes, SEEDS.failsWithText, SEEDS.passes];
     const failures: Failure[] = [];
@@ -50,6 +51,12 @@ describe('a soak', () => {
     expect([sum('ended'), sum('failed')]).toEqual([4, 2]);
     expect(failures).toContainEqual({ kind: 'one', seed: SEEDS.fails, message: 'a write is lost' });
     expect(failures).toContainEqual(expect.objectContaining({ seed: SEEDS.failsWithText, message: 'a read is old' }));
+    expect(describeJudged(judgedIn(soak.counts))).toEqual([
+      'laws: 75.0% of 8 histories were judged without any exemption. So many used each exemption:',
+      '        2  used',
+      '        0  idle',
+      '',
+    ]);
   });
 
   const soakWith = (...options: readonly string[]) =>

@@ -34,6 +34,8 @@ export interface SoakOptions {
 /** Runs random seeds. Each kind gets its share of the time, so that slow kinds do not crowd out the others. */
 export class Soak {
   readonly tallies: readonly Tally[];
+  /** The sums of what all seeds have counted. */
+  readonly counts: Record<string, number> = {};
   readonly #options: SoakOptions;
 
   constructor(kinds: Readonly<Record<string, Kind>>, options: SoakOptions) {
@@ -61,10 +63,11 @@ export class Soak {
       const seed = drawSeed();
       const startedAtMs = performance.now();
       tally.running += 1;
-      const message = await thread.run(tally.kind, seed, seedLimitMs);
+      const { failure: message, counts = {} } = await thread.run(tally.kind, seed, seedLimitMs);
       tally.running -= 1;
       tally.ended += 1;
       tally.spentMs += performance.now() - startedAtMs;
+      for (const [name, count] of Object.entries(counts)) this.counts[name] = (this.counts[name] ?? 0) + count;
       if (message === undefined) continue;
       tally.failed += 1;
       onFailure({ kind: tally.name, seed, message });

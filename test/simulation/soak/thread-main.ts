@@ -9,5 +9,5 @@ async function answer({ module, names }: Kind, seed: number): Promise<void> {
   const outcome = await (await importRunSeed(module))(seed, names);
   // Lets Node report a rejection that nobody handles, which would otherwise count against the next seed.
   await setImmediate();
-  parentPort?.postMessage(failureOf(outcome));
+  parentPort?.postMessage({ failure: failureOf(outcome), counts: outcome.counts });
 }

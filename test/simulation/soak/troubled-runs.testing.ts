@@ -10,5 +10,5 @@ export async function runSeed(seed: number): Promise<Outcome> {
   if (seed === SEEDS.leavesRejection) void Promise.reject(new Error('nobody waits'));
   if (seed === SEEDS.loops) for (;;);
   if (seed === SEEDS.waits) await new Promise(() => undefined);
-  return {};
+  return { counts: { histories: 4, historiesJudged: 3, 'exempt laws/idle': 0, 'exempt laws/used': 1 } };
 }
