@@ -56,7 +56,7 @@ export class Replica {
   context(rank: number | undefined): Context {
     return rank === undefined
       ? contextOfAll(this.record)
-      : contextOfValue(this.record!, this.values()[rank]!, NO_COMPRESSION.decompress, true);
+      : contextOfValue(this.record!, this.values()[rank]!, NO_COMPRESSION.decompress);
   }
 
   /** The context in the answer to this store's last write. */
@@ -71,7 +71,6 @@ export class Replica {
       session: EMPTY_VECTOR,
       ledgerPolicy: this.#isLww ? { keepMs: 1e9 } : undefined,
       compression: NO_COMPRESSION,
-      mayWriteNotes: true,
     });
     const answer = act(writer);
     const { record, steps } = writer;
