@@ -156,7 +156,8 @@ export class JudgedRequest implements Listener {
     const decidedOn = earlier[0]?.moment ?? read ?? moment;
     const { drafts, reply } = this.#play(new Map([[key, decidedOn]]));
     const draft = drafts.get(key) as Draft;
-    let steps = this.operation.isStepwise ? draft.steps.slice(earlier.length, earlier.length + 1) : draft.steps;
+    const added = after.siblings.filter((one) => one.dot.sequence > (moment.vector.get(one.dot.store) ?? 0)).length;
+    let steps = this.operation.isStepwise ? draft.steps.slice(earlier.length, earlier.length + added) : draft.steps;
     if (steps.length === 0 && draft.missedTouch && isDeletedWithoutEnd(history.factsIn(moment.vector)))
       steps = [draft.missedTouch];
     const isLoose = (step: Step) =>

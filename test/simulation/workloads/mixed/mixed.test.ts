@@ -21,7 +21,7 @@ const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   layout: 'It moves whole records. `layout-changes.ts` and `retirement.ts` do that in some seeds of this run.',
   erasure: 'It changes no live key, and drops ledger entries that this run expects. `scenarios/erasure.ts` judges it.',
   storeComparison: 'It merges whole records. Nodes do the same by themselves after a lost disk.',
-  upgrade: 'Nodes write the forms of 0.4.0 until it is finished. `upgrades.ts` does that.',
+  upgrade: 'It changes no key. `upgrades.ts` finishes upgrades beside the other workloads.',
   watches:
     'It changes no key. The watchers of `../watch` follow the keys of this run, and its own seeds have reads that wait.',
   channels: 'Messages are not stored. `../../channels.test.ts` sends them under splits and crashes.',

@@ -43,7 +43,7 @@ export interface Operation {
   readonly watched?: readonly string[];
   /** Redis has no levels. */
   readonly isRedis?: boolean;
-  /** Each step is a write of its own. */
+  /** Each step adds a value, and may be a write of its own. */
   readonly isStepwise?: boolean;
   /** It acts only on the keys that its listing has found. */
   readonly isListing?: boolean;

@@ -72,7 +72,6 @@ export function connectToRedis(
     refused: new Map(),
     statistics: new Statistics(),
     loggedRefusals: new Set<string>(),
-    pipelined: new Map(),
     refusedForLoad: 0,
   };
   const client = new Client(door, 1, { requestId });

@@ -1,4 +1,3 @@
-import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { PutValue, Updater, WriteAnswer } from '@meridian/server/node/service/key-values';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
@@ -246,7 +245,7 @@ function restore(choice: Choice): Operation {
     choice,
     `restore ${values.map(describe).join(' ')}${replace ? ' in place of what is there' : ''}`,
     async ({ service, options }) =>
-      (await service.backupRestore.write(namespaceIdFor(namespace.name, 1), [record], { replace }, options)).written,
+      (await service.backupRestore.write(namespace.name, [record], { replace }, options)).written,
     (draft) => {
       if (draft.winner && !replace) return 0;
       for (const [at, value] of kept.toReversed().entries())

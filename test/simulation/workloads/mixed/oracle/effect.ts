@@ -193,7 +193,11 @@ class Write {
     const wasReadBefore = (fact: Fact) =>
       isLww && Boolean(hasChanges) && step.kind === 'delete' && notes.past.has(fact);
     const isReplaced = (fact: Fact) =>
-      !seen || fact.kind === 'tombstone' || seen.facts.has(fact) || this.facts.includes(fact) || wasReadBefore(fact);
+      !seen ||
+      fact.kind === 'tombstone' ||
+      seen.facts.has(fact) ||
+      (step.context === 'read' && this.facts.includes(fact)) ||
+      wasReadBefore(fact);
     const hasEnded = (value: Written) => formOf(value, this.#standing).endMs <= nowMs;
     if (hasChanges || ofKind(this.#standing, 'value').every(hasEnded)) this.#dropUnshown();
     if (isLww && this.#standing.every(isReplaced)) this.ledger.push(...losersAmong(values));
