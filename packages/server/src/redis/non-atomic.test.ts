@@ -51,6 +51,17 @@ describe('a command that cannot be atomic', () => {
     expect(service.namespaces.nonAtomic(OPTIONS)).toEqual([{ namespace: 'shop', command, count: 1 }]);
   });
 
+  it('does not run a part of a transaction whose RENAME must fail between stores', () =>
+    onCluster({ us: 3 }, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('shop', { placement: 'all' }, OPTIONS);
+      const redis = redisAt(cluster);
+      await redis(mset([...KEYS, '{a}1']));
+      const renames = KEYS.slice(1).map((key) => ['RENAME', key, 'k0']);
+      expect(await redis(...multi(['DEL', 'k0'], ...renames))).toBe('-UNSUPPORTED');
+      expect(await redis(['EXISTS', ...KEYS])).toBe(KEYS.length);
+      expect(await redis(...multi(['DEL', ...KEYS], ['RENAME', '{a}1', '{a}2']))).toEqual([KEYS.length, '+OK']);
+    }));
+
   it('can be tried again if it was refused because the store is failing', async () => {
     const { service, connect } = await openResp();
     await service.namespaces.put('default', { atomicOnly: true }, OPTIONS);

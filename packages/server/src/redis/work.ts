@@ -36,6 +36,8 @@ export interface Work {
   readonly onCopies?: OnCopies | undefined;
   /** Where its keys are, if it only reads them. */
   readonly reads?: Keyspace | undefined;
+  /** Whether it is refused if its keys lie on different stores, as a script is. */
+  readonly needsOneStore?: boolean | undefined;
   /** Whether it only deletes its keys. */
   readonly deletes?: boolean | undefined;
   /** Set for a `GET`, a `SET` without a condition, and a `DEL` of one key. */
@@ -89,7 +91,7 @@ export function changing(
 
 /** Changes several keys in one step. */
 export function changingAll(client: Client, keys: readonly string[], onCopies: OnCopies): Work {
-  return { keys, run: () => inAtomicBatch(client, keys, onCopies), onCopies };
+  return { keys, run: () => inAtomicBatch(client, keys, onCopies), onCopies, needsOneStore: true };
 }
 
 /** Runs work on keys in memory. @throws EndOfAttempt; RedisError if the work cannot run there */
@@ -99,7 +101,7 @@ export function runOn(work: Work, copies: WorkingCopies): ReturnType<OnCopies> {
 }
 
 const COUNTED_AS = { read: 'read', write: 'mset', delete: 'del' } as const;
-const TOO_MANY_KEYS = new NotAtomic('size', 'These are too many keys for one step. Nothing was done.');
+const TOO_MANY_KEYS = new NotAtomic('size', `One step may use at most ${STEP_KEYS_MAX} keys. Nothing was done.`);
 
 /** A command that does the same to each of several keys, and decides nothing by what it reads. */
 export interface ForEachKey {

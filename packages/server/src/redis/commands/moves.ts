@@ -50,7 +50,7 @@ function renaming(client: Client, from: string, to: string): Work {
       );
     });
   };
-  return { keys: [from, to], run, onCopies };
+  return { keys: [from, to], run, onCopies, needsOneStore: true };
 }
 
 function move(copies: WorkingCopies, from: string, to: string): void {
