@@ -21,6 +21,7 @@ function setUp(handler: CallHandler = () => Promise.resolve([1, 2, 3])) {
       return isTaken ? { isMoving: false, cancel: () => false } : undefined;
     },
     isUp: () => state.isUp,
+    send: () => state.isUp,
   };
   const calls = new Calls(links as never, new ProcessClock(time, 0), 100, handler, () => 0);
   const call = () => calls.call(PEER, 'r', 1_000, [STATUS], statusResult);
