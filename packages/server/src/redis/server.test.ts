@@ -83,7 +83,8 @@ describe('a pipeline', () => {
 
 describe('a command that reads a key and then writes it', () => {
   it('lets no other client of this node write in between', async () => {
-    const { connect, service } = await openResp();
+    // Virtual time races ahead while a write is held, and the SET behind it must not run out of it.
+    const { connect, service } = await openResp({ limits: { operationTimeoutMs: 3_600_000 } });
     const { begun, release } = holdWrites(service);
     const appended = connect().send('APPEND a x');
     await expect.poll(() => begun).toEqual(['a']);
