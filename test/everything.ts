@@ -30,8 +30,8 @@ const LONG: Plan = {
   foreground: ['--project', 'long'],
   // Four files have most of the work.
   background: ['--project', 'long-computing', '--maxWorkers', String(Math.min(availableParallelism(), 4))],
-  // Real processes under faults need all the time that they ask for. The workers start only once, in the head start.
-  priority: constants.priority.PRIORITY_LOW,
+  // About a tenth of the usual share, because real processes under faults need their time. The workers start in the head start.
+  priority: Math.min(getPriority() + 10, constants.priority.PRIORITY_LOW),
   headStartMs: 20_000,
 };
 
