@@ -174,7 +174,7 @@ module.exports = {
           `${S}/redis/commands/(table|unsupported)`,
           // An import says ahead which keys and values a node would refuse.
           `${S}/admission/check-key`,
-          `${CORE}/record/(objects/collection-text|edits/edit-refusals)`,
+          `${CORE}/record/(values/collection-text|edits/edit-refusals)`,
           // A plan says what a layout would survive.
           `${CORE}/cluster/placement/`,
           REDIS_LOGIN,

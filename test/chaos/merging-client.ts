@@ -17,8 +17,7 @@ const COUNT = 'count';
 
 type Kind = 'cart' | 'hash' | 'set';
 type Change =
-  | { readonly f: 'add' | 'remove'; readonly value: string }
-  | { readonly f: 'increment'; readonly value: number };
+  { readonly f: 'add' | 'remove'; readonly value: string } | { readonly f: 'increment'; readonly value: number };
 
 /**
  * Changes carts over HTTP, and hashes, sets and rate limiters through the Redis port, in the eventual namespace. It stays with one node, so

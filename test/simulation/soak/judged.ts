@@ -14,7 +14,7 @@ export function judgedIn(counts: Readonly<Record<string, number>>) {
       .filter(([name]) => name.startsWith(prefix))
       .map(([name, count]) => [name.slice(prefix.length), count] as const)
       .sort(([, one], [, other]) => other - one);
-    const [all = 0, judged = 0] = [counts[unit], counts[`${unit}Judged`]];
+    const [all, judged] = [counts[unit] ?? 0, counts[`${unit}Judged`] ?? 0];
     return all > 0 ? [{ check, unit, all, judged, how, exemptions: Object.fromEntries(uses) }] : [];
   });
 }

@@ -2,8 +2,7 @@ import type { Entry } from '../types.ts';
 
 /** The keys to watch: those that begin with `prefix`, or one `key`. */
 export type Watched =
-  | { readonly prefix: string; readonly key?: undefined }
-  | { readonly key: string; readonly prefix?: undefined };
+  { readonly prefix: string; readonly key?: undefined } | { readonly key: string; readonly prefix?: undefined };
 
 interface Following {
   /** Replaces the namespace of the client. */

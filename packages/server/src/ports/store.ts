@@ -142,13 +142,7 @@ export class StoreFailedError extends Error {
 }
 
 export type StoreOpenProblem =
-  | 'IN_USE'
-  | 'NOT_A_DIRECTORY'
-  | 'NOT_WRITABLE'
-  | 'NO_SPACE'
-  | 'OTHER_STORE'
-  | 'UNKNOWN_FORMAT'
-  | 'UNREADABLE';
+  'IN_USE' | 'NOT_A_DIRECTORY' | 'NOT_WRITABLE' | 'NO_SPACE' | 'OTHER_STORE' | 'UNKNOWN_FORMAT' | 'UNREADABLE';
 
 /** Why a store cannot be opened. The message is one line for the operator, with the path. */
 export class StoreOpenError extends Error {

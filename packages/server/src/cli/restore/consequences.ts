@@ -4,8 +4,7 @@ import type { ClusterCondition, Warning } from './surroundings.ts';
 /* What a restore does to clients that go on working. No restore can prevent it, so the operator learns of it before the first change. */
 
 type Way =
-  | { readonly kind: 'none' | 'all' | 'namespace' | 'copy' }
-  | { readonly kind: 'keys'; readonly replace: boolean };
+  { readonly kind: 'none' | 'all' | 'namespace' | 'copy' } | { readonly kind: 'keys'; readonly replace: boolean };
 type Namespaces = readonly { readonly from: BackupNamespace }[];
 
 /** Without a `condition`, the result has only what the backup can tell. */

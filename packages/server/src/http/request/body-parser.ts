@@ -21,16 +21,7 @@ import { adviceFor } from './validators.ts';
  * JSON. A `context` body is optional, and counts only if it is a JSON object, whatever its type. Routes without a kind read no body.
  */
 export type BodyKind =
-  | 'value'
-  | 'envelope'
-  | 'edit'
-  | 'batch'
-  | 'transaction'
-  | 'records'
-  | 'restore'
-  | 'access'
-  | 'context'
-  | 'json';
+  'value' | 'envelope' | 'edit' | 'batch' | 'transaction' | 'records' | 'restore' | 'access' | 'context' | 'json';
 
 declare module 'fastify' {
   interface FastifyContextConfig {

@@ -219,6 +219,6 @@ function hasRemovedSince({ upTo, copy }: SegmentName, context: Dependencies): bo
 function removedUpTo({ catalog, localStore }: Dependencies): Sequence {
   return catalog.held().reduce((upTo, { id }) => {
     const removed = localStore.removedFrom(id)?.upTo ?? NO_SEQUENCE;
-    return removed > upTo ? removed : upTo;
+    return Math.max(removed, upTo) as Sequence;
   }, NO_SEQUENCE);
 }

@@ -45,7 +45,10 @@ import { headOf } from './answer-heads.ts';
 import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'hashes' | 'valueCompressor' | 'placement' | 'seal' | 'self' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'clusterClock' | 'hashes' | 'valueCompressor' | 'placement' | 'seal' | 'self' | 'upgrade'
+>;
 
 /** What the client originally asked for. A strong write carries this along with the prepared change, to recognize a retried request. */
 export interface AsAsked {

@@ -10,8 +10,7 @@ export type Path = readonly string[];
 
 /** Whatever has no fields is a text here, numbers too. */
 export type Value =
-  | { readonly type: 'text'; readonly text: string }
-  | { readonly type: ObjectType; readonly fields: Fields };
+  { readonly type: 'text'; readonly text: string } | { readonly type: ObjectType; readonly fields: Fields };
 
 /** One value that a key shows. Times are milliseconds since 1970, and `NEVER` for a value without an end. */
 export interface Shown {
