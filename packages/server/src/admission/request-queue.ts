@@ -16,7 +16,7 @@ const PATIENCE_MS = 1_000;
  * answers before they send more.
  */
 const WAITING_MAX = 256;
-/** That many batches would take a minute. So a request that has waited this long is refused too, unless only a few wait. */
+/** Even a short queue of large batches can take a minute. So requests are also refused after `ms`, except the newest `waitingMin`. */
 const OVERDUE = { ms: 2_000, waitingMin: 16 };
 /** How often to check whether the node has time for all requests again. */
 const CHECK_MS = 1_000;
