@@ -247,6 +247,13 @@ export class ByteReader {
     this.#at += length;
   }
 
+  /** Skips these bytes if they come next, and returns whether they did. */
+  skipIfNext(bytes: Uint8Array): boolean {
+    const isNext = sameBytes(bytes, this.#bytes.subarray(this.#at, this.#at + bytes.length));
+    if (isNext) this.#at += bytes.length;
+    return isNext;
+  }
+
   /** The current offset, for `bytesSince` and `rewind`. */
   get at(): number {
     return this.#at;

@@ -6,7 +6,7 @@ import { addVector } from '../../record/codec/record-codec.ts';
 import { COMPRESSED, checkCompressed } from '../../record/values/compressed-value.ts';
 import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
 import type { AppliedRequest, RegisterValue, Traces } from '../paxos/register.ts';
-import { hasTraces, NO_TRACES } from '../transactions/traces.ts';
+import { hasTraces, NO_TRACES, withTraces } from '../transactions/traces.ts';
 import { beginsWithIntent, readTraces, skipToIntended, skipTraces, writeTraces } from './traces-codec.ts';
 
 /**
@@ -262,20 +262,21 @@ export function readValue(reader: ByteReader): RegisterValue | null {
   if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
   const head = readHead(reader, flags);
   const requests = flags & FLAG_REQUESTS ? readRequests(reader, head) : [];
-  const value = { ...head, requests, body: readBody(reader, flags) };
+  const { version, writer, timeMs, contentType, expiresAtMs, session } = head;
+  const value = { version, writer, timeMs, body: readBody(reader, flags), contentType, expiresAtMs, session, requests };
   checkCompressed(value);
   const wrong = flags & FLAG_REQUESTS ? wrongRequests(value) : undefined;
   if (wrong) throw new MalformedBytes(wrong);
   if (!(flags & FLAG_TRANSACTED)) return value;
-  return { ...value, traces: flags & FLAG_TRACES ? readTraces(reader, readNext) : NO_TRACES };
+  return withTraces(value, flags & FLAG_TRACES ? readTraces(reader, readNext) : NO_TRACES);
 }
 
 /** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
 function readShown(reader: ByteReader): ShownValue {
   const flags = reader.uint8();
-  const head = readHead(reader, flags);
+  const { version, writer, timeMs, contentType, expiresAtMs, session } = readHead(reader, flags);
   if (flags & FLAG_REQUESTS) passRequests(reader);
-  return { ...head, body: readBody(reader, flags) };
+  return { version, writer, timeMs, body: readBody(reader, flags), contentType, expiresAtMs, session };
 }
 
 function readHead(reader: ByteReader, flags: number): Omit<ShownValue, 'body'> {

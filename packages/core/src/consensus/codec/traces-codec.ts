@@ -1,7 +1,6 @@
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
-import { textIfUtf8, utf8BytesOf } from '../../base/texts.ts';
-import type { ProposerId } from '../paxos/ballot.ts';
 import type { RegisterValue, Traces, TransactionAttempt } from '../paxos/register.ts';
+import { readAttempt, skipAttempt, writeAttempt } from './attempt-codec.ts';
 
 const NO_INTENT = 0;
 const READING_INTENT = 1;
@@ -20,16 +19,6 @@ export function writeTraces(
   for (const commitMarker of commitMarkers) writeAttempt(writer, commitMarker);
 }
 
-function writeAttempt(writer: ByteWriter, { id, proposer, keys, rounds }: TransactionAttempt): void {
-  writer.shortText(id);
-  writer.shortText(proposer);
-  writer.varint(keys.length);
-  keys.forEach((key, at) => {
-    writer.blob(utf8BytesOf(key));
-    writer.varint(rounds[at] as number);
-  });
-}
-
 /** @throws MalformedBytes */
 export function readTraces(reader: ByteReader, readNext: (reader: ByteReader) => RegisterValue): Traces {
   const kind = readKind(reader);
@@ -43,28 +32,10 @@ export function readTraces(reader: ByteReader, readNext: (reader: ByteReader) =>
   return { intent, commitMarkers };
 }
 
-function readAttempt(reader: ByteReader): TransactionAttempt {
-  const id = reader.shortText();
-  const proposer = reader.shortText() as ProposerId;
-  const keys: string[] = [];
-  const rounds: number[] = [];
-  for (let left = reader.count(); left > 0; left--) {
-    keys.push(readKey(reader));
-    rounds.push(reader.varint());
-  }
-  return { id, proposer, keys, rounds };
-}
-
 function readKind(reader: ByteReader): number {
   const kind = reader.uint8();
   if (kind > WRITING_INTENT) throw new MalformedBytes('an intent has an unknown kind');
   return kind;
-}
-
-function readKey(reader: ByteReader): string {
-  const key = textIfUtf8(reader.blob());
-  if (key === undefined) throw new MalformedBytes('a key is not UTF-8');
-  return key;
 }
 
 /** Checks and skips what `readTraces` would read. @throws MalformedBytes */
@@ -90,23 +61,4 @@ export function skipToIntended(reader: ByteReader): boolean {
   if (readKind(reader) !== WRITING_INTENT) return false;
   skipAttempt(reader);
   return true;
-}
-
-function skipAttempt(reader: ByteReader): void {
-  reader.skipText(); // id
-  reader.skipText(); // proposer
-  for (let left = reader.count(); left > 0; left--) {
-    skipKey(reader);
-    reader.varint(); // round
-  }
-}
-
-/** Skips a key, and checks that it is valid UTF-8. An ASCII key is always valid, so only other keys are decoded. */
-function skipKey(reader: ByteReader): void {
-  const from = reader.at;
-  let bits = 0;
-  for (let left = reader.count(); left > 0; left--) bits |= reader.uint8();
-  if (bits < 0x80) return;
-  reader.rewind(from);
-  readKey(reader);
 }

@@ -1,0 +1,103 @@
+import { BoundedMap } from '../../base/bounded-map.ts';
+import { type ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import { textIfUtf8, utf8BytesOf } from '../../base/texts.ts';
+import type { ProposerId } from '../paxos/ballot.ts';
+import type { TransactionAttempt } from '../paxos/register.ts';
+
+/**
+ * Each key of an attempt stores the names of all its keys, so coding them each time would take quadratic time. From this many keys on, an
+ * attempt is coded once, and after that only copied or compared. No result depends on what is remembered.
+ */
+const REMEMBERED_FROM_KEYS = 8;
+const REMEMBERED_MAX = 256;
+
+const written = new WeakMap<TransactionAttempt, Uint8Array>();
+/** By the hash of their ids. */
+const read = new BoundedMap<number, TransactionAttempt>(REMEMBERED_MAX);
+const ownWriter = new ByteWriter();
+
+export function writeAttempt(writer: ByteWriter, attempt: TransactionAttempt): void {
+  if (attempt.keys.length < REMEMBERED_FROM_KEYS) writeFields(writer, attempt);
+  else writer.raw(written.get(attempt) ?? encodedFor(writer, attempt));
+}
+
+function encodedFor(writer: ByteWriter, attempt: TransactionAttempt): Uint8Array {
+  try {
+    writeFields(ownWriter, attempt);
+  } catch (error) {
+    writer.refuse((error as Error).message);
+  }
+  const bytes = ownWriter.take();
+  written.set(attempt, bytes);
+  return bytes;
+}
+
+function writeFields(writer: ByteWriter, { id, proposer, keys, rounds }: TransactionAttempt): void {
+  writer.shortText(id);
+  writer.shortText(proposer);
+  writer.varint(keys.length);
+  keys.forEach((key, at) => {
+    writer.blob(utf8BytesOf(key));
+    writer.varint(rounds[at] as number);
+  });
+}
+
+/** @throws MalformedBytes */
+export function readAttempt(reader: ByteReader): TransactionAttempt {
+  const from = reader.at;
+  const idHash = reader.hashText();
+  reader.rewind(from);
+  const known = read.get(idHash);
+  if (known && reader.skipIfNext(written.get(known) as Uint8Array)) return known;
+  const attempt = readFields(reader);
+  if (attempt.keys.length >= REMEMBERED_FROM_KEYS) {
+    read.set(idHash, attempt);
+    written.set(attempt, new Uint8Array(reader.bytesSince(from)));
+  }
+  return attempt;
+}
+
+function readFields(reader: ByteReader): TransactionAttempt {
+  const id = reader.shortText();
+  const proposer = reader.shortText() as ProposerId;
+  const keys: string[] = [];
+  const rounds: number[] = [];
+  for (let left = reader.count(); left > 0; left--) {
+    keys.push(readKey(reader));
+    rounds.push(reader.varint());
+  }
+  return { id, proposer, keys, rounds };
+}
+
+function readKey(reader: ByteReader): string {
+  const key = textIfUtf8(reader.blob());
+  if (key === undefined) throw new MalformedBytes('a key is not UTF-8');
+  return key;
+}
+
+/** Checks and skips what `readAttempt` would read. @throws MalformedBytes */
+export function skipAttempt(reader: ByteReader): void {
+  const from = reader.at;
+  reader.skipText(); // id
+  reader.skipText(); // proposer
+  const count = reader.count();
+  if (count >= REMEMBERED_FROM_KEYS) {
+    reader.rewind(from);
+    readAttempt(reader);
+    return;
+  }
+  for (let left = count; left > 0; left--) {
+    skipKey(reader);
+    reader.varint(); // round
+  }
+}
+
+/** Skips a key, and checks that it is valid UTF-8. An ASCII key is always valid, so only other keys are decoded. */
+function skipKey(reader: ByteReader): void {
+  const from = reader.at;
+  let bits = 0;
+  for (let left = reader.count(); left > 0; left--) bits |= reader.uint8();
+  if (bits < 0x80) return;
+  reader.rewind(from);
+  readKey(reader);
+}
