@@ -126,7 +126,12 @@ export function intactRowOf(key: RecordKey, value: Buffer): StoredRow | undefine
   if (end < SEQUENCE_BYTES) return undefined;
   if (hasChecksum(value) ? value.readUInt32LE(end) !== checksumOf(key, value, end) : value[0] !== 0) return undefined;
   const sequence = ((value[1] as number) * 2 ** 48 + value.readUIntBE(2, 6)) as Sequence;
-  return { key, sequence, record: value.subarray(SEQUENCE_BYTES, end) };
+  // All other records are plain arrays. The first `Buffer` among them would make V8 compile every decoder again, and slower.
+  return {
+    key,
+    sequence,
+    record: new Uint8Array(value.buffer, value.byteOffset + SEQUENCE_BYTES, end - SEQUENCE_BYTES),
+  };
 }
 
 /** @throws DamagedRead */
