@@ -1,7 +1,8 @@
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { describe, expect, it } from 'vitest';
-import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { beginChange, untilStable } from '../layout/rebalance/changing-cluster.testing.ts';
 import { FIRST_GREETING_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
 
 const MINUTE_MS = 60_000;
@@ -22,9 +23,9 @@ async function removeAll(cluster: TestCluster, at: string, names: readonly strin
   for (const key of names) await cluster.node(at).service.keyValues.delete(namespace, key, undefined, optionsOf());
 }
 
-function putShortLived(cluster: TestCluster, key: string, ttlSeconds: number): Promise<unknown> {
+function putShortLived(cluster: TestCluster, key: string, ttlSeconds: number, namespace = 'default'): Promise<unknown> {
   const value = { body: encoder.encode('x'), contentType: 'text/plain', ttlSeconds };
-  return cluster.node('us-1').service.keyValues.put('default', key, value, undefined, optionsOf());
+  return cluster.node('us-1').service.keyValues.put(namespace, key, value, undefined, optionsOf());
 }
 
 function countReadRows(cluster: TestCluster): { rows: number } {
@@ -125,6 +126,36 @@ describe('deleted and expired records', () => {
       expect(held(cluster, ['us-1'])[0]?.length).toBeLessThan(20 * 500);
       expect(lagMs).toBeGreaterThan(1_000);
       expect(lagMs).toBeLessThan(15_000);
+    }));
+
+  it('count as late while a change of the layout is stuck, but only if there are any', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const lagMs = () => cluster.node('us-1').metrics().removal.lagMs;
+      await beginChange(cluster, layoutOf({ ...THREE_REGIONS, eu: 2 }).regions);
+      cluster.crash('eu-2');
+      await cluster.time.sleep(MINUTE_MS);
+      expect(lagMs()).toBeLessThan(1_000);
+      await putShortLived(cluster, 'short', 1);
+      await cluster.time.sleep(2 * MINUTE_MS);
+      expect(lagMs()).toBeGreaterThan(MINUTE_MS);
+      await cluster.start('eu-2');
+      await untilStable(cluster);
+      await cluster.time.sleep(MINUTE_MS);
+      expect([held(cluster).flat(), lagMs() < 1_000]).toEqual([[], true]);
+    }));
+
+  it('count as late while a strong namespace lacks the majority to remove them', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await cluster
+        .node('us-1')
+        .service.namespaces.put('exact', { mode: 'strong', keepDeletedSeconds: 0 }, optionsOf());
+      await putShortLived(cluster, 'short', 5, 'exact');
+      for (const node of ['eu-1', 'ap-1']) cluster.crash(node);
+      await cluster.time.sleep(3 * MINUTE_MS);
+      expect(cluster.node('us-1').metrics().removal.lagMs).toBeGreaterThan(2 * MINUTE_MS);
+      for (const node of ['eu-1', 'ap-1']) await cluster.start(node);
+      await cluster.time.sleep(2 * MINUTE_MS);
+      expect(cluster.node('us-1').metrics().removal.lagMs).toBeLessThan(1_000);
     }));
 
   it('do not come back with a disk that is restored from a copy', () =>

@@ -1,4 +1,5 @@
 import type { Sequence, StoreName } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { descends, sameVector } from '@meridian/core/record/causality/version-vector';
 import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
@@ -73,6 +74,8 @@ interface Pass {
   useful: number;
   /** The rows that it has read, and that the next pass must read again. */
   futile: number;
+  /** The registers that were due, and that it has tried in vain to remove. */
+  failed: number;
 }
 
 interface GcParts {
@@ -109,7 +112,7 @@ export class GarbageCollector {
   readonly #expired = new WaitingPages();
   #waiting = new WaitingRows();
   #removed = 0;
-  /** When the last complete pass began. Whatever was due before has been dealt with. */
+  /** When the last pass began that could do its work. Whatever was due before has been dealt with. */
   #doneUpToMs: number;
   #cancelTimer: CancelTimer = () => {};
   #isStopped = false;
@@ -147,7 +150,7 @@ export class GarbageCollector {
     if (delayMs > 0) this.#parts.brake.release();
     if (this.#isStopped) return;
     this.#cancelTimer = clock.timer(delayMs, () => {
-      const pass = { startedAtMs: clock.monotonicMs(), waiting: new WaitingRows(), useful: 0, futile: 0 };
+      const pass = { startedAtMs: clock.monotonicMs(), waiting: new WaitingRows(), useful: 0, futile: 0, failed: 0 };
       const passed = this.#pass(pass).finally(() => {
         const tookMs = clock.monotonicMs() - pass.startedAtMs;
         const pauseMs = Math.min(Math.max(everyMs, tookMs / PASS_SHARE), REMOVE_EVERY_MS_MAX);
@@ -165,14 +168,22 @@ export class GarbageCollector {
   }
 
   async #pass(pass: Pass): Promise<void> {
-    if (this.#mayRemove() && this.#parts.linkOwner.isDoneHere(TASK)) {
+    const isDoneHere = this.#parts.linkOwner.isDoneHere(TASK);
+    if (isDoneHere && this.#mayRemove()) {
       this.#parts.keptRows.sample();
       const end = await this.#passSection(this.#deleted, 0, undefined, pass);
       const { dueMs } = this.#parts.promises;
       if (dueMs > 0) await this.#passSection(this.#expired, dueMs, end, pass);
-    }
+    } else if (isDoneHere && (await this.#hasDeadRows())) return;
     this.#waiting = pass.waiting;
-    this.#doneUpToMs = pass.startedAtMs;
+    // Single rows fail all the time, because their keys are written again.
+    if (pass.failed <= pass.useful) this.#doneUpToMs = pass.startedAtMs;
+  }
+
+  async #hasDeadRows(): Promise<boolean> {
+    const { store, clusterClock } = this.#context;
+    const { rows } = await store.deadRows(Math.floor(clusterClock.wallMs()), undefined, PAGE);
+    return rows.some(({ key }) => !isInCatalog(key));
   }
 
   /** Whether `store` is another store that is down and not retired. Removal has to wait for it, and it cannot report any progress. */
@@ -290,6 +301,7 @@ export class GarbageCollector {
     const registers = rows.filter(({ record }) => isRegisterBytes(record));
     const ofRegisters = await this.#parts.registerGc.removeFrom(registers, () => this.#mayRemove());
     this.#removed += ofRegisters.removed;
+    pass.failed += ofRegisters.failed;
     const sorted = sortDeadRows(this.#context, this.#parts.reports, rows);
     const confirmed = await confirmOverdue(this.#context, this.#parts.reports, sorted.waiting, atMs);
     const removable = [...sorted.removable, ...confirmed];

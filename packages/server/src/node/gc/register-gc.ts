@@ -116,11 +116,12 @@ export class RegisterGc {
   /**
    * Removes those of `rows` that may be removed, and returns the rest. Each row must be a register without a live value.
    * `onTheirWay` is the number of rows that will be ready in seconds: new tombstones, also those that it has made of expired values.
+   * `failed` counts the rows for which the replicas were asked in vain.
    */
   async removeFrom(
     rows: readonly StoredRow[],
     mayRemove: () => boolean,
-  ): Promise<Outcome & { readonly onTheirWay: number }> {
+  ): Promise<Outcome & { readonly onTheirWay: number; readonly failed: number }> {
     const { clock, store, links } = this.#context;
     for (const old of [this.#old, this.#veryOld]) old.note(clock.monotonicMs(), store.sequence);
     // Without its row, a promise could give way to a higher floor, and the store would refuse the value that is on its way.
@@ -148,10 +149,12 @@ export class RegisterGc {
       ...expired,
       ...removable.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
     ]);
-    const replaced = await this.#deleteExpired(expired);
+    const { replaced, failed } = await this.#deleteExpired(expired);
     const outcomes = await Promise.all([...groups.values()].map((group) => this.#removeGroup(group, mayRemove)));
+    const unremoved = outcomes.flatMap((outcome) => outcome.left);
     return {
-      left: [...left, ...outcomes.flatMap((outcome) => outcome.left)],
+      left: [...left, ...unremoved],
+      failed: failed + unremoved.filter(({ waitsFor }) => waitsFor.length === 0).length,
       removed: outcomes.reduce((sum, { removed }) => sum + removed, 0),
       onTheirWay: replaced + young,
     };
@@ -171,7 +174,7 @@ export class RegisterGc {
    * Turns expired values into tombstones. A strong read of an expired key does that as a side effect, so this reads each key. To avoid
    * duplicate work, a key is read only by its first live replica.
    */
-  async #deleteExpired(keys: readonly RecordKey[]): Promise<number> {
+  async #deleteExpired(keys: readonly RecordKey[]): Promise<{ readonly replaced: number; readonly failed: number }> {
     const { clock, self, peers } = this.#context;
     const own = keys.filter(
       (key) => this.#storesOf(key).find((store) => store === self.store || peers.isStoreLive(store)) === self.store,
@@ -180,7 +183,7 @@ export class RegisterGc {
     await inParallel(own, EXPIRING_AT_ONCE, async (key) => {
       await this.#parts.registers.read(key, 'removal', new Deadline(clock, READ_TIMEOUT_MS)).catch(() => failed++);
     });
-    return own.length - failed;
+    return { replaced: own.length - failed, failed };
   }
 
   #absentOf(stores: readonly StoreName[]): readonly StoreName[] {
