@@ -98,8 +98,8 @@ export class StrongKeyValues {
 
   async read(namespace: Namespace, key: RecordKey, token: SessionToken, request: RunningRequest): Promise<ReadAnswer> {
     const relaxed = isRelaxed(request) && (await this.#readRelaxed(key, request));
-    const found = relaxed || { ...(await this.#requests.read(key, request)), stalenessMs: 0 };
-    const { value, served, stalenessMs } = found;
+    const { value, served } = relaxed || (await this.#requests.read(key, request));
+    const stalenessMs = relaxed ? relaxed.stalenessMs : 0;
     // A quorum read has already decided whether the value has expired. A read from one replica must check the clock.
     const isShown = !isAbsent(value) && (!relaxed || isLive(value, this.#context.clusterClock.wallMs()));
     const version = value?.version ?? 0;

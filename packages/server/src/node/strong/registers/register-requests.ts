@@ -72,18 +72,23 @@ export class RegisterRequests {
     this.#hotKeys = hotKeys;
   }
 
-  async read(key: RecordKey, request: RunningRequest): Promise<ReadAnswer> {
+  read(key: RecordKey, request: RunningRequest): Promise<ReadAnswer> {
     const call = this.#callOf(key, request);
-    if (call.turn !== undefined) {
-      const isTurnOnly = await this.#local.holdsLargeValue(key);
-      const inTurn = await this.#takeTurn(
-        { ...call, isTurnOnly, deadline: call.deadline.share(TURN_SHARE) },
-        null,
-      ).catch(unlessFailed);
-      if (inTurn && !isTurnOnly) return inTurn;
-    }
-    if (this.#context.catalog.isReplicaHere(key)) return this.#readAnswer(await this.#local.read(call));
-    return consulted(await forwardRead(this.#context, key, [CONSULT, key], consultResult, request));
+    return call.turn === undefined ? this.#read(call, request) : this.#readInTurn(call, request);
+  }
+
+  #read(call: Routed, request: RunningRequest): Promise<ReadAnswer> {
+    const { key } = call;
+    return this.#context.catalog.isReplicaHere(key)
+      ? this.#local.read(call).then(this.#readAnswer)
+      : forwardRead(this.#context, key, [CONSULT, key], consultResult, request).then(consulted);
+  }
+
+  async #readInTurn(call: Routed, request: RunningRequest): Promise<ReadAnswer> {
+    const isTurnOnly = await this.#local.holdsLargeValue(call.key);
+    const asking = { ...call, isTurnOnly, deadline: call.deadline.share(TURN_SHARE) };
+    const inTurn = await this.#takeTurn(asking, null).catch(unlessFailed);
+    return inTurn && !isTurnOnly ? inTurn : this.#read(call, request);
   }
 
   /** See `LocalRequests.waitInLine`. Returns `false` if the line cannot be used now. */
@@ -146,12 +151,22 @@ export class RegisterRequests {
     ];
   }
 
-  async #change(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
-    if (call.deadline.isGivenUp) throw givenUp();
+  #change(call: Routed, proposed: ChangeRequest): Promise<ChangeAnswer> {
+    if (call.deadline.isGivenUp) return Promise.reject(givenUp());
     const isHere = this.#context.catalog.isReplicaHere(call.key);
     const meeting = isHere ? this.#meetingPeer(call) : undefined;
+    if (isHere && !meeting && !isConditional(proposed)) return this.#changeUntilHot(call, proposed);
     // A large value would cross to the meeting node whole. From here, only what has changed in it is sent.
     if (meeting && isLarge(valueIn(proposed.mutation)?.body)) return this.#changeBesideTurn(call, proposed);
+    return this.#refuseOrRoute(call, proposed, isHere, meeting);
+  }
+
+  async #refuseOrRoute(
+    call: Routed,
+    proposed: ChangeRequest,
+    isHere: boolean,
+    meeting: Peer | undefined,
+  ): Promise<ChangeAnswer> {
     // Only the meeting node knows whether it is the caller's turn.
     const mayRefuse = isHere && isConditional(proposed) && !(meeting && call.turn);
     const answer = mayRefuse ? await this.#local.refusal(call, proposed) : undefined;
@@ -166,7 +181,8 @@ export class RegisterRequests {
 
   /** A change that gives way is routed again, and so are those that shared its proposal. */
   #changeHere(call: Routed, proposed: ChangeRequest, meeting?: Meeting): Promise<ChangeAnswer> {
-    return this.#local.change(meeting ? { ...call, meeting } : call, proposed).then(
+    const { key, requestId, deadline, from, turn } = call;
+    return this.#local.change({ key, requestId, deadline, from, turn, meeting }, proposed).then(
       (answer) => ({ verdict: answer.verdict, served: this.#servedHere(answer) }),
       (error: unknown) => (error instanceof GaveWay ? this.#change(call, proposed) : Promise.reject(error)),
     );
@@ -253,9 +269,10 @@ export class RegisterRequests {
     return { result, hop: { node, region, round: 1, atMs: roundMs(atMs), ms: roundMs(deadline.spentMs - atMs) } };
   }
 
-  #readAnswer(answer: RegisterAnswer): ReadAnswer {
-    return { value: answer.value, served: this.#servedHere(answer) };
-  }
+  readonly #readAnswer = (answer: RegisterAnswer): ReadAnswer => ({
+    value: answer.value,
+    served: this.#servedHere(answer),
+  });
 
   #servedHere({ asked, answered, hops, rounds, isByLease }: RegisterAnswer): Served {
     const { self, store } = this.#context;
