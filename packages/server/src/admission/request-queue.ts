@@ -17,7 +17,7 @@ const PATIENCE_MS = 1_000;
  */
 const WAITING_MAX = 256;
 /** Even a short queue of large batches can take a minute. So requests are also refused after `ms`, except the newest `waitingMin`. */
-const OVERDUE = { ms: 2_000, waitingMin: 16 };
+export const OVERDUE = { ms: 2_000, waitingMin: 16 };
 /** How often to check whether the node has time for all requests again. */
 const CHECK_MS = 1_000;
 /** The share of this time in which it then had nothing to do. After a pause of the process, many requests arrive at once even so. */

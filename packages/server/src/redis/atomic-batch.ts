@@ -139,7 +139,7 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
   const { isReadOnly, replaced, unlocked } = step.options;
   const { severalKeys } = space.service;
   space.ensureConnected();
-  if (read.length === 0) return run(step, [], reserve);
+  if (read.length === 0 && !replaced?.length) return run(step, [], reserve);
   const inTurn = space.budget.queue.call.bind(space.budget.queue);
   const options = {
     ...space.options,

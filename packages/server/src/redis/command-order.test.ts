@@ -48,6 +48,41 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     expect(await replies).toEqual(['+OK', 2, beginning('-WRONGTYPE'), 1, '2']);
   });
 
+  it('answers and leaves the same as its commands one by one, for each pair of them', async () => {
+    const { client } = await open();
+    const commands = [
+      'SET #a 1',
+      'MSET #a 2',
+      'MSET #a 3 #h 3',
+      'MSET #c 4 #d 4',
+      'GET #a',
+      'DEL #a',
+      'DEL #a #c',
+      'INCR #c',
+      'HSET #h f 1',
+    ];
+    let count = 0;
+    const outcomeOf = async (...pipelines: string[][]) => {
+      const [prefix, replies] = [`${count++}`, [] as unknown[]];
+      for (const pipeline of [
+        ['SET #a old EX 999', 'HSET #h g 0'],
+        ...pipelines,
+        ['MGET #a #c #d #h', 'PERSIST #a', 'HLEN #h'],
+      ])
+        replies.push(...(await client.pipeline(...pipeline.map((command) => command.replaceAll('#', prefix)))));
+      return replies;
+    };
+    for (const first of commands)
+      for (const second of commands)
+        expect(await outcomeOf([first, second]), `${first}; ${second}`).toEqual(await outcomeOf([first], [second]));
+  });
+
+  it('leaves no doubt about a read whose step may have been written', async () => {
+    const { client, service } = await open();
+    service.severalKeys.commit = () => Promise.reject(new MeridianError('OUTCOME_UNKNOWN', 'No answer.'));
+    expect(await client.pipeline('SET a 1', 'GET b')).toEqual([beginning('-OUTCOME_UNKNOWN'), beginning('-TRYAGAIN')]);
+  });
+
   it('gives each command its own refusal', async () => {
     const { client } = await open({ rules });
     const [denied, script] = [beginning('-NOPERM'), ['EVAL', "return redis.call('ZCARD', KEYS[1])", '1', 'own1']];

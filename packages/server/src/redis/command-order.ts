@@ -1,4 +1,5 @@
 import { hashedPartOf } from '@meridian/core/base/hash-tag';
+import { OVERDUE, overloaded } from '../admission/request-queue.ts';
 import type { Client } from './client.ts';
 import { type RunOutcome, runLengthOf, runTogether } from './command-run.ts';
 import { KeyOrder } from './key-order.ts';
@@ -10,6 +11,8 @@ export interface Waiting {
   readonly work: Work;
   /** Set once a run with the commands before it has been refused. */
   beginsRun: boolean;
+  /** Counted by `CommandOrder.watch`. */
+  waitedMs: number;
 }
 
 export interface Answering<Command> {
@@ -35,6 +38,8 @@ export class CommandOrder<Command extends Waiting> {
   readonly #waiting: Command[] = [];
   /** How many commands or runs are under way. It exceeds 1 only with `#byKey`. */
   #running = 0;
+  /** How many of `#waiting`, from the first, are under way. */
+  #runLength = 0;
   #byKey: KeyOrder | undefined;
   /** Whether the last reads at the front were not answered at once. Those behind them then share a step with whatever follows. */
   #hasWaitedForRead = false;
@@ -92,8 +97,32 @@ export class CommandOrder<Command extends Waiting> {
     }
   }
 
+  /** Called regularly, with the time since the call before. Returns whether a command that has not begun is overdue. */
+  watch(sinceMs: number): boolean {
+    for (const command of this.#waiting) command.waitedMs += sinceMs;
+    return this.#overdueCount > 0;
+  }
+
+  refuseOverdue(): void {
+    const refused = this.#waiting.splice(this.#firstRefusable, this.#overdueCount);
+    const reply = this.#client.failed(overloaded());
+    this.#client.door.refusedForLoad += refused.length;
+    for (const command of refused) this.#answering.answer(command, reply);
+    this.#answering.onAnswered();
+  }
+
+  /** The first command always stays, because a run may be about to begin with it. */
+  get #firstRefusable(): number {
+    return Math.max(1, this.#runLength);
+  }
+
+  get #overdueCount(): number {
+    return this.#waiting.findLastIndex(({ waitedMs }) => waitedMs >= OVERDUE.ms) + 1 - this.#firstRefusable;
+  }
+
   readonly #runNext = (): RunOutcome | Promise<RunOutcome> => {
     const works = this.#nextWorks();
+    this.#runLength = works.length;
     const first = works[0] as Work;
     const outcome =
       works.length > 1 && !this.#client.budget.isGone
@@ -119,6 +148,7 @@ export class CommandOrder<Command extends Waiting> {
 
   #settle(outcome: RunOutcome): void {
     const waiting = this.#waiting;
+    this.#runLength = 0;
     if (outcome.kind === 'answered') {
       const { replies } = outcome;
       waiting.splice(0, replies.length).forEach((command, at) => {

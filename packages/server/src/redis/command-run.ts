@@ -9,7 +9,7 @@ import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../node/service/se
 import { inAtomicBatch } from './atomic-batch.ts';
 import type { Client } from './client.ts';
 import { Gathering } from './gathering.ts';
-import { hasCode, RedisError, Refusal, type Reply, type Single } from './replies.ts';
+import { hasCode, RedisError, Refusal, type Reply, refusal, type Single } from './replies.ts';
 import { type PlainCommand, runEach, type Work } from './work.ts';
 import type { WorkingCopies } from './working-copies.ts';
 
@@ -23,6 +23,10 @@ export type RunOutcome =
 /** How often a run is tried while other writes keep coming between its read and its commit, before it takes a safer way. */
 const ATTEMPTS_MAX = 3;
 const CONTENDED = new RedisError('ERR Others change these keys all the time.');
+const UNREAD = refusal(
+  'REPLICA_UNAVAILABLE',
+  'The writes that were sent with this read got no answer. Nothing was read.',
+);
 
 class MustCut extends RedisError {
   readonly before: readonly number[];
@@ -100,7 +104,11 @@ function afterFailure(
     hasCode(thrown, 'QUORUM_UNAVAILABLE', 'REPLICA_UNAVAILABLE', 'STORE_UNAVAILABLE') &&
     client.door.clock.wallMs() - beganAtMs > client.options.timeoutMs / works.length;
   if (isUntouched && !hasWaited) return { kind: 'cut', before: [works.length >> 1] };
-  return { kind: 'answered', replies: Array<Single>(works.length).fill(client.failed(thrown)) };
+  const failure = client.failed(thrown);
+  return {
+    kind: 'answered',
+    replies: works.map(({ reads }) => (reads && hasCode(thrown, 'OUTCOME_UNKNOWN') ? UNREAD : failure)),
+  };
 }
 
 /** A run in which no command depends on another: one operation for each key, and for each command the place of its operation. */
@@ -172,9 +180,10 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
   );
 }
 
-/** The keys that need not be read, because nothing but a plain `SET` uses them. */
+/** The keys that need not be read, because nothing but a plain `SET` or an `MSET` uses them. */
 function onlySetIn(works: readonly Work[]): ReadonlySet<string> {
-  const isSet = ({ plain, reads, deletes }: Work): boolean => plain !== undefined && !reads && !deletes;
+  const isSet = ({ plain, reads, deletes, replaces }: Work): boolean =>
+    replaces ?? (plain !== undefined && !reads && !deletes);
   const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(isSet).flatMap(keysOf));
   for (const work of works) if (!isSet(work)) for (const key of keysOf(work)) keys.delete(key);
   return keys;

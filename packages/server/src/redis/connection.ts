@@ -7,7 +7,7 @@ import type { Client } from './client.ts';
 import { dispatch } from './dispatch.ts';
 import type { Part } from './output.ts';
 import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './parser.ts';
-import { Pipeline } from './pipeline.ts';
+import { type Backlog, Pipeline } from './pipeline.ts';
 import { RedisError, Refusal } from './replies.ts';
 import { answering } from './work.ts';
 
@@ -90,6 +90,10 @@ export class Connection implements LimitedConnection, Outlet {
   /** The namespace that its memory counts for. Clients that have not logged in count together. */
   get namespace(): string | undefined {
     return this.#client.isLoggedIn ? this.#client.namespace : undefined;
+  }
+
+  get backlog(): Backlog {
+    return this.#pipeline.backlog;
   }
 
   get idleMs(): number {

@@ -11,6 +11,9 @@ interface Place extends Waiting {
   readonly bytes: number;
 }
 
+/** The commands of a connection that wait for its earlier ones. */
+export type Backlog = Pick<CommandOrder<Waiting>, 'watch' | 'refuseOverdue'>;
+
 /** The commands of one connection that have been read. They are answered in the order in which they came. */
 export class Pipeline {
   /** Answers that can be sent. */
@@ -36,6 +39,10 @@ export class Pipeline {
     });
     this.#onProgress = onProgress;
     this.#onFailure = onFailure;
+  }
+
+  get backlog(): Backlog {
+    return this.#order;
   }
 
   get isIdle(): boolean {
@@ -90,7 +97,7 @@ export class Pipeline {
   }
 
   #placeFor(work: Work, bytes: number): Place {
-    const place = { work, beginsRun: false, reply: undefined, bytes };
+    const place = { work, beginsRun: false, waitedMs: 0, reply: undefined, bytes };
     this.#places.push(place);
     this.#bytes += bytes;
     return place;

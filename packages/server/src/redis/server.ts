@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { ConnectionLimits } from '../admission/connection-limits.ts';
 import { CLIENT_SOCKETS, ListeningSockets } from '../admission/listening-sockets.ts';
 import { Pauses } from '../admission/pauses.ts';
-import { RequestQueue } from '../admission/request-queue.ts';
+import { OVERDUE, RequestQueue } from '../admission/request-queue.ts';
 import { TURN_WRITTEN_BYTES } from '../admission/time-slices.ts';
 import { type TlsHandshakes, takeTls } from '../admission/tls-connections.ts';
 import type { ClientCertificates } from '../ports/client-certificates.ts';
@@ -27,6 +27,8 @@ export interface RespServerOptions
 }
 
 const WATCH_MS = 250;
+/** The share of its time for which the event loop works when the node has no time to spare. */
+const BUSY_SHARE = 0.75;
 /** The time that a load balancer gets to notice that the node is cut off. Before that, it would send clients back here. */
 const CUT_OFF_MS = 6_000;
 /** No client gives up within a shorter pause of this process. */
@@ -42,6 +44,7 @@ export class RespServer implements Turns {
   readonly #tls: RespServerOptions['tls'];
   readonly #connections = new Set<Connection>();
   readonly #limits: ConnectionLimits;
+  #loopUse = performance.eventLoopUtilization();
   readonly #queue: RequestQueue<Connection>;
   /** Makes the ids in the log unique among all nodes. */
   readonly #idPrefix = `redis-${randomBytes(6).toString('base64url')}-`;
@@ -173,9 +176,22 @@ export class RespServer implements Turns {
     largest.destroy();
   }
 
+  /**
+   * A pipeline of expensive commands is read at once, and then waits where `#queue` does not see it. A few such connections are bulk loads,
+   * which expect to wait. So do any number that wait for other regions or for the disk, and not for the processor.
+   */
+  #shedPipelines(): void {
+    const { utilization } = performance.eventLoopUtilization(this.#loopUse);
+    this.#loopUse = performance.eventLoopUtilization();
+    const overdue = [...this.#connections].filter(({ backlog }) => backlog.watch(WATCH_MS));
+    if (utilization >= BUSY_SHARE && overdue.length > OVERDUE.waitingMin)
+      for (const { backlog } of overdue) backlog.refuseOverdue();
+  }
+
   #watch(): void {
     this.door.statistics.sample();
     for (const connection of this.#connections) connection.watch(WATCH_MS);
+    if (this.door.limits.queueMsMax > 0) this.#shedPipelines();
     this.#cutOffMs = this.#isCutOff?.() ? this.#cutOffMs + WATCH_MS : 0;
     // The pauses double, because a client that comes back again and again has no other node.
     if (this.#cutOffMs >= CUT_OFF_MS && Number.isInteger(Math.log2(this.#cutOffMs / CUT_OFF_MS)))

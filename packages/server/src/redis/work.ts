@@ -40,6 +40,8 @@ export interface Work {
   readonly needsOneStore?: boolean | undefined;
   /** Whether it only deletes its keys. */
   readonly deletes?: boolean | undefined;
+  /** Set for an `MSET`, which replaces its keys whatever they hold. */
+  readonly replaces?: boolean | undefined;
   /** Set for a `GET`, a `SET` without a condition, and a `DEL` of one key. */
   readonly plain?: PlainCommand | undefined;
   /** Whether it may also use keys that it has not named. */
@@ -142,6 +144,7 @@ export function together(client: Client, command: ForEachKey): Work {
     onCopies,
     reads: command.verb === 'read' ? client.keyspace() : undefined,
     deletes: command.verb === 'delete',
+    replaces: command.verb === 'write',
   };
 }
 

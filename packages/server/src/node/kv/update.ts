@@ -134,6 +134,7 @@ export class Updates {
 
   async #read({ namespace, kind, read, updater }: Update<unknown>, options: RequestOptions): Promise<Found> {
     const { reads, writes } = this.#parts;
+    if (read.length === 0) return { answers: [] };
     if (kind === 'each') {
       const readOne = () => reads.read(namespace.name, read[0] as string, options);
       return { answers: [await (updater.schedule ? updater.schedule(readOne) : readOne())] };

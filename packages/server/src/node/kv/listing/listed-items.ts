@@ -25,6 +25,9 @@ type Dependencies = Pick<
   'catalog' | 'clusterClock' | 'localStore' | 'valueCompressor' | 'placement' | 'self' | 'upgrade'
 >;
 
+/** For each row of a page, its value, or `undefined` if the key needs a read of its own. */
+export type Proofs = readonly (Proven | undefined)[];
+
 export interface ListedItem {
   readonly context: string;
   readonly version?: number | undefined;
@@ -80,10 +83,7 @@ export class ListedItems {
    * value. Returns one entry for each key: that value, or `undefined` if the key needs a read of its own. It returns no list if
    * merging the rows is enough.
    */
-  proofsOf(
-    { namespace, isStrong, options }: ListingProgress,
-    rows: MergedPages['rows'],
-  ): readonly (Proven | undefined)[] | undefined {
+  proofsOf({ namespace, isStrong, options }: ListingProgress, rows: MergedPages['rows']): Proofs | undefined {
     if (isStrong) return rows.map(([key, shown]) => this.#proofOf(namespace, key, shown));
     return options.level === 'quorum' ? this.#quorumProofsOf(namespace, rows) : undefined;
   }
@@ -92,7 +92,7 @@ export class ListedItems {
    * At level quorum, only a value that too few replicas show needs a read. The others may lack it because they
    * have removed its tombstone meanwhile.
    */
-  #quorumProofsOf(namespace: Namespace, rows: MergedPages['rows']): readonly (Proven | undefined)[] | undefined {
+  #quorumProofsOf(namespace: Namespace, rows: MergedPages['rows']): Proofs | undefined {
     const { catalog } = this.#context;
     const doubts = rows.map(
       ([key, shown]) =>
@@ -111,7 +111,7 @@ export class ListedItems {
   async *provenOrRead(
     progress: ListingProgress,
     rows: MergedPages['rows'],
-    proofs: readonly (Proven | undefined)[],
+    proofs: Proofs,
   ): AsyncGenerator<readonly [RecordKey, ListedItem]> {
     const unproven = rows.flatMap(([key], at) => (proofs[at] ? [] : [key]));
     let batch: readonly PromiseSettledResult<ListedItem>[] = [];

@@ -39,10 +39,11 @@ import { codeOf, type OperationRecords } from '../operation-records.ts';
 import { levelIn } from '../strong-key-values.ts';
 import type { Tokens } from '../tokens.ts';
 import { edgeBeyond, firstEdge, restOf, type Span } from './direction.ts';
-import { type ListedItem, ListedItems, READS_AT_ONCE } from './listed-items.ts';
+import { type ListedItem, ListedItems, type Proofs, READS_AT_ONCE } from './listed-items.ts';
 import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, isWanted, type ListingProgress, pageRequest } from './listing-progress.ts';
+import { ListingQueue } from './listing-queue.ts';
 import { LocalPages, type Page } from './local-pages.ts';
 
 type Dependencies = Readiness &
@@ -75,7 +76,7 @@ const ROWS_MAX = 4_096;
  * The most rows per page if a listing reads only this node's embedded store. Larger pages would save no round trips there, and would only
  * hold up other requests.
  */
-const EMBEDDED_ROWS_MAX = 1_024;
+const EMBEDDED_ROWS_MAX = 256;
 
 interface Parts {
   readonly namespaces: Namespaces;
@@ -89,6 +90,7 @@ interface Parts {
 export class Listing implements ListingService {
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
+  readonly #queue: ListingQueue;
   readonly #local: LocalPages;
   readonly #pages: ListingPages;
   readonly #items: ListedItems;
@@ -99,6 +101,7 @@ export class Listing implements ListingService {
   constructor(context: Dependencies, { namespaces, keyValues, view, tokens, operations }: Parts) {
     this.#context = context;
     this.#namespaces = namespaces;
+    this.#queue = new ListingQueue(context.clock);
     this.#local = new LocalPages(context, view);
     this.#pages = new ListingPages(context, this.#local);
     this.#items = new ListedItems(context, keyValues, tokens);
@@ -130,8 +133,11 @@ export class Listing implements ListingService {
     const progress = this.#begin(namespace, range, purpose, options, isStrong);
     let outcome = 'ok';
     try {
-      const stores = storesToAsk(this.#context, namespace, options);
-      await this.#run(progress, stores);
+      let stores: readonly StoreName[] = [];
+      await this.#queue.run(range.limit, options.deadline, () => {
+        stores = storesToAsk(this.#context, namespace, options);
+        return this.#run(progress, stores);
+      });
       const { items, isComplete, edge, seen } = progress;
       const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8.encode(plainKeyOf(edge))) };
       const receipt = { ...this.#receiptOf(progress, stores.length), level };
@@ -246,7 +252,7 @@ export class Listing implements ListingService {
   async #run(progress: ListingProgress, asked: readonly StoreName[]): Promise<void> {
     const { clock } = this.#context;
     let stores = asked;
-    let rowsMax = progress.limit;
+    let rowsMax = Math.min(progress.limit, this.#rowsMax(stores));
     const searched = { rows: 0, bytes: 0 };
     while (!progress.isComplete && !isFull(progress)) {
       if (progress.edge !== progress.start && progress.options.deadline.isOver) return;
@@ -303,7 +309,8 @@ export class Listing implements ListingService {
     else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
     progress.seen = join(progress.seen, pages.seen);
     let taken = 0;
-    const proofs = this.#items.proofsOf(progress, rows);
+    const isLong = progress.isStrong && rows.length > PROVEN_AT_ONCE;
+    const proofs = isLong ? await this.#proofsWithPauses(progress, rows) : this.#items.proofsOf(progress, rows);
     if (proofs) {
       if (progress.isWithoutDeleted && isShownByFew(pages, proofs)) {
         progress.isWithoutDeleted = false;
@@ -329,6 +336,15 @@ export class Listing implements ListingService {
     if (taken < rows.length) return;
     progress.isComplete = until === undefined;
     if (until !== undefined) progress.edge = until;
+  }
+
+  async #proofsWithPauses(progress: ListingProgress, rows: MergedPages['rows']): Promise<Proofs> {
+    const proofs: Proofs[number][] = [];
+    for (let at = 0; at < rows.length; at += PROVEN_AT_ONCE) {
+      await yieldToOthers(this.#context.clock);
+      proofs.push(...(this.#items.proofsOf(progress, rows.slice(at, at + PROVEN_AT_ONCE)) as Proofs));
+    }
+    return proofs;
   }
 
   /** Answers a peer's request for a page of this store's rows. For anti-entropy repair, it sends their hashes instead of their contents. */

@@ -13,11 +13,11 @@ import { RESOLVE, type ResolveCall, resolveResult } from '@meridian/core/protoco
 import { forwardWrite } from '../../routing/forward.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { noReplicaHere } from '../../runtime/errors.ts';
+import { LoadWindow } from '../../runtime/load-window.ts';
 import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { OperationCall } from '../registers/proposing/operation-run.ts';
-import { AttemptWindow } from './attempt-window.ts';
-import { callFor, type IntentParts, type NamespaceCall } from './parts.ts';
+import { callFor, type IntentParts, type NamespaceCall, placesFor } from './parts.ts';
 import type { StatusNotices } from './status-notices.ts';
 
 type Dependencies = Pick<
@@ -43,7 +43,7 @@ const STEP_MS_MAX = 5_000;
  * has an intent any more. The intents of an attempt that has not committed are discarded.
  */
 export class IntentResolver {
-  readonly window: AttemptWindow;
+  readonly window: LoadWindow;
   readonly #context: Dependencies;
   readonly #parts: IntentParts;
   readonly #notices: StatusNotices;
@@ -55,7 +55,7 @@ export class IntentResolver {
     this.#context = context;
     this.#parts = parts;
     this.#notices = notices;
-    this.window = new AttemptWindow(context.clock);
+    this.window = new LoadWindow(context.clock);
   }
 
   /** Called when an attempt of this node has ended. */
@@ -123,7 +123,7 @@ export class IntentResolver {
       const { committed } = await this.#parts.acceptor.held(key);
       return (committed && isEnough(committed)) || this.#resolveHere(ofKey, attempt.id, status, isEnough);
     });
-    return !(await this.window.cleanUp(Promise.all(resolver))).includes(false);
+    return !(await this.window.cleanUp(placesFor(resolver.length), Promise.all(resolver))).includes(false);
   }
 
   async #resolveHere(

@@ -29,3 +29,8 @@ export interface NamespaceCall {
 export function callFor({ namespace, requestId, deadline }: NamespaceCall, key: string): OperationCall {
   return { key: recordKey(namespace, key), requestId, deadline };
 }
+
+/** The room that an attempt of so many keys takes in the `LoadWindow`. */
+export function placesFor(keys: number): number {
+  return keys === 1 ? 1 : keys >> 1;
+}

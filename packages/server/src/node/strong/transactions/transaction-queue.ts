@@ -11,17 +11,15 @@ import {
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import { givenUp } from '../../runtime/errors.ts';
 import { CHANGE_BYTES_PENDING_MAX } from '../../runtime/limits.ts';
+import { isOverloaded, type LoadWindow } from '../../runtime/load-window.ts';
 import { hasWaitedTooLong, type InQueue } from '../../runtime/waiting.ts';
 import { GaveWay } from '../registers/proposing/operation-run.ts';
-import type { AttemptWindow } from './attempt-window.ts';
 import { type Ended, tooLate } from './coordinator.ts';
-import type { NamespaceCall } from './parts.ts';
+import { type NamespaceCall, placesFor } from './parts.ts';
 
 /** How many transactions may wait for their keys at one node. */
 export const TRANSACTIONS_WAITING_MAX = 2_000;
 const TOGETHER_MAX = 128;
-/** While the window of attempts is full, further transactions are refused once so many wait, and the first of them has for so long. */
-const OVERLOAD = { waiting: 128, ms: 1_000 };
 
 export interface Queued {
   readonly transaction: Transaction;
@@ -58,7 +56,7 @@ interface Group {
 export class TransactionQueue {
   readonly #clock: Clock;
   readonly #run: Run;
-  readonly #window: AttemptWindow;
+  readonly #window: LoadWindow;
   readonly #busy = new Set<RecordKey>();
   #waiting: Job[] = [];
   #bytes = 0;
@@ -67,7 +65,7 @@ export class TransactionQueue {
   /** Whether an attempt has ended since the last start. */
   #hasEnded = false;
 
-  constructor(clock: Clock, window: AttemptWindow, run: Run) {
+  constructor(clock: Clock, window: LoadWindow, run: Run) {
     this.#clock = clock;
     this.#run = run;
     this.#window = window;
@@ -104,9 +102,9 @@ export class TransactionQueue {
 
   get #isFull(): boolean {
     const [first] = this.#waiting;
-    if (!first || this.#waiting.length < OVERLOAD.waiting) return false;
-    const isOverloaded = this.#wasWindowFull && first.hadMs - first.deadline.leftMs >= OVERLOAD.ms;
-    return isOverloaded || this.#waiting.length >= TRANSACTIONS_WAITING_MAX;
+    const { length } = this.#waiting;
+    const waitedMs = first && this.#wasWindowFull ? first.hadMs - first.deadline.leftMs : 0;
+    return length >= TRANSACTIONS_WAITING_MAX || isOverloaded(length, waitedMs);
   }
 
   #startSoon(): void {
@@ -120,22 +118,28 @@ export class TransactionQueue {
     const blocked = new Set<RecordKey>();
     const groupOf = new Map<RecordKey, Group>();
     let { room } = this.#window;
+    const wait = (job: Job): true => {
+      for (const key of job.keys) blocked.add(key);
+      return this.#keepWaiting(job);
+    };
     this.#waiting = this.#waiting.filter((job) => {
-      if (room <= 0) return this.#keepWaiting(job);
+      if (room <= 0 && groupOf.size === 0) return this.#keepWaiting(job);
+      // A batch that has begun is filled up, because a busy key has only one attempt for each round trip.
+      if (room <= 0 && !job.keys.some((key) => groupOf.has(key))) return wait(job);
       const [group = { jobs: [], keys: new Set<RecordKey>(), bytes: 0 }, another] = new Set(
         job.keys.flatMap((key) => groupOf.get(key) ?? []),
       );
-      if (another || job.keys.some((key) => this.#busy.has(key) || blocked.has(key)) || !fits(job, group)) {
-        for (const key of job.keys) blocked.add(key);
-        return this.#keepWaiting(job);
-      }
+      if (another || job.keys.some((key) => this.#busy.has(key) || blocked.has(key)) || !fits(job, group))
+        return wait(job);
       job.cancelTimer?.();
-      if (group.jobs.push(job) === 1) room -= 1;
+      group.jobs.push(job);
+      room += placesFor(group.keys.size);
       group.bytes += job.bytes;
       for (const key of job.keys) {
         group.keys.add(key);
         groupOf.set(key, group);
       }
+      room -= placesFor(group.keys.size);
       return false;
     });
     for (const group of new Set(groupOf.values())) void this.#work(group);
@@ -151,7 +155,9 @@ export class TransactionQueue {
     if (!this.#waiting.some(({ cancelTimer }) => cancelTimer)) return;
     const lastOf = new Map(this.#waiting.flatMap((job) => job.keys.map((key) => [key, job] as const)));
     this.#waiting = this.#waiting.filter((job) => {
-      if (!job.keys.some((key) => hasWaitedTooLong(job, lastOf.get(key) as Job))) return true;
+      // On an overloaded node, an attempt that begins so late would end with an unknown outcome.
+      const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.hadMs;
+      if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastOf.get(key) as Job))) return true;
       job.cancelTimer?.();
       job.outcome.reject(tooLate(job.call));
       return false;
@@ -175,7 +181,7 @@ export class TransactionQueue {
 
   async #work({ jobs, keys }: Group): Promise<void> {
     for (const key of keys) this.#busy.add(key);
-    this.#window.onBegin();
+    this.#window.onBegin(placesFor(keys.size));
     const first = jobs.reduce((one, other) => (other.call.deadline.atMs < one.call.deadline.atMs ? other : one));
     try {
       const ended = await this.#run(jobs, { ...first.call, hasGivenUp: () => jobs.some(isGivenUp) });
@@ -186,7 +192,7 @@ export class TransactionQueue {
       else for (const job of jobs) job.outcome.reject(error);
     }
     for (const key of keys) this.#busy.delete(key);
-    this.#window.onEnd();
+    this.#window.onEnd(placesFor(keys.size));
     this.#hasEnded = true;
     this.#startSoon();
   }

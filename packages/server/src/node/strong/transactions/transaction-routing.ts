@@ -16,11 +16,11 @@ import type { Peer } from '../../cluster/peer.ts';
 import { forwardWrite, NOTHING_DONE } from '../../routing/forward.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { noReplicaHere, outcomeUnknown } from '../../runtime/errors.ts';
+import type { LoadWindow } from '../../runtime/load-window.ts';
 import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import { type Turns, type ValuesAfter, waitMsOf } from '../busy-keys/turns.ts';
-import type { AttemptWindow } from './attempt-window.ts';
 import type { Coordinator, Ended } from './coordinator.ts';
 import {
   outcomeIn,
@@ -53,7 +53,7 @@ export class TransactionRouting {
   /** For each hot key, the latest transaction that is under way at another node. */
   readonly #forwarded = new Map<RecordKey, Transaction>();
 
-  constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys, turns: Turns, window: AttemptWindow) {
+  constructor(context: Dependencies, coordinator: Coordinator, hotKeys: HotKeys, turns: Turns, window: LoadWindow) {
     this.#turns = turns;
     this.#context = context;
     this.#coordinator = coordinator;

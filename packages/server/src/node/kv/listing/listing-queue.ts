@@ -1,0 +1,68 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Deadline } from '../../runtime/deadline.ts';
+import { isOverloaded, LoadWindow } from '../../runtime/load-window.ts';
+
+/** Listing so many keys takes one place in the window. A listing with a higher limit holds no more in memory at a time. */
+const KEYS = { ofPlace: 50, max: 1_000 };
+
+interface Waiting {
+  readonly deadline: Deadline;
+  readonly begin: () => void;
+}
+
+/** Lets listings wait, first come, first served, while the processor cannot finish those that are running. */
+export class ListingQueue {
+  readonly #clock: Clock;
+  readonly #window: LoadWindow;
+  readonly #waiting = new Set<Waiting>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#window = new LoadWindow(clock);
+    this.#window.onRoom = () => this.#beginNext();
+  }
+
+  /** A listing waits for at most half of its time. @throws RATE_LIMITED, and what `list` throws */
+  async run(limit: number, deadline: Deadline, list: () => Promise<void>): Promise<void> {
+    const places = Math.ceil(Math.min(limit, KEYS.max) / KEYS.ofPlace);
+    if (this.#waiting.size === 0 && this.#window.room > 0) this.#window.onBegin(places);
+    else await this.#wait(places, deadline);
+    try {
+      await list();
+    } finally {
+      this.#window.onEnd(places);
+      this.#beginNext();
+    }
+  }
+
+  #wait(places: number, deadline: Deadline): Promise<void> {
+    const [first] = this.#waiting;
+    if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw tooMany();
+    return new Promise((resolve, reject) => {
+      const cancelTimer = this.#clock.timer(deadline.leftMs / 2, () => {
+        this.#waiting.delete(waiting);
+        reject(tooMany());
+      });
+      const begin = (): void => {
+        cancelTimer();
+        this.#window.onBegin(places);
+        resolve();
+      };
+      const waiting = { deadline, begin };
+      this.#waiting.add(waiting);
+    });
+  }
+
+  #beginNext(): void {
+    for (const waiting of this.#waiting) {
+      if (this.#window.room <= 0) return;
+      this.#waiting.delete(waiting);
+      waiting.begin();
+    }
+  }
+}
+
+function tooMany(): MeridianError {
+  return new MeridianError('RATE_LIMITED', 'Too many listings wait at this node. Nothing was done. Try again later.');
+}
