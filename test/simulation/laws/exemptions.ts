@@ -41,10 +41,6 @@ export const EXEMPTIONS = {
     history: `all, lww, clocks 3600000 0 0: add at 0; delete at 0; add at 1; send at 1 to 0; update a=v1 at 1;
       merge a=v2 at 0`,
   },
-  'deleted-in-write-back': {
-    why: 'A delete takes what it has seen only in a value that a client had read elsewhere and written back.',
-    history: 'all, lww: add at 1; read at 1; save b=v1 at 0; delete at 0',
-  },
   'new-object-ends-conflict': {
     why: 'An edit that has to make the object around its field drops the versions of that object which had lost.',
     history: 'inner: put b=v1 at 1; heal; read at 0; add at 0; clear at 0; save b=v2 at 0; merge a=v3 at 0',
@@ -136,9 +132,9 @@ export const EXEMPTIONS = {
     history: `wide: widen at 1; add at 1; send at 1 to 0; add at 1 burst; read at 0; save a=v1 at 0; send at 0 to 1;
       save a=v2 at 1; drain at 1`,
   },
-  'lww-delete-at-lagging-store': {
-    why: 'Where the last writer wins, a delete misses what a put had read elsewhere and its replica still lacks.',
-    history: 'all, lww: create a=v1 at 1; read at 1; save b=v2 at 0; delete at 0',
+  'created-after-lagging-delete': {
+    why: 'Where the last writer wins, a new key is one with a deleted key that the deleting replica had not got.',
+    history: 'all, lww: create a=v1 at 1; read at 1; save b=v2 at 0; delete at 0; merge a=v3 at 1; add at 0',
   },
   'replica-behind-client': {
     why: 'A replica that lacks what one of its writers had read need not keep laws 4, 6 and 9 until it has that.',

@@ -114,12 +114,7 @@ export class HistoryRun {
     },
     delete: ({ at }) => {
       if (!holdsValue(this.#replicas[at]!.record)) return;
-      const has = this.#has[at]!;
-      const seesLess = this.#exempt(
-        'lww-delete-at-lagging-store',
-        this.#history.isLww && this.#known(at).size > has.size,
-      );
-      this.#write(at, 'delete', this.#overwrite(null, NEVER), seesLess ? { ...DELETE, saw: has } : DELETE);
+      this.#write(at, 'delete', this.#overwrite(null, NEVER), DELETE);
     },
     read: (step) => this.#read(step),
     save: (step) => this.#save(step),

@@ -124,8 +124,17 @@ export class Judge {
     const areOneKey =
       this.#exempt('beginnings-within-skew', writes.some(beginsToo)) ||
       this.#exempt('old-key-written-into-new', writes.some(bringsOld)) ||
-      this.#exempt('written-while-both-lived', !hasEnded && writes.some(joinsBoth));
+      this.#exempt('written-while-both-lived', !hasEnded && writes.some(joinsBoth)) ||
+      this.#exempt(
+        'created-after-lagging-delete',
+        !hasEnded && old.some((one) => this.#laggingDeletesOf(one).length > 0),
+      );
     return areOneKey ? [] : old;
+  }
+
+  /** Where the last writer wins: the deletes that have seen this write only through a put, because their replica lacked it. */
+  #laggingDeletesOf(write: Write): readonly Write[] {
+    return this.#deletes.filter(({ saw, met }) => this.#history.isLww && saw.has(write) && !met.has(write));
   }
 
   #hasRival(of: Write, field: string): boolean {
@@ -154,6 +163,8 @@ export class Judge {
       this.#deletes.some(
         ({ saw }) => !saw.has(burst) && this.#wholes.some((put) => put.body && saw.has(put) && put.met.has(burst)),
       );
+    const lagging = this.#laggingDeletesOf(fact.write);
+    const isReplacedByPut = (one: Write) => this.#wholes.some((put) => !put.deletes && put.met.has(one));
     return (
       this.#exempt(
         'written-back-after-end',
@@ -162,6 +173,8 @@ export class Judge {
       this.#exempt('unclear-count', !wins && this.#hasUnclearCount()) ||
       this.#exempt('other-version-outlives-delete', !wins && this.#wholes.some(keepsVersion)) ||
       this.#exempt('unclear-count-outlives-delete', this.#writes.some(isLeftByPut)) ||
+      this.#exempt('clocks-decide-at-lagging-store', this.#skewMs > 0 && lagging.length > 0) ||
+      this.#exempt('created-after-lagging-delete', lagging.some(isReplacedByPut)) ||
       this.#mayLag()
     );
   }
@@ -208,7 +221,6 @@ export class Judge {
     const writes = this.#writes;
     const wasGoneAt = ({ met, before }: Write) =>
       met.has(write) && (!shows(before.all, fact) || before.values.length === 0);
-    const sawCopy = ({ saw }: Write) => [...saw].some((put) => put.body && put.saw.has(write) && holds(put.body, fact));
     const endsKeyUnseen = (one: Write) => (one.deletes || (begins(one) && one.met.size > 0)) && !write.saw.has(one);
     const hasLostToDelete = (put: Write) =>
       areConcurrent(put, write) &&
@@ -221,7 +233,6 @@ export class Judge {
         'new-object-ends-conflict',
         writes.some(({ makesInner, saw }) => makesInner && saw.has(write)),
       ) ||
-      this.#exempt('deleted-in-write-back', this.#deletes.some(sawCopy)) ||
       this.#exempt('merge-needs-its-key', !write.creates && writes.some(endsKeyUnseen)) ||
       this.#exempt('merge-goes-with-deleted-put', !write.creates && this.#wholes.some(hasLostToDelete)) ||
       this.#exempt('merge-replaced-equal-content', this.#isSameContentReplaced(fact)) ||

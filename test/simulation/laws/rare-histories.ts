@@ -130,4 +130,13 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `meanwhile: add at 1; heal; reset at 1; add at 2; read at 2; heal; save a=v1 at 0; read at 0;
     reset at 1; save a=v2 at 1; save a=v3 at 1`,
   ],
+  [
+    'a delete of a write-back at a store that still lacks what was read',
+    'all, lww: create a=v1 at 1; read at 1; save b=v2 at 0; delete at 0',
+  ],
+  [
+    'the same, if both stores have created the key and the other one goes on',
+    `hash, lww: create b=v1 at 0; create a=v2 at 1; read at 1; save b=v3 at 0; delete at 0;
+    create b=v4 at 1 ttl 1000`,
+  ],
 ];

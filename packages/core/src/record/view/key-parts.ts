@@ -23,6 +23,7 @@ import { heldValues } from '../legacy/held-values.ts';
 import { isPlain, OVERWRITE, overwriteIn, plainOf } from '../legacy/sibling-kinds.ts';
 import { plainBytesOf } from '../values/compressed-value.ts';
 import { KEY_PATH, rootOf } from '../values/paths.ts';
+import { lateChanges } from './late-changes.ts';
 
 /** A count or a mark that release 0.3.0 has stored as a sibling. It stays a sibling until a write replaces it. */
 export type Lifted = (Count | Mark) & { readonly isReleased: true };
@@ -58,6 +59,8 @@ export class KeyParts {
   readonly life: Life;
   /** The changes of lives that are over. All other members leave them out. */
   readonly former: readonly CrdtEntry[] = NONE;
+  /** The changes that have arrived after their delete (`late-changes.ts`). All other members but `life` leave them out. */
+  readonly late: readonly CrdtEntry[];
   /** The marks that `table` has beyond those of the record (`early-marks.ts`). */
   readonly resolvedMarks: readonly Mark[];
   /** Values and tombstones of lives before this time are no part of the key. */
@@ -70,8 +73,11 @@ export class KeyParts {
   /** The end of the longest lifetime that counts, if there is one. */
   readonly #lifeEndMs: number | undefined;
 
-  /** With `isLww`, writes imply marks (`impliedMarks`). `span` is for the constructor's own use, to ask when some of the key's lives end. */
-  constructor(record: VersionedRecord, isLww = false, span?: Span) {
+  /**
+   * With `isLww`, writes imply marks (`impliedMarks`), and late changes are left out unless `hidesLate` is off. `span` is for the
+   * constructor's own use, to ask when some of the key's lives end.
+   */
+  constructor(record: VersionedRecord, isLww = false, span?: Span, hidesLate = isLww) {
     let table = record.changes ?? CrdtTable.EMPTY;
     let { siblings, changes } = record.siblings.every(isPlain)
       ? { siblings: record.siblings, changes: table.ofKey }
@@ -94,6 +100,11 @@ export class KeyParts {
     if (implied.length > 0) {
       table = table.with(new Set(), implied);
       changes = [...changes, ...implied.filter(({ path }) => path === KEY_PATH)];
+    }
+    this.late = hidesLate ? lateChanges(siblings, table) : NONE;
+    if (this.late.length > 0) {
+      const late = new Set(this.late);
+      [table, changes] = [table.with(late, NONE), changes.filter((change) => !late.has(change))];
     }
     this.resolvedMarks = implied.length > 0 ? [...resolved, ...implied] : resolved;
     this.table = table;

@@ -68,7 +68,14 @@ export class ShownKey {
 
   /** The same key with all its siblings, also those that lose where the last writer wins. */
   withLosers(): ShownKey {
-    return new ShownKey(this.record, { ...this.showing, isLww: false }, this.parts);
+    return new ShownKey(this.record, { ...this.showing, isLww: false }, this.withLate().parts);
+  }
+
+  /** The same key with the changes that have arrived after their delete. */
+  withLate(): ShownKey {
+    const { record, showing, parts } = this;
+    if (parts.late.length === 0) return this;
+    return new ShownKey(record, showing, new KeyParts(record, showing.isLww, undefined, false));
   }
 
   /** The life that a write goes on with. It includes every value that is shown, even if a faster clock took that for ended. */

@@ -60,7 +60,16 @@ export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
 
 /** The live values that readers do not get where the last writer wins, apart from those that are in the record's ledger already. */
 export function hiddenValues(key: ShownKey): readonly WholeValue[] {
-  return [...losersOf(key), ...hiddenSiblings(key)];
+  return [...losersOf(key), ...hiddenSiblings(key), ...lateValues(key)];
+}
+
+/** Those of `hiddenValues` that late changes make. The store of their delete could not move them to the ledger. */
+export function lateValues(key: ShownKey): readonly WholeValue[] {
+  const { late } = key.parts;
+  if (late.length === 0) return [];
+  const values = wholeValuesOf(key.withLate()).filter(({ dot }) => late.some((change) => sameDot(change.dot, dot)));
+  // The ledger keeps one value for each dot. That must be the loser, which nobody has read.
+  return values.filter((value) => value === values.findLast(({ dot }) => sameDot(dot, value.dot)));
 }
 
 /**

@@ -22,7 +22,7 @@ import { COMPRESSED, type Compression } from '../values/compressed-value.ts';
 import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
 import { isLifted } from '../view/key-parts.ts';
 import type { ShownKey } from '../view/shown-key.ts';
-import { hiddenSiblings, type WholeValue } from '../view/whole-values.ts';
+import { hiddenSiblings, lateValues, type WholeValue } from '../view/whole-values.ts';
 
 /** What a write needs to know of its namespace and its node. */
 export interface WriteRules {
@@ -227,6 +227,8 @@ export class Draft {
   #dropEndedChanges(): void {
     const { values, counts, parts } = this.key;
     this.drop(parts.former);
+    this.hide(lateValues(this.key));
+    this.drop(parts.late);
     for (const change of parts.changes) {
       if (change.kind === 'count' && !counts.includes(change)) this.drop([change]);
       else if (change.kind === 'lifetime' && values.length === 0) this.drop([change]);

@@ -207,7 +207,7 @@ class Write {
     this.#state(
       step.kind === 'put'
         ? { kind: 'value', value: step.value, endMs: step.endMs, ...notes }
-        : { kind: 'tombstone', endMs },
+        : { kind: 'tombstone', endMs, past: notes.past },
     );
   }
 
@@ -215,9 +215,10 @@ class Write {
   #notesOf(seen: Seen | undefined): Notes {
     const [facts, read] = [this.#standing, seen ? (seen.past ?? seen.facts) : this.#writer.past];
     const isRead = (fact: Fact | undefined) => fact !== undefined && (read.has(fact) || fact === seen?.own);
-    const past = ofKind(facts, 'value')
+    const past = ofKind(facts, 'value', 'tombstone')
       .filter(isRead)
-      .reduce((all, value) => all.union(formOf(value, facts).past), read.union(seen?.inherited ?? read));
+      .map((one) => (one.kind === 'value' ? formOf(one, facts) : one))
+      .reduce((all, one) => all.union(one.past ?? read), read.union(seen?.inherited ?? read));
     const values = seen ? wholeValues(facts, this.#writer.nowMs, false) : [];
     const last =
       values.find(({ base }) => base && base === seen?.own) ??

@@ -66,6 +66,8 @@ export interface Tombstone extends Stated {
   readonly kind: 'tombstone';
   /** When the deleted key would have ended. */
   readonly endMs: number;
+  /** All that its writer had seen, also through the values that it has deleted. */
+  readonly past?: ReadonlySet<Fact>;
 }
 
 export interface FieldChange extends Stated {

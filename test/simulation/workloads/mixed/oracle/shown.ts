@@ -54,10 +54,18 @@ export function presentLife(facts: readonly Fact[]): Life {
 }
 
 /** All whole values that these standing facts make, the winner first. Under `lww` readers get only the first. */
-export function wholeValues(facts: readonly Fact[], nowMs: number, isLww: boolean): readonly Whole[] {
+export function wholeValues(
+  facts: readonly Fact[],
+  nowMs: number,
+  isLww: boolean,
+  hidesLate = isLww,
+): readonly Whole[] {
   const [sinceMs] = presentLife(facts);
+  const deletes = hidesLate ? ofKind(facts, 'tombstone') : [];
   // The last writer wins whatever its life is, so a former sibling still hides earlier ones.
   const present = facts.flatMap((fact): Fact[] => {
+    // Rule 7: the edits of fields that a delete has seen do not show, even if they arrive after it.
+    if ((fact.kind === 'field' || fact.kind === 'stamp') && deletes.some(({ past }) => past?.has(fact))) return [];
     if (fact.kind === 'fold' || fact.life[1] >= sinceMs) return [fact];
     return fact.kind === 'value' || fact.kind === 'tombstone' ? [{ ...fact, kind: 'tombstone', endMs: NEVER }] : [];
   });
@@ -173,6 +181,6 @@ export function endOfKey(facts: readonly Fact[], nowMs: number, isLww: boolean):
       : [];
     return winner.endMs === NEVER && !winner.base && ending.length > 0 ? longest(ending) : winner.endMs;
   }
-  const ended = [...wholeValues(facts, 0, false), ...wholeValues(facts, 0, true)];
+  const ended = [...wholeValues(facts, 0, false, isLww), ...wholeValues(facts, 0, true, isLww)];
   return ended.length > 0 ? longest(ended) : NEVER;
 }

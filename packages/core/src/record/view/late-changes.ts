@@ -1,0 +1,46 @@
+// Where the last writer wins, a put replaces only what its store has, because no other could keep the losers for the ledger. So changes
+// that its client had read elsewhere can arrive after the put was deleted. The tombstone notes them as seen, and readers leave them out.
+
+import { lifeOf } from '../causality/notes.ts';
+import { covers, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import type { CrdtEntry } from '../entries/crdt-entry.ts';
+import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
+import type { Sibling } from '../entries/record.ts';
+import { Memo } from '../objects/memo.ts';
+import { KEY_PATH } from '../values/paths.ts';
+
+const NONE: readonly never[] = [];
+
+/** Whether a page has late changes. A key that has outlived a delete keeps the tombstone, so each read would decode all its pages. */
+const searched = new Memo<boolean>(4 * 1024 * 1024, () => 0);
+
+/**
+ * The edits of fields that a delete has seen, and that the record has all the same. Lifetimes are not among them: without one, the key could
+ * outlive the time at which stores remove its record. The counts of the key itself get `impliedMarks`.
+ */
+export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): readonly CrdtEntry[] {
+  const seen = seenByDeletes(siblings, table.ofKey);
+  if (seen.size === 0) return NONE;
+  const isOfFields = (one: CrdtEntry): boolean => (one.path === KEY_PATH ? 'type' in one : one.kind !== 'mark');
+  const isLate = (one: CrdtEntry): boolean => isOfFields(one) && covers(seen, one.dot);
+  const label = [...seen].join();
+  const pages = table.pages.filter((page) =>
+    searched.get(`${label} ${page.firstPath}`, [page.bytes], () => page.changes.some(isLate)),
+  );
+  return changesIn(pages).filter(isLate);
+}
+
+function seenByDeletes(siblings: readonly Sibling[], ofKey: readonly CrdtEntry[]): VersionVector {
+  const [winner] = siblings;
+  let seen = EMPTY_VECTOR;
+  for (const { body, notes, timeMs } of siblings) {
+    // A value from a fast clock can win against a delete that has seen it. It then needs its changes, which hide its blanked fields.
+    if (body || !notes || (winner?.body && covers(notes.seen, winner.dot))) continue;
+    // This spares a key that was only deleted and created again the search of its pages.
+    const laterFromMs = Math.max(timeMs, notes.life.lastMs + 1);
+    const isOfDeletedKey = (one: CrdtEntry): boolean =>
+      one.kind !== 'mark' && (lifeOf(one).firstMs < laterFromMs || covers(notes.seen, one.dot));
+    if (ofKey.some(isOfDeletedKey)) seen = join(seen, notes.seen);
+  }
+  return seen;
+}

@@ -1,0 +1,65 @@
+// Where the last writer wins, a client reads a key in eu, and then overwrites and deletes it in us, which is cut off.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+import { createNamespace, deleteKey, isolate } from './staging.testing.ts';
+
+const LAST = { in: 'last' } as const;
+
+function onCutOffUs(play: (cluster: TestCluster) => Promise<void>): Promise<void> {
+  return onCluster({ us: 1, eu: 1, ap: 1 }, async (cluster) => {
+    await createNamespace(cluster, LAST.in, { conflict: 'lww' });
+    isolate(cluster, 'us-1');
+    await play(cluster);
+  });
+}
+
+async function merge(cluster: TestCluster, node: string, key: string, fields: object): Promise<void> {
+  const edit = { kind: 'merge', patch: Buffer.from(JSON.stringify(fields)), create: true } as const;
+  await cluster.node(node).service.keyValues.edit(LAST.in, key, edit, optionsOf());
+}
+
+async function overwriteAndDelete(cluster: TestCluster, key: string, deletesWithContext = false): Promise<void> {
+  const read = await cluster.node('eu-1').service.keyValues.get(LAST.in, key, optionsOf());
+  const { head } = await cluster.put('us-1', key, '{"b":2}', { ...LAST, context: read.head.context });
+  const context = deletesWithContext ? head.context : undefined;
+  await cluster.node('us-1').service.keyValues.delete(LAST.in, key, context, optionsOf());
+}
+
+export function overwrittenFieldsStayDeleted(): Promise<void> {
+  return onCutOffUs(async (cluster) => {
+    const due = { 'no context': [], context: [], 'changed meanwhile': ['{"c":3}'], 'created again': ['{"c":3}'] };
+    for (const key of Object.keys(due)) {
+      await merge(cluster, 'eu-1', key, { a: 1 });
+      await overwriteAndDelete(cluster, key, key === 'context');
+    }
+    await merge(cluster, 'eu-1', 'changed meanwhile', { c: 3 });
+    await merge(cluster, 'us-1', 'created again', { c: 3 });
+    cluster.heal();
+    await cluster.settle();
+    for (const node of ['us-1', 'eu-1']) {
+      const shown = await Promise.all(Object.keys(due).map(async (key) => [key, await cluster.get(node, key, LAST)]));
+      deepStrictEqual(Object.fromEntries(shown), due);
+    }
+  });
+}
+
+/** The client has read only the winner of a field, so its delete must not take the loser out of the ledger. */
+export function loserOfDeletedFieldStaysInLedger(): Promise<void> {
+  return onCutOffUs(async (cluster) => {
+    const isListed = async () => {
+      const { items } = await cluster.node('us-1').service.ledger.list(LAST.in, 'key', optionsOf());
+      return items.some(({ value }) => Buffer.from(value.body).toString() === '{"a":"loser"}');
+    };
+    await merge(cluster, 'ap-1', 'key', { a: 'loser' });
+    await cluster.time.sleep(5);
+    await merge(cluster, 'eu-1', 'key', { a: 'winner' });
+    await cluster.settle();
+    await overwriteAndDelete(cluster, 'key');
+    cluster.heal();
+    await cluster.settle();
+    ok(await isListed(), 'the delete has taken the loser');
+    await deleteKey(cluster, 'us-1', 'key', LAST.in);
+    ok(await isListed(), 'the next write has dropped the loser');
+  });
+}
