@@ -15,6 +15,7 @@ import type { RecordWrite, UpdateView } from '@meridian/server/ports/store';
 import { isWhole, type Member } from '../../cluster/member.ts';
 import { keyIn } from '../../cluster/targets.ts';
 import type { UpdateWatcher } from '../../cluster/watched-store.ts';
+import type { Exemption } from './exemptions.ts';
 import { type Front, type Route, UNKNOWN } from './front.ts';
 import { JudgedRequest } from './judged-request.ts';
 import { describeShown, describeVector, KeyHistory, type KnownWrite, SHOWN } from './key-history.ts';
@@ -45,15 +46,17 @@ export class EventualJudge {
   readonly #writers = new Map<KeyHistory, readonly JudgedRequest[]>();
   /** Writes whose commit has not been confirmed. */
   readonly #doubtful = new Set<KnownWrite>();
+  readonly #without: Exemption | undefined;
 
-  constructor(front: Front, onBroken: (error: unknown) => void) {
+  constructor(front: Front, onBroken: (error: unknown) => void, without?: Exemption) {
+    this.#without = without;
     this.#front = front;
     this.#onBroken = onBroken;
   }
 
   historyOf(namespace: MixedNamespace, name: string): KeyHistory {
     const key = keyIn(namespace, name);
-    const history = this.histories.get(key) ?? new KeyHistory(namespace, name);
+    const history = this.histories.get(key) ?? new KeyHistory(namespace, name, this.#without);
     this.histories.set(key, history);
     history.stopJudging('retirements', this.hasRetirements);
     history.stopJudging('wrong-clock', this.#front.cluster.hasHadWrongClock);
@@ -177,7 +180,6 @@ export class EventualJudge {
     const [request, second] = writers.length > 1 ? writers.filter(({ route }) => route.member === member) : writers;
     if (writers.length === 0 && history.isJudged)
       throw history.broken(8, `is written by ${member.name}, though all its requests were answered`);
-    history.stopJudging('no-known-request', !request);
     const isUnclear = !!second || writers.some(({ operation }) => operation !== request?.operation);
     history.stopJudging('several-open-requests', isUnclear);
     const decision = { dot, nowMs: this.#timeAt(member, [history]), before: held && decodeRecord(held), after };

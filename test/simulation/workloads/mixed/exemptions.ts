@@ -1,4 +1,4 @@
-/** All that the judge of eventual keys lets pass. A run counts the keys that have used each. */
+/** All that the judge of eventual keys lets pass. A run counts the keys that have used each, and `examples.ts` has steps that need it. */
 export const EXEMPTIONS = {
   // The key is no longer judged, and its replicas only have to agree. Only the first reason counts.
   retirements: 'The run retires stores, and nobody waits for what those have.',
@@ -6,7 +6,6 @@ export const EXEMPTIONS = {
   'twins-in-bootstrap':
     'Nodes of a database that is being bootstrapped forward to each other, so their writes look alike.',
   'several-open-requests': 'A write may belong to several open requests, because one was forwarded or comes late.',
-  'no-known-request': 'None of the open requests was sent to the node that writes.',
   'equal-values': 'A context names one of several values that the oracle cannot tell apart.',
   'other-order-of-members': 'A context names an object whose members now have another order.',
   'unjudged-key-in-request': 'The value may come from another key of the request, which is not judged.',
@@ -18,19 +17,15 @@ export const EXEMPTIONS = {
   'copied-end': 'A TTL that counts from the write ends when the record says, up to 10 seconds late.',
 
   // A reply is accepted.
-  'wrong-type-after-change':
-    'The edits of an update may find another type if another store has written since its read.',
   'watch-of-absent-key':
     'A watched key that was written, but has no value before or after, may count as changed or not.',
-  'delete-misses-version':
-    'A delete of one version may be refused at a store that has other writes than its client has read.',
   'delete-of-one-writes-nothing':
     'A delete of one value may write nothing, because the key may no longer show that value.',
   'unsupported-in-layout-change':
     'While the layout changes, a node may refuse a request although its store holds all the keys.',
 
   // A write does something else than it would in a single place.
-  'not-sequential': 'The key has several values, the write has a context, or the last writer wins.',
+  'not-sequential': 'The key has several values, shown or hidden, or the write has a context.',
 
   // The ledger lists a loser in another way.
   'ledger-earlier-form': 'An earlier form of an object stands for a version that is still in conflict.',

@@ -18,7 +18,8 @@ import { defaultTtlMsOf } from './namespaces.ts';
 import { describeReply, type Expected, isFailure, matches, type Operation, type Reply, replyOf } from './operation.ts';
 import { Draft, type Step } from './oracle/draft.ts';
 import { effectOf, isDeletedWithoutEnd } from './oracle/effect.ts';
-import type { Seen } from './oracle/facts.ts';
+import { ofKind, type Seen } from './oracle/facts.ts';
+import { wholeValues } from './oracle/shown.ts';
 import { describe, fromBody, NEVER, withoutEmptyObjects } from './oracle/values.ts';
 import { checkRead, keepContext, keepContextsOf, type Moment, seenIn } from './reads.ts';
 import type { Extent, Listener } from './spy.ts';
@@ -211,7 +212,7 @@ export class JudgedRequest implements Listener {
     history.writes.push(write);
     contact.writes.push({ write, moment: decidedOn });
     if (history.isJudged && !read && !this.operation.isStepwise)
-      checkSequential(history, draft, steps, after.vector, nowMs);
+      checkSequential(history, draft, steps, moment, after.vector);
     return write;
   }
 
@@ -268,9 +269,6 @@ export class JudgedRequest implements Listener {
     }
     for (const write of writes)
       if (write.state === 'committed') write.told = this.#asksMajority ? 'done-by-majority' : 'done';
-    const parts = this.operation.playApart && !this.#isOneStep && Array.isArray(reply) ? reply : [reply];
-    const mayHaveOtherType = (one: Contact) => one.history.exempt('wrong-type-after-change', hasChangedSinceRead(one));
-    if (parts.includes('-WRONG_TYPE') && this.#update && contacts.some(mayHaveOtherType)) return;
     if (!contacts.every(({ history }) => history.isJudged)) return;
     const { watched } = this.operation;
     if (watched) this.#checkWatched(watched, reply === null);
@@ -284,7 +282,7 @@ export class JudgedRequest implements Listener {
     const { history } = this.#contact(watched[0] as string);
     const hasChanged = changes.includes('shown');
     const isRight =
-      history.exempt('watch-of-absent-key', !hasChanged && changes.includes('unseen')) || isGivenUp === hasChanged;
+      isGivenUp === hasChanged || history.exempt('watch-of-absent-key', isGivenUp && changes.includes('unseen'));
     if (isRight && !(isGivenUp && hasWritten)) return;
     throw history.broken(
       SHOWN,
@@ -303,13 +301,6 @@ export class JudgedRequest implements Listener {
         choices = choices.flatMap((choice) => moments.map((one) => new Map(choice).set(key, one)));
     }
     const plays = choices.map((choice) => this.#play(choice, reply));
-    if (
-      reply === '-CONDITION_FAILED' &&
-      [...this.#contacts].some(([key, one]) =>
-        one.history.exempt('delete-misses-version', mayMissVersion(one, plays[0]?.drafts.get(key))),
-      )
-    )
-      return;
     const fitting = plays.filter((play) => matches(play.reply, reply));
     const { history } = this.#contact(this.operation.keys[0] as string);
     const answers = `answers ${describeReply(reply)} to "${this.operation.text}" at ${this.route.member.name}`;
@@ -346,22 +337,6 @@ function namesAnotherSpelling(step: Step, { siblings }: VersionedRecord): boolea
       Buffer.from(body).toString() !== seen?.spelling &&
       describe(fromBody({ body, contentType })) === describe(named),
   );
-}
-
-/** A delete of one version of an object is refused if the store cannot find it. That needs other writes than the client has read. */
-function mayMissVersion(contact: Contact, draft: Draft | undefined): boolean {
-  const [step] = draft?.steps ?? [];
-  const seen = step?.kind === 'delete' && typeof step.context === 'object' ? step.context : undefined;
-  if (seen?.version === undefined || committed(contact).length > 0) return false;
-  return contact.glimpses.some(
-    ({ vector }) => seenIn(contact.history, vector).facts.symmetricDifference(seen.past!).size > 0,
-  );
-}
-
-/** Writes of other stores do not make an update begin again. Its edits then meet those, and may find another type. */
-function hasChangedSinceRead(contact: Contact): boolean {
-  const { read, glimpses } = contact;
-  return committed(contact).length === 0 && glimpses.some(({ vector }) => read && !descends(read.vector, vector));
 }
 
 function changeSinceWatch({ history, firstRead, read }: Contact): 'none' | 'unseen' | 'shown' {
@@ -407,8 +382,8 @@ function checkSequential(
   history: KeyHistory,
   draft: Draft,
   steps: readonly Step[],
+  { vector: before, nowMs }: Moment,
   vector: VersionVector,
-  nowMs: number,
 ): void {
   const hasContext = (step: Step) =>
     'context' in step && typeof (step.context as Seen | string | undefined) === 'object';
@@ -417,7 +392,11 @@ function checkSequential(
   const wanted = draft.winner && draft.winner.endMs > nowMs ? draft.winner : undefined;
   // An object that exists only through its members goes with the last of them.
   const [got, due] = [shown, wanted].map((one) => one && describe(withoutEmptyObjects(one.value)));
-  if (got === due || history.exempt('not-sequential', hasSeveral || steps.some(hasContext) || history.isLww)) return;
+  if (got === due) return;
+  const facts = history.factsIn(before);
+  const hidesLosers =
+    history.isLww && (wholeValues(facts, nowMs, true).length > 1 || ofKind(facts, 'value', 'tombstone').length > 1);
+  if (history.exempt('not-sequential', hasSeveral || hidesLosers || steps.some(hasContext))) return;
   throw history.broken(
     SHOWN,
     `is ${describeShown(shown ? [shown] : [])} by the rules, but ${describeShown(wanted ? [wanted] : [])} in a single place`,

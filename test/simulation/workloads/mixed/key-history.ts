@@ -40,12 +40,13 @@ export class KeyHistory {
   readonly contexts: KeptContext[] = [];
   /** Covers the records of this key that any store has removed. */
   removed: VersionVector = EMPTY_VECTOR;
-  readonly exemptions = new Exemptions<Exemption>();
+  readonly exemptions: Exemptions<Exemption>;
   #isJudged = true;
   readonly #story: string[] = [];
   #order = 0;
 
-  constructor(namespace: MixedNamespace, name: string) {
+  constructor(namespace: MixedNamespace, name: string, without?: Exemption) {
+    this.exemptions = new Exemptions(without);
     this.namespace = namespace;
     this.name = name;
     this.key = keyIn(namespace, name);

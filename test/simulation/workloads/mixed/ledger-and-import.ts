@@ -46,8 +46,8 @@ export async function checkLedger(
   const listed = items.map(({ value }) => shownOf(value));
   const isDue = (loser: Loser) => loser.endMs > nowMs && !isListed(loser, listed);
   const loosen = (name: Exemption, loser: Loser, looser: Loser): Loser => {
-    history.exempt(name, isDue(loser) && !isDue(looser));
-    return looser;
+    const isNeeded = isDue(loser) && !isDue(looser);
+    return isNeeded && !history.exempt(name, true) ? loser : looser;
   };
   const losers: readonly Loser[] = [
     ...losersAmong(wholeValues(facts, nowMs, true))

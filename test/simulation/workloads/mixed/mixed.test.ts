@@ -1,10 +1,8 @@
 import { guardedService } from '@meridian/server/node/access/guarded-service';
 import { GROUPS } from '@meridian/server/redis/commands/table';
 import { describe, expect, it } from 'vitest';
-import { EXEMPT } from '../../exemptions.ts';
 import { replayCommand } from '../../kinds.ts';
 import { runSeed } from '../../runner/run.ts';
-import type { Exemption } from './exemptions.ts';
 
 const KIND = 'mixed+usual-faults+long-splits';
 /** Only about one seed in eight restores a value from a ledger, as the last one does. */
@@ -73,13 +71,6 @@ describe('a simulated cluster in which every operation meets all others', () => 
       sum += keysJudged / keys;
     }
     expect(sum / SEEDS.length).toBeGreaterThan(0.7);
-  });
-
-  // The other exemptions are too rare for a few seeds, whose course changes with the product. `make soak` counts them all.
-  it.each<Exemption>(['not-sequential', 'copied-unknown-wins'])('uses the exemption %s', async (name) => {
-    let uses = 0;
-    for (const seed of SEEDS) uses += (await runOf(seed)).counts[`${EXEMPT}mixed/${name}`] ?? 0;
-    expect(uses).toBeGreaterThan(0);
   });
 
   it.each([

@@ -11,13 +11,10 @@ import { FIELD_NAMES } from './service-operations.ts';
 
 type Group = keyof typeof WORDINGS;
 type Command = readonly [key: string, words: Words];
+type Pair = Pick<Choice, 'key' | 'other'>;
 type DraftOf = (key: string) => Draft;
 
-function oneStep(
-  { key, other }: Choice,
-  commands: readonly (readonly string[])[],
-  played: Operation['play'],
-): Operation {
+function oneStep({ key, other }: Pair, commands: readonly (readonly string[])[], played: Operation['play']): Operation {
   return { ...redis([key, other], commands, played), isOneStep: true };
 }
 
@@ -120,7 +117,7 @@ function sourceIn({ winner }: Draft): Shown {
 }
 
 /** It replaces the new key without reading it. */
-function rename(choice: Choice): Operation {
+export function rename(choice: Pair): Operation {
   const { key, other } = choice;
   return oneStep(choice, [['RENAME', key, other]], (draftOf) => {
     const { value, endMs } = sourceIn(draftOf(key));

@@ -40,6 +40,8 @@ const NOTHING_SEEN = { facts: new Set<never>() };
 /** `undefined` leaves the lifetime to the namespace, and `null` is for ever. */
 type Ttl = number | null | undefined;
 
+type Target = Pick<Choice, 'namespace' | 'key'>;
+
 export function someTtl(random: SeededRandom, share = 0.4): Ttl {
   if (!random.chance(share)) return undefined;
   return random.chance(0.2) ? null : someTtlMs(random);
@@ -70,7 +72,7 @@ function someContext({ random, contexts }: Choice): KeptContext | undefined {
 }
 
 function onKey(
-  { key }: Choice,
+  { key }: Target,
   told: string,
   send: (doors: Doors) => Promise<Reply>,
   play: (draft: Draft) => Expected,
@@ -79,10 +81,13 @@ function onKey(
 }
 
 function put(choice: Choice, value: Value, context?: KeptContext): Operation {
-  const { random, namespace, key } = choice;
-  const ttlMs = someTtl(random);
+  return putOf(choice, value, someTtl(choice.random), context);
+}
+
+export function putOf(target: Target, value: Value, ttlMs: Ttl, context?: KeptContext): Operation {
+  const { namespace, key } = target;
   return onKey(
-    choice,
+    target,
     `put ${describe(value)} ttl ${ttlMs} ${context?.text ?? ''}`,
     async ({ service, options }) => {
       await service.keyValues.put(namespace.name, key, putValueOf(value, ttlMs), context?.token, options);
@@ -121,7 +126,7 @@ function create(choice: Choice, value: Value): Operation {
   );
 }
 
-function remove(choice: Choice, context?: KeptContext): Operation {
+export function remove(choice: Target, context?: KeptContext): Operation {
   const { namespace, key } = choice;
   return onKey(
     choice,
@@ -139,7 +144,7 @@ function remove(choice: Choice, context?: KeptContext): Operation {
 
 /** An edit answers with the end of the key. An increment also tells what `countedIn` takes from its result. */
 function edit(
-  choice: Choice,
+  choice: Target,
   sent: Edit,
   stepFor: (draft: Draft) => Step,
   countedIn?: (value: Value) => Json,
@@ -167,8 +172,11 @@ function merge(choice: Choice, creates: boolean): Operation {
   const patch = someFields(random, () =>
     random.pick([random.below(4), random.below(4), `m${unique()}`, null, null, {}]),
   );
-  const ttlMs = someTtl(random, 0.2);
-  return edit(choice, { kind: 'merge', patch: bytesOf(patch), create: creates, ttlMs }, (draft) => ({
+  return mergeOf(choice, patch, creates, someTtl(random, 0.2));
+}
+
+export function mergeOf(target: Target, patch: Fields, creates: boolean, ttlMs?: Ttl): Operation {
+  return edit(target, { kind: 'merge', patch: bytesOf(patch), create: creates, ttlMs }, (draft) => ({
     kind: 'merge',
     patch,
     creates,
@@ -189,13 +197,16 @@ function increment(choice: Choice, by: number): Operation {
 function incrementFields(choice: Choice): Operation {
   const { random } = choice;
   const patch = someFields(random, () => (random.chance(0.3) ? someFraction(random) : 1 + random.below(5)));
-  const ttlMs = someTtl(random, 0.2);
+  return incrementOf(choice, patch, someTtl(random, 0.2));
+}
+
+export function incrementOf(target: Target, patch: Fields, ttlMs?: Ttl): Operation {
   const picked = (wanted: Json, from: Json | undefined): Json =>
     isObject(wanted)
       ? Object.fromEntries(Object.entries(wanted).map(([name, one]) => [name, picked(one, fieldAt(from, [name]))]))
       : Number(from);
   return edit(
-    choice,
+    target,
     { kind: 'increment-fields', steps: bytesOf(patch), ttlMs },
     (draft) => ({ kind: 'count', patch, creates: true, endMs: endFor(draft, ttlMs) }),
     (value) => picked(patch, 'fields' in value ? value.fields : undefined),
@@ -291,7 +302,7 @@ function deletePage({ namespace, key, other, prefix }: Choice): Operation {
 }
 
 /** The judge sees the answers of all reads by itself, so this has no reply. */
-export function get({ namespace, key }: Pick<Choice, 'namespace' | 'key'>): Operation {
+export function get({ namespace, key }: Target): Operation {
   return {
     text: `${key}: get`,
     keys: [key],
