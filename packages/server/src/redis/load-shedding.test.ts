@@ -31,10 +31,10 @@ it('refuses commands that wait in pipelines only if many do, and the processor i
   for (const _ of replies) release();
   for (const pipeline of replies)
     expect((await Promise.all(pipeline)).map(String)).toEqual([
-      'OK',
-      'OK',
+      '+OK',
+      '+OK',
       expect.stringMatching(/TRYAGAIN.*Nothing was done/),
-      'PONG',
+      '+PONG',
     ]);
   expect(await connect().send(['GET', 'key-0'])).toBe('second');
 });
