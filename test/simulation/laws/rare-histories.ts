@@ -139,4 +139,14 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `hash, lww: create b=v1 at 0; create a=v2 at 1; read at 1; save b=v3 at 0; delete at 0;
     create b=v4 at 1 ttl 1000`,
   ],
+  [
+    'a client saves again after a delete, at a store that has other changes and lacks what it had read',
+    `all, lww: create a=v1 at 1; add at 0; read at 1; save b=v2 at 0; delete at 0; save a=v3 at 0;
+    merge a=v4 at 0; delete at 0`,
+  ],
+  [
+    'the same, if the store has no other changes and the client had read a counted field',
+    `all, lww: create a=v1 at 1; add at 1; read at 1; save b=v2 at 0; delete at 0; save a=v3 at 0;
+    merge a=v4 at 0; delete at 0`,
+  ],
 ];

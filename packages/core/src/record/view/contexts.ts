@@ -135,7 +135,7 @@ export function digestOfValue(value: WholeValue, decompress: Decompress): number
  * client sent.
  *
  * Values and changes that the client had not seen are left out, or its next write would replace what it never saw. Writes that the client
- * saw at another replica, and that this record lacks, are left out too (see `updateRecord`).
+ * saw at another replica, and that this record lacks, are only `inherited` (see `updateRecord`).
  */
 export function contextAfter(record: VersionedRecord, before: Context | undefined, dot: Dot): Context {
   const hasOthers = record.siblings.length > 1 || record.changes?.ofKey.some(({ kind }) => kind !== 'mark');
@@ -143,8 +143,8 @@ export function contextAfter(record: VersionedRecord, before: Context | undefine
     const all = contextOfAll(record, false);
     // The totals that the client has sent are no secret to it, and a store that lacks this write needs them.
     if (!before?.fieldTotals?.size || !all.fieldTotals?.size) return all;
-    const { vector, totals, life } = all;
-    return { vector, totals, fieldTotals: withAmountsOf(before.fieldTotals, all.fieldTotals), life };
+    const { vector, totals, inherited, life } = all;
+    return { vector, totals, fieldTotals: withAmountsOf(before.fieldTotals, all.fieldTotals), inherited, life };
   }
   return {
     vector: meet(before.vector, record.vector),
@@ -152,6 +152,7 @@ export function contextAfter(record: VersionedRecord, before: Context | undefine
     totals: before.totals,
     fieldTotals: before.fieldTotals,
     shownAs: before.shownAs === BY_DOT ? BY_DOT : undefined,
+    inherited: inheritedIn({ ...record, siblings: record.siblings.filter((one) => sameDot(one.dot, dot)) }),
     life: lifeIn(record),
   };
 }
