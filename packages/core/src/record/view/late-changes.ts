@@ -13,6 +13,8 @@ const NONE: readonly never[] = [];
 
 /** Whether a page has late changes. A key that has outlived a delete keeps the tombstone, so each read would decode all its pages. */
 const searched = new Memo<boolean>(4 * 1024 * 1024, () => 0);
+/** The label of a search that found nothing. One read takes its record apart several times, and `searched` compares all bytes each time. */
+const searchedInVain = new WeakMap<CrdtTable, string>();
 
 /**
  * The edits of fields that a delete has seen, and that the record has all the same. Lifetimes are not among them: without one, the key could
@@ -24,9 +26,11 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
   const isOfFields = (one: CrdtEntry): boolean => (one.path === KEY_PATH ? 'type' in one : one.kind !== 'mark');
   const isLate = (one: CrdtEntry): boolean => isOfFields(one) && covers(seen, one.dot);
   const label = [...seen].join();
+  if (searchedInVain.get(table) === label) return NONE;
   const pages = table.pages.filter((page) =>
     searched.get(`${label} ${page.firstPath}`, [page.bytes], () => page.changes.some(isLate)),
   );
+  if (pages.length === 0) searchedInVain.set(table, label);
   return changesIn(pages).filter(isLate);
 }
 
