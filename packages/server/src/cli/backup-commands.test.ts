@@ -146,6 +146,19 @@ describe('meridian backup', () => {
     expect(restored).toEqual(['a: value a', 'b: value b', 'c: value c']);
   });
 
+  it.each(['--yes', '--plan', '--yes --json', '--yes --as new'])(
+    'warns of a prefix that matches no key, with %s',
+    async (flags) => {
+      await writeBackup();
+      const restore = (...args: readonly string[]) => backup('restore', './backups', '--prefix', ...args);
+      expect((await restore('a', '--plan')).err).not.toContain('Nothing matches');
+      expect(await restore('a*', ...flags.split(' '))).toMatchObject({
+        code: 0,
+        err: expect.stringMatching(/Nothing matches.*default.*"a\*/),
+      });
+    },
+  );
+
   it('goes on if a node is away when the restored namespace takes its place', async () => {
     await writeBackup();
     let tries = 0;

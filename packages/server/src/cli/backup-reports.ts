@@ -54,6 +54,8 @@ function warningText(warning: Warning): string {
       return `The namespace ${warning.namespace} is left out, because this target never got it. Restore it from a target in its region.`;
     case 'has-keys':
       return `The namespace ${warning.namespace} has keys already, so it stays as it is.`;
+    case 'no-match':
+      return `Nothing matches: the backup of ${warning.namespace} has no key that begins with ${JSON.stringify(warning.prefix)}. Check --prefix and --namespace. For deleted keys, choose an earlier time with --at.`;
     case 'one-of-several':
       return `Several clusters have written to this place, and number ${warning.number} is read. "meridian backup list" shows them, and --cluster-number chooses another.`;
     case 'away': {

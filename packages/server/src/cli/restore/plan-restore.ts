@@ -93,6 +93,8 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
         newRegions: regions ? newRegions(before, placement, regions) : [],
       });
     }
+    if ('prefix' in wanted && wanted.prefix !== '' && namespaces.every(({ keys }) => keys === 0))
+      await observer.warn({ kind: 'no-match', namespace: wanted.namespace, prefix: wanted.prefix });
     const { roles, tokens } = await rows.access();
     const access = {
       roles,

@@ -91,6 +91,8 @@ export type Warning =
   | { readonly kind: 'never-held'; readonly namespace: string }
   /** A resumed restore leaves this namespace as it is. */
   | { readonly kind: 'has-keys'; readonly namespace: string }
+  /** The backup has no key with this prefix at the wanted moment. */
+  | { readonly kind: 'no-match'; readonly namespace: string; readonly prefix: string }
   /** Several clusters have written to the place, and the one with this number is read. */
   | { readonly kind: 'one-of-several'; readonly number: number }
   /** These regions or nodes go on with what they have, and learn of the restore when they are back. */
