@@ -45,10 +45,23 @@ describe('a command that cannot be atomic', () => {
     await service.namespaces.put('shop', { mode: 'strong', atomicOnly: true }, OPTIONS);
     const client = connect();
     await client.pipeline('AUTH shop any', ['SET', 'k0', 'v'.repeat(bytes)]);
-    expect(await client.pipeline(sent, 'KEYS *')).toEqual([expect.stringMatching(/^-VALUE_TOO_LARGE/), ['k0']]);
+    expect(await client.pipeline(sent, 'KEYS *')).toEqual([
+      expect.stringMatching(/^-VALUE_TOO_LARGE.*atomicOnly/),
+      ['k0'],
+    ]);
     await service.namespaces.put('shop', { atomicOnly: false }, OPTIONS);
     expect((await client.pipeline(sent, 'KEYS *'))[1]).toEqual(['other']);
     expect(service.namespaces.nonAtomic(OPTIONS)).toEqual([{ namespace: 'shop', command, count: 1 }]);
+  });
+
+  it.each([
+    ['MSET', [mset(keysUpTo(1_001))]],
+    ['MULTI', multi(['SET', 'k0', 'new'], ['DBSIZE'])],
+  ])('names the setting once in each refusal of %s', async (_command, sent) => {
+    const { service, connect } = await openResp();
+    await service.namespaces.put('default', { atomicOnly: true }, OPTIONS);
+    const replies = await connect().pipeline(...sent, ...sent);
+    expect(String(replies.at(-1)).match(/atomicOnly/g)).toEqual(['atomicOnly']);
   });
 
   it('does not run a part of a transaction whose RENAME must fail between stores', () =>
@@ -67,7 +80,7 @@ describe('a command that cannot be atomic', () => {
     await service.namespaces.put('default', { atomicOnly: true }, OPTIONS);
     service.severalKeys.commit = () => Promise.reject(new MeridianError('STORE_UNAVAILABLE', 'Why.'));
     expect([await connect().send('MSET a 1 b 2'), await connect().send('DBSIZE')]).toEqual([
-      '-TRYAGAIN STORE_UNAVAILABLE: Why.',
+      expect.stringMatching(/^-TRYAGAIN STORE_UNAVAILABLE: Why\./),
       0,
     ]);
   });

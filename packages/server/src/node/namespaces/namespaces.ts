@@ -79,7 +79,7 @@ export class Namespaces implements NamespaceService {
   ): void | Promise<void> {
     const known = this.#context.catalog.get(name);
     if (!known) return this.find(name, options).then(() => this.permitNonAtomic(name, command, obstacle, options));
-    if (known.atomicOnly) throw obstacle;
+    if (known.atomicOnly) throw namingAtomicOnly(obstacle);
     const count = (this.#nonAtomic.get(`${name} ${command}`)?.count ?? 0) + 1;
     this.#nonAtomic.set(`${name} ${command}`, { namespace: name, command, count });
     if (count > 1) return;
@@ -264,4 +264,11 @@ function checkQuota(bytes: number | null | undefined): void {
       '"quotaBytes" must be a whole number of bytes above 0, or null for no quota.',
       { field: 'quotaBytes' },
     );
+}
+
+/** The error keeps its class and its code, by which clients decide. It is not changed in place, because requests share some errors. */
+function namingAtomicOnly(obstacle: unknown): unknown {
+  if (!(obstacle instanceof Error)) return obstacle;
+  const value = `${obstacle.message} The namespace's setting "atomicOnly" forbids running the command in parts.`;
+  return Object.create(obstacle, { message: { value } });
 }

@@ -21,7 +21,7 @@ export interface NamespaceService {
   ): Promise<{ namespace: Namespace; isNew: boolean }>;
   /**
    * Must be asked before a command runs in parts because `obstacle` keeps it from being atomic. It counts the command.
-   * @throws `obstacle` if the namespace is `atomicOnly`, and as `find`
+   * @throws `obstacle`, naming the setting, if the namespace is `atomicOnly`, and as `find`
    */
   permitNonAtomic(
     name: string,
