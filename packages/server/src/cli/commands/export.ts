@@ -27,6 +27,10 @@ interface Exported {
 }
 
 const PAGE_SIZE = 500;
+/** A node that reaches all other replicas reports up to about three seconds. */
+const STALENESS_MS_MAX = 5_000;
+const BEHIND =
+  'The node is cut off from other regions or stores, or lags behind them, so the export may lack their writes and conflicts. Export again when "meridian status --check" passes.';
 const ONLY_WINNERS =
   'had concurrent values, and all but the winner were left out. Resolve the conflicts and export again, or keep all values with "meridian backup create".';
 const NO_SNAPSHOT =
@@ -40,12 +44,16 @@ export async function exportRows(
   const isFile = file !== undefined && file !== '-';
   const startedMs = performance.now();
   const exported = await withClient(
-    flags,
+    { ...flags, receipt: true },
     dependencies,
-    (client) =>
-      isFile
+    async (client, receipts) => {
+      const written = await (isFile
         ? toFile(client, resolve(dependencies.folder, file), file, flags, dependencies)
-        : writeRows(client, dependencies.stdout, flags, dependencies),
+        : writeRows(client, dependencies.stdout, flags, dependencies));
+      if (receipts.some(({ stalenessMs }) => stalenessMs === null || stalenessMs > STALENESS_MS_MAX))
+        await printNote(dependencies.stderr, BEHIND, flags);
+      return written;
+    },
     parseValueTexts,
   );
   // The reader closed the pipe before the end, so the summary would be wrong.
