@@ -61,7 +61,7 @@ describe('a command that cannot be atomic', () => {
     const { service, connect } = await openResp();
     await service.namespaces.put('default', { atomicOnly: true }, OPTIONS);
     const replies = await connect().pipeline(...sent, ...sent);
-    expect(String(replies.at(-1)).match(/atomicOnly/g)).toEqual(['atomicOnly']);
+    expect((replies.at(-1) as string).match(/atomicOnly/g)).toEqual(['atomicOnly']);
   });
 
   it('does not run a part of a transaction whose RENAME must fail between stores', () =>
