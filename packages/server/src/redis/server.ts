@@ -177,8 +177,8 @@ export class RespServer implements Turns {
   }
 
   /**
-   * A pipeline of expensive commands is read at once, and then waits where `#queue` does not see it. A few such connections are bulk loads,
-   * which expect to wait. So do any number that wait for other regions or for the disk, and not for the processor.
+   * Refuses commands that have waited too long inside their pipelines, where `#queue` does not see them. It spares a few connections,
+   * because those are bulk loads. It also refuses nothing while the processor has time, since the wait is then for a disk or a region.
    */
   #shedPipelines(): void {
     const { utilization } = performance.eventLoopUtilization(this.#loopUse);

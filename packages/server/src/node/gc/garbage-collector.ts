@@ -176,7 +176,7 @@ export class GarbageCollector {
       if (dueMs > 0) await this.#passSection(this.#expired, dueMs, end, pass);
     } else if (isDoneHere && (await this.#hasDeadRows())) return;
     this.#waiting = pass.waiting;
-    // Single rows fail all the time, because their keys are written again.
+    // The lag grows only if most rows have failed. A few always do, because clients write their keys again.
     if (pass.failed <= pass.useful) this.#doneUpToMs = pass.startedAtMs;
   }
 

@@ -1,6 +1,6 @@
 import type { Clock } from '../../ports/clock.ts';
 
-/** In places. One place is about the work of a transaction of two keys. */
+/** The size of a window is counted in places. One place is about the work of a transaction of two keys. */
 const SIZE = { min: 48, first: 256 };
 /** So many places are left to requests even while clean-ups fill the window. */
 const REQUESTS_MIN = 8;
@@ -8,7 +8,7 @@ const LOOK_EVERY_MS = 20;
 /** A timer that is this late shows that the processor has more work than it can do. */
 const LATE_MS = 40;
 const FACTOR = { late: 0.75, inTime: 1.03 };
-/** While a window is full, further requests are refused once so many wait, and the first of them has for so long. */
+/** While a window is full, further requests are refused once `waiting` are queued and the oldest has waited for `ms`. */
 const OVERLOAD = [
   { waiting: 128, ms: 1_000 },
   { waiting: 16, ms: 2_000 },

@@ -3,7 +3,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { isOverloaded, LoadWindow } from '../../runtime/load-window.ts';
 
-/** Listing so many keys takes one place in the window. A listing with a higher limit holds no more in memory at a time. */
+/** A listing takes one place in the window for every `ofPlace` keys of its limit. Keys beyond `max` do not count. */
 const KEYS = { ofPlace: 50, max: 1_000 };
 
 interface Waiting {
