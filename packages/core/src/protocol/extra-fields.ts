@@ -144,7 +144,12 @@ export const EXTRA = {
   changed: 59,
   /** REQUEST with a WRITE: `KeyWrite.siblings`, in the shape `sentSiblings`. Sent only once all nodes know version 14. */
   siblings: 60,
+  /** PING, while the sender's removal of registers is behind. The shape is `toldBrake`. */
+  brake: 62,
 } as const;
+/** The namespaces whose new keys are limited, and how many more keys a node may create in them. */
+export const toldBrake = tuple(list(text<NamespaceId>(80), 10_000), whole);
+export type ToldBrake = ValueOf<typeof toldBrake>;
 /** The body, content type and time of expiry of each value. */
 export const sentSiblings = list(tuple(bytes, text(255), nullable(whole)), 100_000);
 /**

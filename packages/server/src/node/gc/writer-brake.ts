@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import type { ToldBrake } from '@meridian/core/protocol/extra-fields';
 import type { Clock } from '../../ports/clock.ts';
 import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -14,10 +15,13 @@ const ROWS_FOR_A_KEY = 16;
 const KEYS_PER_SECOND_MIN = 100;
 const WAIT_MS_MAX = 2_000;
 const POLL_MS = 50;
+/** A peer's report counts for a few heartbeats, so that a peer that has died holds up nobody. */
+const REPORT_MS = 2_000;
 
 /**
  * Limits the new keys of strong namespaces whose dead keys come faster than they are removed. Removing a register takes more work than
  * writing it did, so a fair share of the processor is not enough. While removal is behind, its progress earns the writers their new keys.
+ * Heartbeats pass that on, because writers may use a node that removes nothing.
  */
 export class WriterBrake {
   readonly #clock: Clock;
@@ -26,6 +30,9 @@ export class WriterBrake {
   #busyMs = 0;
   #isBusy = false;
   #keysLeft = 0;
+  /** The keys that were earned since the last report. */
+  #keysToReport = 0;
+  readonly #peersBehind = new Map<NodeName, { readonly namespaces: readonly NamespaceId[]; readonly atMs: number }>();
   #updatedAtMs = 0;
 
   constructor(clock: Clock) {
@@ -38,19 +45,36 @@ export class WriterBrake {
     const many = [...Map.groupBy(due, namespaceIdOf)].filter(([, keys]) => keys.length >= ROWS_MIN);
     for (const [id] of many) this.#namespaces.add(id);
     this.#isBusy = many.length > 0;
-    this.#keysLeft += due.length / ROWS_FOR_A_KEY;
+    this.#earn(due.length / ROWS_FOR_A_KEY);
   }
 
   /** Called when removal has time for a pause. */
   release(): void {
     this.#namespaces.clear();
-    [this.#busyMs, this.#isBusy, this.#keysLeft] = [0, false, 0];
+    [this.#busyMs, this.#isBusy, this.#keysToReport] = [0, false, 0];
+    if (this.#peersBehind.size === 0) this.#keysLeft = 0;
+  }
+
+  /** Returns what the next heartbeat tells the peers, if removal is behind at this node. */
+  report(): ToldBrake | undefined {
+    this.#update();
+    if (!this.#isBehind) return undefined;
+    const keys = Math.floor(this.#keysToReport);
+    this.#keysToReport -= keys;
+    return [[...this.#namespaces], keys];
+  }
+
+  /** Unless this node is behind itself, its writers get the average of what those peers earn that are. */
+  onReport(node: NodeName, [namespaces, keys]: ToldBrake): void {
+    this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
+    if (!this.#isBehind) this.#keysLeft += keys / this.#peersBehind.size;
   }
 
   holds(id: NamespaceId): boolean {
-    if (!this.#namespaces.has(id)) return false;
+    if (!this.#namespaces.has(id) && this.#peersBehind.size === 0) return false;
     this.#update();
-    return this.#busyMs >= BEHIND_MS;
+    if (this.#isBehind && this.#namespaces.has(id)) return true;
+    return [...this.#peersBehind.values()].some(({ namespaces }) => namespaces.includes(id));
   }
 
   /** Waits until so many keys may be created. @throws RATE_LIMITED */
@@ -70,10 +94,21 @@ export class WriterBrake {
     this.#keysLeft += keys;
   }
 
+  get #isBehind(): boolean {
+    return this.#busyMs >= BEHIND_MS;
+  }
+
+  #earn(keys: number): void {
+    this.#keysLeft += keys;
+    this.#keysToReport += keys;
+  }
+
   #update(): void {
     const ms = this.#clock.monotonicMs() - this.#updatedAtMs;
     this.#updatedAtMs += ms;
     this.#busyMs = Math.min(Math.max(0, this.#busyMs + (this.#isBusy ? ms : -ms)), 2 * BEHIND_MS);
-    if (this.#busyMs >= BEHIND_MS) this.#keysLeft += (KEYS_PER_SECOND_MIN * ms) / 1_000;
+    if (this.#isBehind) this.#earn((KEYS_PER_SECOND_MIN * ms) / 1_000);
+    for (const [node, { atMs }] of this.#peersBehind)
+      if (this.#updatedAtMs - atMs > REPORT_MS) this.#peersBehind.delete(node);
   }
 }

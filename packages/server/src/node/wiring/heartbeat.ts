@@ -9,6 +9,7 @@ import {
   PROBLEMS_MAX,
   reportedNamespaces,
   reportedUsage,
+  toldBrake,
   toldLosses,
   withExtras,
 } from '@meridian/core/protocol/extra-fields';
@@ -17,6 +18,7 @@ import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import { ClaimExchange } from '../cluster/claim-exchange.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { troubledLinks } from '../cluster/troubled-links.ts';
+import type { WriterBrake } from '../gc/writer-brake.ts';
 import { copiedHere } from '../layout/rebalance/copied-data.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -69,6 +71,7 @@ export interface HeartbeatEvents {
 export class Heartbeat {
   readonly #context: Dependencies;
   readonly #identity: StoreIdentity;
+  readonly #brake: WriterBrake;
   readonly #events: HeartbeatEvents;
   readonly #claims = new ClaimExchange();
   /**
@@ -82,9 +85,10 @@ export class Heartbeat {
   /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
   readonly #farewells = new Map<Peer, number>();
 
-  constructor(context: Dependencies, identity: StoreIdentity, events: HeartbeatEvents) {
+  constructor(context: Dependencies, identity: StoreIdentity, brake: WriterBrake, events: HeartbeatEvents) {
     this.#context = context;
     this.#identity = identity;
+    this.#brake = brake;
     this.#events = events;
   }
 
@@ -187,7 +191,9 @@ export class Heartbeat {
     const usage = requestLimits?.report();
     const namespaces = quotas.report();
     const alerts = alertNews?.tell();
+    const brake = this.#brake.report();
     const toAll: Extras = [
+      ...(brake ? [[EXTRA.brake, brake] as const] : []),
       ...(namespaces.length === 0 ? [] : [[EXTRA.namespaceBytes, namespaces] as const]),
       ...(alerts ? [[EXTRA.alerts, alerts] as const] : []),
     ];
@@ -304,6 +310,8 @@ export class Heartbeat {
     if (namespaces) quotas.onReport(peer.node, namespaces);
     const alerts = alertNews && extraOf(ping, EXTRA.alerts, announcedAlerts);
     if (alerts) alertNews.onTold(peer.node, alerts);
+    const brake = extraOf(ping, EXTRA.brake, toldBrake);
+    if (brake) this.#brake.onReport(peer.node, brake);
     const isFirst = peer.clockAheadMs === undefined;
     clusterClock.onPing(peer, ping[1]);
     if (peer.storeId !== ping[2]) {

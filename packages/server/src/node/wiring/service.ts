@@ -50,7 +50,7 @@ export function connectService(
   context: NodeContext,
   options: NodeOptions,
   gate: WriteGate,
-  { identity, sender, awaitedClaims }: Streams,
+  { identity, sender, awaitedClaims, brake }: Streams,
   {
     registers,
     recordReads,
@@ -67,7 +67,7 @@ export function connectService(
     transactionRouting,
   }: RegisterParts,
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
-  { backups, brake, storeComparison, removedKeys, removal, erasure }: UpkeepParts,
+  { backups, storeComparison, removedKeys, removal, erasure }: UpkeepParts,
 ) {
   const tokens = new Tokens(context.seal, new ShortStoreIds(context));
   const changes = new OverflowingChanges(context, registerRequests, transactionRouting);

@@ -1,6 +1,7 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import type { Peer } from '../cluster/peer.ts';
 import { AwaitedClaims } from '../eventual/awaited-claims.ts';
+import { WriterBrake } from '../gc/writer-brake.ts';
 import { LinkOwner } from '../replication/link-owner.ts';
 import { StreamReceiver } from '../replication/receiver.ts';
 import { StreamSender } from '../replication/sender.ts';
@@ -45,11 +46,12 @@ export function connectStreams(
     greet: (peer) => heartbeat.greet(peer),
     followAllAgain: () => receiver.followAllAgain(),
   });
-  const heartbeat = new Heartbeat(context, identity, {
+  const brake = new WriterBrake(context.clock);
+  const heartbeat = new Heartbeat(context, identity, brake, {
     onGreeted: (peer) => receiver.follow(peer),
     onStoreReplaced,
   });
-  return { sender, awaitedClaims, linkOwner, receiver, identity, heartbeat };
+  return { sender, awaitedClaims, linkOwner, receiver, identity, heartbeat, brake };
 }
 
 export type Streams = ReturnType<typeof connectStreams>;

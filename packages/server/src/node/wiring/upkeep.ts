@@ -9,7 +9,6 @@ import { RegisterGc } from '../gc/register-gc.ts';
 import { learnRemovals } from '../gc/removed-elsewhere.ts';
 import { RemovedKeys } from '../gc/removed-keys.ts';
 import { TombstoneQuestions } from '../gc/tombstone-questions.ts';
-import { WriterBrake } from '../gc/writer-brake.ts';
 import { Purge } from '../namespaces/purge.ts';
 import { BackgroundCount } from '../repair/background-count.ts';
 import { ClaimsOfLostStores } from '../repair/claims-of-lost-stores.ts';
@@ -30,7 +29,7 @@ import type { Streams } from './streams.ts';
 export function connectUpkeep(
   context: NodeContext,
   options: NodeOptions,
-  { identity, linkOwner }: Streams,
+  { brake, identity, linkOwner }: Streams,
   { registers, chosenFlags, absentRecords, knownStores, traceSweep }: RegisterParts,
   { namespaces, leftoverBytes }: LayoutParts,
 ) {
@@ -57,7 +56,6 @@ export function connectUpkeep(
   });
   const removedKeys = new RemovedKeys(clock);
   const questions = new TombstoneQuestions(context, knownStores);
-  const brake = new WriterBrake(clock);
   const registerGc = new RegisterGc(context, { brake, registers, chosenFlags, questions, removedKeys, keptMs });
   const backups = new Backups(context, linkOwner, options);
   const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
@@ -75,7 +73,6 @@ export function connectUpkeep(
   });
   return {
     removeAbsent,
-    brake,
     damagedRecords: damaged,
     backups,
     storeComparison,
