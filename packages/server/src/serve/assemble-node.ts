@@ -142,6 +142,7 @@ async function assembleNode(options: NodeStart) {
   const alerts = openAlerts(clusterFile, { node, region }, system);
   const jwtVerifier = await openJwtVerifier(clusterFile.access?.issuers, system);
   const compressor = new ThreadedCompressor();
+  const shedding = { isOn: settings.queueMsMax > 0, refused: 0 };
   const meridian = new MeridianNode({
     ...system,
     node,
@@ -161,6 +162,7 @@ async function assembleNode(options: NodeStart) {
     backupSchedules: clusterFile.backupTargets,
     accessRules: clusterFile.access,
     rateLimits: clusterFile.limits,
+    shedding,
     jwtVerifier,
     alertNews: alerts,
     onStoreDamaged,
@@ -177,7 +179,7 @@ async function assembleNode(options: NodeStart) {
   });
   const limits = limitsOf(settings);
   const redis = await openRedisPort(settings.redisListen, limits, { meridian, tls, log, version });
-  const refusedForLoad = (): number => http.refusedForLoad + (redis?.refusedForLoad() ?? 0);
+  const refusedForLoad = (): number => shedding.refused + http.refusedForLoad + (redis?.refusedForLoad() ?? 0);
   metrics.watch(
     () => meridian.metrics(),
     [...peerMetrics(() => tcp.metrics()), ...storeMetrics, ...(tls?.metrics ?? [])],

@@ -1,3 +1,4 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import type { Clock } from '../../ports/clock.ts';
 
 /** The size of a window is counted in places. One place is about the work of a transaction of two keys. */
@@ -18,6 +19,12 @@ export function isOverloaded(waitingCount: number, longestMs: number): boolean {
   return OVERLOAD.some(({ waiting, ms }) => waitingCount >= waiting && longestMs >= ms);
 }
 
+/** Whether this node refuses requests when it has too many, and how many its queues have refused. */
+export interface LoadShedding {
+  readonly isOn: boolean;
+  refused: number;
+}
+
 /**
  * Limits how much work of one kind a node runs at once. Beginning a transaction or a listing takes next to no time, and the rest takes a
  * hundred times as much later. So under overload a node would begin more and more of them, until none ended in time. The window shrinks while
@@ -27,17 +34,26 @@ export class LoadWindow {
   /** Called when a full window has room again for another reason than the end of a request. */
   onRoom: () => void = () => {};
   readonly #clock: Clock;
+  readonly #shedding: LoadShedding;
   #size = SIZE.first;
   #requests = 0;
   #cleanUps = 0;
   #isWatching = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, shedding: LoadShedding) {
     this.#clock = clock;
+    this.#shedding = shedding;
+  }
+
+  /** Counts a request that has found no room in time, and returns its error. */
+  refusal(detail: string): MeridianError {
+    this.#shedding.refused += 1;
+    return new MeridianError('RATE_LIMITED', detail, { limit: 'nodeLoad' });
   }
 
   /** How many places are free. A request of any size may begin if there is one. */
   get room(): number {
+    if (!this.#shedding.isOn) return Number.POSITIVE_INFINITY;
     return Math.max(Math.floor(this.#size) - this.#running, REQUESTS_MIN - this.#requests);
   }
 

@@ -15,6 +15,7 @@ import type { sharedCallsOf } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { Links } from '../links/links.ts';
 import type { RequestLimits } from '../rate-limits/request-limits.ts';
+import type { LoadShedding } from '../runtime/load-window.ts';
 import type { Absence } from './absence.ts';
 import type { Bootstrap } from './bootstrap/bootstrap.ts';
 import type { Catalog } from './catalog.ts';
@@ -100,6 +101,7 @@ export interface NodeContext {
   readonly upgrade: Upgrade;
   /** The rate limits on clients. `undefined` if none are configured. */
   readonly requestLimits: RequestLimits | undefined;
+  readonly shedding: LoadShedding;
   readonly quotas: NamespaceQuotas;
   readonly clock: Clock;
   /** For times that several nodes must agree on: when a value was written, and when it expires. */

@@ -119,6 +119,7 @@ export function buildContext(
     sharedCalls: sharedCallsOf(calls, clock),
     upgrade,
     requestLimits: options.rateLimits && new RequestLimits(options.rateLimits, clock, log),
+    shedding: options.shedding ?? { isOn: true, refused: 0 },
     quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),
     clock,
     clusterClock,

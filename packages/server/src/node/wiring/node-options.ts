@@ -16,6 +16,7 @@ import type { Store } from '../../ports/store.ts';
 import type { MessageCodec, Transport } from '../../ports/transport.ts';
 import type { BackupOptions } from '../backup/backups.ts';
 import type { LinkLimits, StreamLimits, WatchLimits } from '../runtime/limits.ts';
+import type { LoadShedding } from '../runtime/load-window.ts';
 
 /** What a node is built from. `serve/assemble-node.ts` chooses the adapters; the simulator passes its own. */
 export interface NodeOptions extends BackupOptions {
@@ -35,6 +36,7 @@ export interface NodeOptions extends BackupOptions {
   /** The rules of access control. Without them the cluster is open: every client may do everything. */
   readonly accessRules?: AccessRules | undefined;
   readonly rateLimits?: RateLimits | undefined;
+  readonly shedding?: LoadShedding;
   /** Verifies the JSON Web Tokens of the issuers that the access rules name. */
   readonly jwtVerifier?: JwtVerifier | undefined;
   readonly alertNews?: AlertNews | undefined;

@@ -5,7 +5,7 @@ import { Deadline } from '../../runtime/deadline.ts';
 import { ListingQueue } from './listing-queue.ts';
 
 /** Sends 100 listings a second for ten seconds. Each takes half a second, and each timer of the queue fires `lateMs` late. */
-async function outcomesIf(lateMs: number) {
+async function outcomesIf(lateMs: number, shedding = { isOn: true, refused: 0 }) {
   const ends: { code: string; tookMs: number }[] = [];
   let [running, mostRunning, begun] = [0, 0, 0];
   await onCluster({ us: 1 }, async ({ time }) => {
@@ -17,7 +17,7 @@ async function outcomesIf(lateMs: number) {
       };
     };
     const clock = { monotonicMs: () => time.nowMs, timer } as Clock;
-    const queue = new ListingQueue(clock);
+    const queue = new ListingQueue(clock, shedding);
     const list = async () => {
       [mostRunning, begun] = [Math.max(mostRunning, ++running), begun + 1];
       await time.sleep(500);
@@ -29,7 +29,7 @@ async function outcomesIf(lateMs: number) {
     await time.sleep(3_500);
     await send();
   });
-  return { ends, mostRunning, begun, refused: ends.filter(({ code }) => code === 'RATE_LIMITED') };
+  return { shedding, ends, mostRunning, begun, refused: ends.filter(({ code }) => code === 'RATE_LIMITED') };
 }
 
 it('refuses no listing that only waits for other regions', async () => {
@@ -37,9 +37,14 @@ it('refuses no listing that only waits for other regions', async () => {
   expect([begun, mostRunning >= 50]).toEqual([1_001, true]);
 });
 
+it('refuses no listing if shedding is switched off', async () => {
+  expect(await outcomesIf(100, { isOn: false, refused: 0 })).toMatchObject({ begun: 1_001, refused: [] });
+});
+
 it('runs few listings on an overloaded processor, refuses the rest, and recovers', async () => {
-  const { ends, mostRunning, begun, refused } = await outcomesIf(100);
+  const { shedding, ends, mostRunning, begun, refused } = await outcomesIf(100);
   expect(mostRunning).toBeLessThan(16);
+  expect(shedding.refused).toBe(refused.length);
   expect(begun + refused.length).toBe(1_001);
   expect(refused.filter(({ tookMs }) => tookMs === 0).length).toBeGreaterThan(400);
   expect(ends.at(-1)).toEqual({ code: 'no error', tookMs: expect.closeTo(500) });

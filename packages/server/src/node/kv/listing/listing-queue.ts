@@ -1,10 +1,10 @@
-import { MeridianError } from '@meridian/core/base/errors';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
-import { isOverloaded, LoadWindow } from '../../runtime/load-window.ts';
+import { isOverloaded, type LoadShedding, LoadWindow } from '../../runtime/load-window.ts';
 
 /** A listing takes one place in the window for every `ofPlace` keys of its limit. Keys beyond `max` do not count. */
 const KEYS = { ofPlace: 50, max: 1_000 };
+const TOO_MANY = 'Too many listings wait at this node. Nothing was done. Try again later.';
 
 interface Waiting {
   readonly deadline: Deadline;
@@ -17,9 +17,9 @@ export class ListingQueue {
   readonly #window: LoadWindow;
   readonly #waiting = new Set<Waiting>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, shedding: LoadShedding) {
     this.#clock = clock;
-    this.#window = new LoadWindow(clock);
+    this.#window = new LoadWindow(clock, shedding);
     this.#window.onRoom = () => this.#beginNext();
   }
 
@@ -38,11 +38,11 @@ export class ListingQueue {
 
   #wait(places: number, deadline: Deadline): Promise<void> {
     const [first] = this.#waiting;
-    if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw tooMany();
+    if (first && isOverloaded(this.#waiting.size, first.deadline.spentMs)) throw this.#window.refusal(TOO_MANY);
     return new Promise((resolve, reject) => {
       const cancelTimer = this.#clock.timer(deadline.leftMs / 2, () => {
         this.#waiting.delete(waiting);
-        reject(tooMany());
+        reject(this.#window.refusal(TOO_MANY));
       });
       const begin = (): void => {
         cancelTimer();
@@ -61,8 +61,4 @@ export class ListingQueue {
       waiting.begin();
     }
   }
-}
-
-function tooMany(): MeridianError {
-  return new MeridianError('RATE_LIMITED', 'Too many listings wait at this node. Nothing was done. Try again later.');
 }

@@ -59,6 +59,7 @@ type Dependencies = Readiness &
     | 'losses'
     | 'valueCompressor'
     | 'seal'
+    | 'shedding'
     | 'upgrade'
   >;
 
@@ -101,7 +102,7 @@ export class Listing implements ListingService {
   constructor(context: Dependencies, { namespaces, keyValues, view, tokens, operations }: Parts) {
     this.#context = context;
     this.#namespaces = namespaces;
-    this.#queue = new ListingQueue(context.clock);
+    this.#queue = new ListingQueue(context.clock, context.shedding);
     this.#local = new LocalPages(context, view);
     this.#pages = new ListingPages(context, this.#local);
     this.#items = new ListedItems(context, keyValues, tokens);

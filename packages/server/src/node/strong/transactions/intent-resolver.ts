@@ -22,7 +22,7 @@ import type { StatusNotices } from './status-notices.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'catalog' | 'clock' | 'lifecycle' | 'log' | 'metrics' | 'peers' | 'self'
+  'calls' | 'catalog' | 'clock' | 'lifecycle' | 'log' | 'metrics' | 'peers' | 'self' | 'shedding'
 >;
 
 /** The delay before the coordinator resolves its intents. In the meantime, another change of a key may resolve them at no extra cost. */
@@ -55,7 +55,7 @@ export class IntentResolver {
     this.#context = context;
     this.#parts = parts;
     this.#notices = notices;
-    this.window = new LoadWindow(context.clock);
+    this.window = new LoadWindow(context.clock, context.shedding);
   }
 
   /** Called when an attempt of this node has ended. */

@@ -20,6 +20,7 @@ import { type NamespaceCall, placesFor } from './parts.ts';
 /** How many transactions may wait for their keys at one node. */
 export const TRANSACTIONS_WAITING_MAX = 2_000;
 const TOGETHER_MAX = 128;
+const TOO_MANY = 'Too many transactions wait at this node. Nothing was written. Try again later.';
 
 export interface Queued {
   readonly transaction: Transaction;
@@ -77,10 +78,7 @@ export class TransactionQueue {
     const { transaction, call } = queued;
     const bytes = transaction.steps.reduce((sum, step) => sum + bytesOfStep(step), 0);
     if (this.#isFull || this.#bytes + bytes > CHANGE_BYTES_PENDING_MAX)
-      throw new MeridianError(
-        'RATE_LIMITED',
-        'Too many transactions wait at this node. Nothing was written. Try again later.',
-      );
+      throw this.#wasWindowFull ? this.#window.refusal(TOO_MANY) : new MeridianError('RATE_LIMITED', TOO_MANY);
     const keys = keysOf(transaction).map((key) => recordKey(call.namespace, key));
     const job: Job = {
       ...queued,
@@ -159,7 +157,7 @@ export class TransactionQueue {
       const isLate = this.#wasWindowFull && 3 * job.deadline.leftMs < job.hadMs;
       if (!isLate && !job.keys.some((key) => hasWaitedTooLong(job, lastOf.get(key) as Job))) return true;
       job.cancelTimer?.();
-      job.outcome.reject(tooLate(job.call));
+      job.outcome.reject(isLate ? this.#window.refusal(TOO_MANY) : tooLate(job.call));
       return false;
     });
   }

@@ -1,0 +1,49 @@
+import type { MeridianError } from '@meridian/core/base/errors';
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { Transaction } from '@meridian/core/consensus/transactions/transaction';
+import { expect, it } from 'vitest';
+import { ProcessClock, VirtualTime } from '../../../../../../test/simulation/ports/virtual-time.ts';
+import { Deadline } from '../../runtime/deadline.ts';
+import { LoadWindow } from '../../runtime/load-window.ts';
+import type { Ended } from './coordinator.ts';
+import { TransactionQueue } from './transaction-queue.ts';
+
+const [SENT, TIMEOUT_MS, ATTEMPT_MS] = [1_000, 5_000, 1_000];
+
+/** Sends a burst of transactions of different keys to a node whose timers all fire late. */
+async function burst(isOn: boolean) {
+  const time = new VirtualTime();
+  const clock = new ProcessClock(time, 0);
+  clock.timer = (ms, fire) => time.at(ms + 50, fire);
+  const shedding = { isOn, refused: 0 };
+  const leftAtBeginMs: number[] = [];
+  const queue = new TransactionQueue(clock, new LoadWindow(clock, shedding), async (_group, { deadline }) => {
+    leftAtBeginMs.push(deadline.leftMs);
+    await time.sleep(ATTEMPT_MS);
+    return { outcomes: [] } as unknown as Ended;
+  });
+  const refusals: MeridianError[] = [];
+  let ended = 0;
+  for (let at = 0; at < SENT; at++) {
+    const transaction = { steps: [{ key: `key-${at}`, action: 'get' }] } as unknown as Transaction;
+    const call = { namespace: 'bank' as NamespaceId, requestId: `${at}`, deadline: new Deadline(clock, TIMEOUT_MS) };
+    void queue
+      .add({ transaction, call, stays: 'always' })
+      .catch((error: MeridianError) => refusals.push(error))
+      .finally(() => ended++);
+  }
+  await time.run(() => ended === SENT);
+  return { shedding, leftAtBeginMs, refusals, tookMs: time.nowMs };
+}
+
+it('refuses the transactions that an overloaded node could not finish in time, and counts them', async () => {
+  const { shedding, leftAtBeginMs, refusals, tookMs } = await burst(true);
+  expect(Math.min(...leftAtBeginMs)).toBeGreaterThan(ATTEMPT_MS);
+  expect(tookMs).toBeLessThan(TIMEOUT_MS);
+  expect([leftAtBeginMs.length + refusals.length, shedding.refused]).toEqual([SENT, refusals.length]);
+  expect(refusals[0]).toMatchObject({ code: 'RATE_LIMITED', figures: { limit: 'nodeLoad' } });
+});
+
+it('refuses no transaction if shedding is switched off', async () => {
+  expect((await burst(false)).leftAtBeginMs).toHaveLength(SENT);
+});
