@@ -8,8 +8,11 @@ import { MERIDIAN, type Server, startNode } from '../servers.ts';
 import type { Part, PartContext } from './part.ts';
 
 const RECORD_BYTES = 1_000;
-/** Operations a second. A listing of workload E has 50 records on average. */
-const RATES = { a: 2_000, b: 4_000, c: 4_000, e: 200 } as const;
+/**
+ * Operations a second, which two slow cores sustain beside the compactions that follow the loading. At a rate that is too high, the
+ * percentiles measure only the length of the run. A listing of workload E has 50 records on average.
+ */
+const RATES = { a: 500, b: 1_000, c: 1_000, e: 50 } as const;
 const MEMORY_MIB_MAX = 700;
 
 /** YCSB's workloads at fixed rates, each on a new node whose store is larger than its caches. */
@@ -42,8 +45,9 @@ async function measure(
   const { ownMiB } = await peakMemory(node.pid, async () => {
     [output] = await Promise.all([text(bench.stdout!), once(bench, 'close')]);
   });
-  if (bench.exitCode !== 0) throw new Error(`meridian bench has ended with ${bench.exitCode}: ${output.slice(0, 500)}`);
-  const { latencyMs } = (JSON.parse(output) as Report).regions[0]!;
+  if (output === '') throw new Error(`meridian bench has ended with ${bench.exitCode}`);
+  const { latencyMs, perSecond, failed } = (JSON.parse(output) as Report).regions[0]!;
+  if (failed > 0) throw new Error(`${failed} operations have failed: ${output}`);
   const line = (
     what: string,
     unit: Figure['unit'],
@@ -55,6 +59,7 @@ async function measure(
   const middle = { what: 'the median', value: latencyMs.p50! };
   const loaded = { what: 'the loaded records', value: (options.ycsbKeys * RECORD_BYTES) / 2 ** 20 };
   return [
+    line('completed', 'requests/s', perSecond, { what: 'due', value: rate }, { atLeast: 0.99 }),
     line('99th percentile', 'ms', latencyMs.p99!, middle),
     line('99.9th percentile', 'ms', latencyMs.p999!, middle),
     line('peak memory', 'MiB', ownMiB, { what: 'wanted at most', value: MEMORY_MIB_MAX }, { atMost: 1 }),
