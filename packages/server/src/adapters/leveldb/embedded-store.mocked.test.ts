@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
@@ -135,6 +137,24 @@ describe('an embedded store', () => {
     expect(bytesUsed).toBeGreaterThan(2 * MEBIBYTE);
     expect(bytesUsed - bytesPreallocated).toBeGreaterThanOrEqual(100_000);
     expect(bytesUsed - bytesPreallocated).toBeLessThan(200_000);
+  });
+
+  it('flushes early when the index of dead rows lists only removed ones, but not for each such page', async () => {
+    const limits = { rowsMax: 100_000, segmentBytes: 4 * MEBIBYTE };
+    const keys = Array.from({ length: 2_100 }, (_, at) => `key-${at}` as RecordKey);
+    const writeAll = (store: Store, bytes: Uint8Array | null) =>
+      store.update(keys, () => ({ writes: keys.map((key) => ({ key, record: bytes })), result: null }));
+    const before = await open({ limits });
+    await writeAll(before, encodeRecord(record([sibling(dot('us-1.a', 1), 1, { expiresAtMs: 500 })])));
+    await before.close();
+    const store = await open({ limits });
+    await writeAll(store, null);
+    const drain = vi.spyOn(LoggedDatabase.prototype, 'drain');
+    const firstPage = () => store.deadRows(1_000, undefined, { rowsMax: 10, bytesMax: MEBIBYTE });
+    for (const page of await Promise.all([firstPage(), firstPage()])) expect(page.next).toBeDefined();
+    await expect.poll(firstPage).toEqual({ rows: [], next: undefined });
+    expect(drain).toHaveBeenCalledTimes(1);
+    await store.close();
   });
 
   it('says of a commit that could not be taken back that it is in doubt, also where the disk is full', async () => {
