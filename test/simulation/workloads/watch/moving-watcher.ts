@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { Position } from '@meridian/core/replication/watch/position';
 import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
@@ -11,7 +12,7 @@ import type { SimulatedNamespace } from '../../cluster/targets.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import { SimulatedServer } from '../../ports/simulated-database.ts';
 import type { AcknowledgedWrites } from './acknowledged-writes.ts';
-import { checkChosen, checkCursor, checkCut, differenceOf } from './watch-checks.ts';
+import { checkChosen, checkCursor, checkCut, differenceOf, isRemovedByWrongClock } from './watch-checks.ts';
 import { WatcherCopy, watchBroken } from './watcher-copy.ts';
 
 const OPTIONS = { requestId: 'watch', level: 'eventual', isDefaultLevel: false, timeoutMs: 2_000 } as const;
@@ -49,6 +50,7 @@ export class MovingWatcher {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #namespace: string;
+  readonly #placement: WatchedNamespace['placement'];
   /** Whether a region has two replicas of a key. The cursor does not say which of them is its source. */
   readonly #isDoubled: boolean;
   readonly #scope: Scope;
@@ -73,6 +75,7 @@ export class MovingWatcher {
     this.#cluster = cluster;
     this.#random = random;
     this.#namespace = name;
+    this.#placement = placement;
     this.#isDoubled = placement !== 'all' && Object.values(placement).some((replicas) => replicas > 1);
     this.#scope = scope;
     this.#onBroken = onBroken;
@@ -187,6 +190,7 @@ export class MovingWatcher {
       const read = await (async () =>
         connection.process.node.service.keyValues.get(this.#namespace, key, OPTIONS))().catch(() => undefined);
       if (!read) return `cannot read ${key}`;
+      if (!plain.has(key) && !ofClient.has(key) && this.#mayLack(recordKey(position.namespace, key))) continue;
       const rows = disks.flatMap((disk) => disk.durableRecord(recordKey(position.namespace, key)) ?? []);
       const ofPlain = differenceOf(this.#cluster, plain.get(key), read.values, rows);
       const inClient = differenceOf(this.#cluster, ofClient.get(key) ?? plain.get(key), read.values, rows);
@@ -195,6 +199,13 @@ export class MovingWatcher {
         return `lacks ${key} in the client`;
     }
     return undefined;
+  }
+
+  #mayLack(key: RecordKey): boolean {
+    if (!this.#cluster.hasHadWrongClock) return false;
+    const holders = this.#cluster.holders(this.#placement, partitionOf(xxh3Hashes.text, key, 'key'));
+    const rows = holders.map(({ disk }) => disk.durableRecord(key));
+    return isRemovedByWrongClock(this.#cluster, rows);
   }
 
   /** The error gets the watcher's last events. */

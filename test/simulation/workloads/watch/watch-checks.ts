@@ -94,6 +94,18 @@ export function checkChosen(cluster: SimulatedCluster, { namespace }: Position, 
     throw watchBroken(`version ${version} of ${key} was shown before it was known to be chosen`);
 }
 
+/**
+ * Whether a key was written, has expired and was removed by some of its replicas, all while most clocks were ahead. The others show it
+ * again once the clocks are right. A watcher that has its state from the former never hears of it. `rows` has an entry for each replica.
+ */
+export function isRemovedByWrongClock({ time }: SimulatedCluster, rows: readonly (Uint8Array | undefined)[]): boolean {
+  const isOfFuture = (row: Uint8Array) =>
+    Number.isFinite(unseenFrom(row)) &&
+    decodedRow(row)?.siblings.some(({ timeMs }) => timeMs > EPOCH_MS + time.nowMs + CLOCK_AHEAD_MS);
+  const kept = rows.filter((row) => row !== undefined);
+  return kept.length > 0 && kept.length < rows.length && kept.every(isOfFuture);
+}
+
 /** Says how the last event of a key differs from what a read shows, when all is quiet. `rows` are those of its replicas. */
 export function differenceOf(
   cluster: SimulatedCluster,
