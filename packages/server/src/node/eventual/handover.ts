@@ -11,6 +11,7 @@ import { decodeStored, isReadable } from '@meridian/core/replication/stored-reco
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
+import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/next-record.ts';
@@ -25,8 +26,8 @@ interface Announced {
   isOvertaken: boolean;
 }
 
-/** A neighbour that has stepped aside, and is not leaving, has a stalled disk or no database. Nobody waits for that. */
-const NOT_SERVING_MS = 50;
+/** The time for a neighbour that is unlikely to be deciding, and may never answer: it has a stalled disk, no database or bad links. */
+const NOT_AWAITED_MS = 50;
 /** The shortest pause before a create or an edit is announced again. */
 const AGAIN_MS = 5;
 
@@ -123,11 +124,10 @@ export class Handover {
 
   /** Returns whether every neighbour that may be deciding has answered. If one is gone, the next attempt no longer asks it. */
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
-    const { calls } = this.#context;
+    const { calls, clock } = this.#context;
     let isHeard = true;
-    const ask = ({ node, isServing, isLeaving }: Peer): Promise<RowEntries> => {
-      const isAwaited = isServing || isLeaving;
-      const timeoutMs = Math.ceil(Math.min(isAwaited ? FETCH_MS : NOT_SERVING_MS, request.deadline.leftMs / 4));
+    const ask = ({ node }: Peer, isAwaited: boolean): Promise<RowEntries> => {
+      const timeoutMs = Math.ceil(Math.min(isAwaited ? FETCH_MS : NOT_AWAITED_MS, request.deadline.leftMs / 4));
       return calls
         .call(node, request.requestId, timeoutMs, [FETCH, keys], fetchResult, [[EXTRA.isDeciding, true]])
         .catch((error: unknown) => {
@@ -136,8 +136,15 @@ export class Handover {
         });
     };
     await untilNeighboursAreMet(this.#context, keys, request);
-    const rivals = withoutLate(this.#context, this.#neighboursOf(keys), keys);
-    await mergeFetched(this.#context, await Promise.all(rivals.map(ask)), request);
+    const neighbours = this.#neighboursOf(keys);
+    const rivals = withoutLate(this.#context, neighbours, keys);
+    const answers = neighbours.flatMap((peer) => {
+      const { isServing, isLeaving, upAtMs } = peer;
+      if (rivals.includes(peer)) return ask(peer, isServing || isLeaving);
+      // It may have decided alone while it was cut off. But a bad link is connected anew all the time, so that is no reason to wait long.
+      return clock.monotonicMs() - upAtMs <= SUSPECT_MS ? ask(peer, false) : [];
+    });
+    await mergeFetched(this.#context, await Promise.all(answers), request);
     return isHeard;
   }
 
