@@ -11,6 +11,8 @@ import {
   withExtras,
 } from '@meridian/core/protocol/extra-fields';
 import { DECIDED, type Decided } from '@meridian/core/protocol/messages';
+import { VERY_SLOW, WELL } from '../../cluster/grade.ts';
+import { linkGradeOf } from '../../cluster/standing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { IntentParts } from './parts.ts';
 
@@ -20,6 +22,8 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'links' | 'clock' | 'peers' | 
 const TELL_MS = 2;
 const IDS_MAX = 2_048;
 const NAMESPACES_MAX = 1_000;
+/** What a bad link adds to the distance of both its ends. It is more than any real distance. */
+const BAD_LINK_MS = 10_000;
 
 /** The ids of attempts by their outcome, hot keys, and this node's distance in each of their namespaces. */
 interface Notice {
@@ -75,10 +79,20 @@ export class StatusNotices {
     const [notice, namespace] = [this.#pending.open(), namespaceIdOf(key)];
     if (notice.distances.has(namespace) || notice.distances.size === DISTANCES_TOLD_MAX) return notice;
     const replicas = this.#parts.intentProposer.replicasOf(key);
-    const distanceMs = Math.round(replicas.roundMs + replicas.farthestMs());
+    const distanceMs = Math.round(replicas.roundMs + replicas.farthestMs()) + (this.#hasBadLink() ? BAD_LINK_MS : 0);
     notice.distances.set(namespace, distanceMs);
     this.#setDistance(namespace, this.#context.self.node, distanceMs);
     return notice;
+  }
+
+  /**
+   * Whether some peer passes over this node because of the link between them. All others must do so too, or two meeting nodes would
+   * compete. A peer that blames its own links passes over nobody.
+   */
+  #hasBadLink(): boolean {
+    for (const peer of this.#context.peers.all())
+      if (peer.told.links === WELL && linkGradeOf(peer) === VERY_SLOW) return true;
+    return false;
   }
 
   tellHot(key: RecordKey, isChanging: boolean): void {
