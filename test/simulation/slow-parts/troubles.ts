@@ -150,9 +150,8 @@ function flappingLinks(random: SeededRandom): Trouble {
 }
 
 /** A connection stands still at its first large message, until the transport replaces it. */
-function droppedLargeMessages(random: SeededRandom): Trouble {
-  const bytes = between(random, 600, 9_000);
-  const begin: Begin = (cluster, part) =>
+export function dropMessagesOver(bytes: number): (cluster: TestCluster, part: Part) => () => void {
+  return (cluster, part) =>
     holding(cluster, part, (link, message) => {
       if (messageBytes(message) <= bytes) return undefined;
       const { network } = cluster.simulated;
@@ -161,11 +160,15 @@ function droppedLargeMessages(random: SeededRandom): Trouble {
         if (network.link(...link) === connection) network.breakConnection(...link);
       });
     });
+}
+
+function droppedLargeMessages(random: SeededRandom): Trouble {
+  const bytes = between(random, 600, 9_000);
   return {
     about: `links that drop messages over ${bytes} bytes`,
     isOfLinks: true,
     isSevere: true,
-    begin,
+    begin: dropMessagesOver(bytes),
     needs: ['large put'],
   };
 }
