@@ -7,7 +7,7 @@ const DELAYS_MS: Record<string, number> = { s: 100, S: 300 };
 function gradesOf(ticks: string): string {
   const grading = new Grading(100);
   const grades = ticks.split('').map((tick) => {
-    grading.onTick(DELAYS_MS[tick] ?? 0, tick === 'x');
+    grading.onTick(DELAYS_MS[tick] ?? 0, tick === 'x' ? 1 : 0);
     return grading.grade;
   });
   return grades.join('');

@@ -30,7 +30,7 @@ export function gradeIn(sent: number): Grade {
   return Math.min(sent, VERY_SLOW) as Grade;
 }
 
-/** Grades one part by what it has delivered in the last seconds. It counts ticks, so one pause of this process is one strike at most. */
+/** Grades one part by what it has delivered in the last seconds. It counts ticks, so a pause of this process does not pile up strikes. */
 export class Grading {
   readonly #slowMs: number;
   readonly #slow = new Doubt();
@@ -52,11 +52,11 @@ export class Grading {
   }
 
   /** `delayMs` is how much longer than it should the part has taken since the last tick. */
-  onTick(delayMs: number, isOutage = false): void {
+  onTick(delayMs: number, outages = 0): void {
     this.#tick += 1;
-    const strikes = isOutage ? OUTAGE_STRIKES : 1;
-    if (isOutage || delayMs >= this.#slowMs) this.#slow.strike(this.#tick, strikes);
-    if (isOutage || delayMs >= VERY_SLOW_MS) this.#verySlow.strike(this.#tick, strikes);
+    const strikes = Math.min(outages * OUTAGE_STRIKES, STRIKES) || 1;
+    if (outages > 0 || delayMs >= this.#slowMs) this.#slow.strike(this.#tick, strikes);
+    if (outages > 0 || delayMs >= VERY_SLOW_MS) this.#verySlow.strike(this.#tick, strikes);
   }
 }
 
@@ -75,7 +75,7 @@ class Doubt {
     this.lastedTicks = tick - this.#sinceTick;
     // A part that comes and goes must stay well for clearly longer than it has between its strikes. One stray strike shows no such pattern.
     const gaps = strikes.map((at, place) => at - (strikes[place - 1] ?? at)).sort((one, other) => other - one);
-    const gap = gaps[count === OUTAGE_STRIKES ? 0 : 1] ?? 0;
+    const gap = gaps[count >= OUTAGE_STRIKES ? 0 : 1] ?? 0;
     this.untilTick = Math.max(this.untilTick, tick + Math.max(STABLE_TICKS, 3 * gap));
   }
 }

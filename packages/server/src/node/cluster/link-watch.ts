@@ -50,7 +50,7 @@ export class LinkWatch {
 
   onTick(isWorking: boolean, isBulkStuck: boolean): void {
     const isOutage = this.#wasWorking && (!isWorking || this.#isNewConnection);
-    this.grading.onTick(isBulkStuck ? Number.POSITIVE_INFINITY : this.#lateMs, isOutage);
+    this.grading.onTick(isBulkStuck ? Number.POSITIVE_INFINITY : this.#lateMs, isOutage ? 1 : 0);
     [this.#wasWorking, this.#isNewConnection, this.#lateMs] = [isWorking, false, 0];
   }
 }

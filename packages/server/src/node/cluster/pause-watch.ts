@@ -4,6 +4,8 @@ import type { Grading } from './grade.ts';
 
 /** Each sample is taken this much later in its tick than the one before. */
 const STEP_MS = 191;
+/** Each such time by which a tick is late counts as an outage. So after a long pause, a node does not take its work back at once. */
+const OUTAGE_MS = 1_000;
 
 /**
  * Grades this node's processor by how late a timer fires. The ticks and pings themselves can miss a limit on processor time, because they
@@ -14,6 +16,7 @@ export class PauseWatch {
   readonly #grading: Grading;
   #offsetMs = 0;
   #lateMs = 0;
+  #tickDueMs = Number.POSITIVE_INFINITY;
   #cancelTimer: CancelTimer | undefined;
 
   constructor(clock: Clock, grading: Grading) {
@@ -22,10 +25,12 @@ export class PauseWatch {
   }
 
   onTick(): void {
-    this.#grading.onTick(this.#lateMs);
+    const nowMs = this.#clock.monotonicMs();
+    this.#grading.onTick(this.#lateMs, Math.floor(Math.max(0, nowMs - this.#tickDueMs) / OUTAGE_MS));
+    this.#tickDueMs = nowMs + PING_MS;
     this.#lateMs = 0;
     this.#offsetMs = (this.#offsetMs + STEP_MS) % PING_MS;
-    const dueMs = this.#clock.monotonicMs() + this.#offsetMs;
+    const dueMs = nowMs + this.#offsetMs;
     this.#cancelTimer = this.#clock.timer(this.#offsetMs, () => {
       this.#lateMs = this.#clock.monotonicMs() - dueMs;
     });

@@ -21,7 +21,7 @@ export function connectTransactions(
   const hotKeys = new HotKeys(context, statusNotices);
   statusNotices.onHot = (key, isChanging) => hotKeys.onTold(key, isChanging);
   const turns = new Turns(context.clock);
-  const intentResolver = new IntentResolver(context, parts, statusNotices);
+  const intentResolver = new IntentResolver(context, parts, statusNotices, hotKeys);
   const traceSweep = new TraceSweep(context, parts, intentResolver, () => parts.unfinished.scanAgain());
   parts.unfinished.onScanned = (rows) => traceSweep.onRows(rows);
   const snapshots = new Snapshots(parts);

@@ -1,4 +1,4 @@
-import type { NamespaceId } from '@meridian/core/base/ids';
+import { type NamespaceId, recordKey } from '@meridian/core/base/ids';
 import { BrokenInvariant } from '@meridian/core/base/invariant';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { Proposal, RegisterValue, TransactionAttempt } from '@meridian/core/consensus/paxos/register';
@@ -10,12 +10,14 @@ import {
   STATUSES,
 } from '@meridian/core/consensus/transactions/traces';
 import { RESOLVE, type ResolveCall, resolveResult } from '@meridian/core/protocol/calls';
+import { WELL } from '../../cluster/grade.ts';
 import { forwardWrite } from '../../routing/forward.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { noReplicaHere } from '../../runtime/errors.ts';
 import { LoadWindow } from '../../runtime/load-window.ts';
 import { sleep } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
+import type { HotKeys } from '../busy-keys/hot-keys.ts';
 import type { OperationCall } from '../registers/proposing/operation-run.ts';
 import { callFor, type IntentParts, type NamespaceCall, placesFor } from './parts.ts';
 import type { StatusNotices } from './status-notices.ts';
@@ -47,14 +49,16 @@ export class IntentResolver {
   readonly #context: Dependencies;
   readonly #parts: IntentParts;
   readonly #notices: StatusNotices;
+  readonly #hotKeys: HotKeys;
   readonly #running = new Set<string>();
   /** The most recently started pause, by its length in milliseconds. Later callers may join it. */
   readonly #pauses = new Map<number, { readonly sinceMs: number; readonly end: Promise<void> }>();
 
-  constructor(context: Dependencies, parts: IntentParts, notices: StatusNotices) {
+  constructor(context: Dependencies, parts: IntentParts, notices: StatusNotices, hotKeys: HotKeys) {
     this.#context = context;
     this.#parts = parts;
     this.#notices = notices;
+    this.#hotKeys = hotKeys;
     this.window = new LoadWindow(context.clock, context.shedding);
   }
 
@@ -72,6 +76,7 @@ export class IntentResolver {
     this.#running.add(id);
     try {
       await this.#pause(pauseMs);
+      if (this.#leavesToOthers(namespace, attempt)) return;
       const first = callFor(this.#call(namespace), attempt.keys[0] as string);
       const status = await this.#parts.decisions.decide(attempt, first);
       if (!(await this.#resolveAll(namespace, attempt, status)) || status !== 'committed') return;
@@ -84,6 +89,14 @@ export class IntentResolver {
     } finally {
       this.#running.delete(id);
     }
+  }
+
+  /** A node that answers late has an old view of a hot key, and its proposals would only interrupt the meeting node's. */
+  #leavesToOthers(namespace: NamespaceId, { keys }: TransactionAttempt): boolean {
+    if (this.#context.peers.own.links === WELL) return false;
+    return keys
+      .map((key) => recordKey(namespace, key))
+      .some((key) => this.#hotKeys.isHot(key) && this.#hotKeys.meetingPeer(namespace, key)?.told.links === WELL);
   }
 
   async #pause(ms: number): Promise<void> {
@@ -103,6 +116,7 @@ export class IntentResolver {
 
   /** Resolves all keys of the attempt. Returns whether each now has a chosen value without the traces that `status` allows to be removed. */
   async #resolveAll(namespace: NamespaceId, attempt: TransactionAttempt, status: AttemptStatus): Promise<boolean> {
+    if (this.#leavesToOthers(namespace, attempt)) return false;
     const { catalog, calls } = this.#context;
     const call = this.#call(namespace);
     const resolver = attempt.keys.map(async (plainKey, at) => {

@@ -35,7 +35,7 @@ import { type Answered, type Queued, TransactionQueue } from './transaction-queu
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
 
-const RECONNECT_MS = 100;
+const AGAIN_MS = 100;
 
 /**
  * Chooses the node that runs a transaction. If one of the keys is hot, that is the meeting node. Otherwise it is this node, unless this
@@ -162,10 +162,7 @@ export class TransactionRouting {
   async #atMeeting(transaction: Transaction, call: NamespaceCall): Promise<Routed | undefined> {
     const peer = this.#hotKeys.meetingPeer(call.namespace);
     // Only this node has lost the meeting node. Running the transaction anywhere else would disturb those of all others.
-    if (peer && !peer.isUp && call.deadline.leftMs > RECONNECT_MS) {
-      await sleep(this.#context.clock, RECONNECT_MS);
-      return this.#atMeeting(transaction, call);
-    }
+    if (peer && !peer.isUp && call.deadline.leftMs > AGAIN_MS) return this.#atMeetingSoon(transaction, call);
     const keys = this.#hotOf(transaction, call).map((key) => recordKey(call.namespace, key));
     try {
       if (!peer) return undefined;
@@ -176,14 +173,24 @@ export class TransactionRouting {
       }
       return await this.#at(peer, transaction, call);
     } catch (error) {
-      if (error instanceof MeridianError && NOTHING_DONE.has(error.code))
-        return this.#hotKeys.meetingPeer(call.namespace) === peer ? undefined : this.#atMeeting(transaction, call);
+      if (error instanceof MeridianError && NOTHING_DONE.has(error.code)) {
+        if (this.#hotKeys.meetingPeer(call.namespace) !== peer) return this.#atMeeting(transaction, call);
+        // A pause of this node has ended the write's permit. If the transaction ran here, the next pause would leave its intents in the way.
+        const isOwnFault =
+          error.code === 'REPLICA_UNAVAILABLE' && this.#context.peers.own.links !== WELL && peer?.told.links === WELL;
+        return isOwnFault && call.deadline.leftMs > AGAIN_MS ? this.#atMeetingSoon(transaction, call) : undefined;
+      }
       if (!(error instanceof CallFailed)) throw error;
       if (!error.wasSent || isReadOnly(transaction)) return undefined;
       throw outcomeUnknown(`The transaction was forwarded to ${peer?.region}, which did not answer in time.`, {});
     } finally {
       for (const key of keys) if (this.#forwarded.get(key) === transaction) this.#forwarded.delete(key);
     }
+  }
+
+  async #atMeetingSoon(transaction: Transaction, call: NamespaceCall): Promise<Routed | undefined> {
+    await sleep(this.#context.clock, AGAIN_MS);
+    return this.#atMeeting(transaction, call);
   }
 
   async #atReplica(transaction: Transaction, call: NamespaceCall, key: RecordKey): Promise<Routed> {
