@@ -9,7 +9,7 @@ import { hiddenValues } from '@meridian/core/record/view/whole-values';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
-import { seenValue, showingOf } from '../kv/seen-values.ts';
+import { seenValue, showingOf, type ValueReader } from '../kv/seen-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { begin } from '../runtime/deadline.ts';
@@ -18,7 +18,7 @@ import type { LedgerAnswer, LedgerService } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'upgrade'>;
+type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface FoundLedger {
   readonly entries: readonly LedgerEntry[];

@@ -23,14 +23,12 @@ import type { KeyValueService } from '../service/key-values.ts';
 import type { NamespaceChange } from '../service/namespaces.ts';
 import { resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { Clocks, NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 import { type Membership, refuseOutside } from '../store/readiness.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'seal' | 'upgrade'
-> &
+type Dependencies = Clocks &
+  Pick<NodeContext, 'catalog' | 'valueCompressor' | 'placement' | 'seal' | 'upgrade'> &
   Membership;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */

@@ -30,31 +30,16 @@ import type {
 } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
-import { problemsOf } from '../store/problems.ts';
-import { isDamaged, type Readiness, stepsAside, whyOutside } from '../store/readiness.ts';
+import { type ProblemSources, problemsOf } from '../store/problems.ts';
+import { isDamaged, stepsAside, whyOutside } from '../store/readiness.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import type { WriteProbe } from '../store/write-probe.ts';
 import { ringOf } from './ring.ts';
 
-type Dependencies = Readiness &
+type Dependencies = ProblemSources &
   Pick<
     NodeContext,
-    | 'absence'
-    | 'adapterProblems'
-    | 'calls'
-    | 'catalog'
-    | 'clock'
-    | 'clusterClock'
-    | 'hashes'
-    | 'lifecycle'
-    | 'localStore'
-    | 'losses'
-    | 'metrics'
-    | 'valueCompressor'
-    | 'links'
-    | 'quotas'
-    | 'storeChunks'
-    | 'upgrade'
+    'calls' | 'catalog' | 'clock' | 'hashes' | 'lifecycle' | 'quotas' | 'storeChunks' | 'upgrade' | 'valueCompressor'
   >;
 
 /** How long a `/ring` request waits to look up a namespace that this node does not know yet. */

@@ -16,30 +16,15 @@ import { isDoneWithin } from '../runtime/timing.ts';
 import type { BackupService, BackupStart, BackupStatus, StoreBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { BackupHealth } from '../service/status.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
 import { isCovered } from './copy-notes.ts';
 import { type CopyProgress, copyStore, isUpToDate, type SegmentLimits } from './copy-store.ts';
 import { Cuts, type Readiness } from './cuts.ts';
 import { BackupMaintenance } from './maintenance.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'hashes'
-  | 'lifecycle'
-  | 'localStore'
-  | 'log'
-  | 'lostKeys'
-  | 'metrics'
-  | 'peers'
-  | 'self'
-  | 'store'
-  | 'upgrade'
->;
+type Dependencies = ClusterView &
+  Clocks &
+  Pick<NodeContext, 'calls' | 'bootstrap' | 'hashes' | 'lifecycle' | 'localStore' | 'log' | 'lostKeys' | 'metrics'>;
 
 /**
  * Of the nodes that share a store, `LinkOwner` picks one for each task name. Backups use the name of tombstone removal, so that the same

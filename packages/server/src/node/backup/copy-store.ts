@@ -11,7 +11,7 @@ import {
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import { sleep } from '../runtime/timing.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { Clocks, NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
 import { type CopySettings, damageName, isCovered, noteSettings, settingsOf } from './copy-notes.ts';
 import { isChain, listBackup } from './listing.ts';
@@ -19,10 +19,7 @@ import type { PackPeriods } from './pack-segments.ts';
 import { type PageToCopy, pagesToCopy } from './pages-to-copy.ts';
 import { isTransacted, SegmentWriter } from './segment.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'metrics' | 'store'
->;
+type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'metrics' | 'store'>;
 
 /** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
 export interface SegmentLimits {

@@ -4,21 +4,10 @@ import type { CancelTimer } from '../../ports/clock.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
 import { liveReplicas, patienceFor } from '../routing/peer-reads.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'bootstrap'
-  | 'layoutFingerprint'
-  | 'links'
-  | 'peers'
-  | 'self'
-  | 'sharedCalls'
-  | 'store'
->;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'layoutFingerprint' | 'links' | 'sharedCalls'>;
 
 /** What a write needs of the streams that carry this store's changes. */
 export interface OwnStreams {

@@ -3,7 +3,7 @@ import { preferenceList, type Replica, shareRegion } from '@meridian/core/cluste
 import { AWAY, VERY_SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { compareRegions } from '../routing/by-grade.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 
 /**
  * In each region, one replica of a key is its **decider**: the first on the ring that is well. Whatever reads the key and then writes it goes
@@ -11,10 +11,7 @@ import type { NodeContext } from '../store/context.ts';
  * can both decide while one of them comes or goes (`handover.ts`).
  */
 
-export type DeciderContext = Pick<
-  NodeContext,
-  'bootstrap' | 'catalog' | 'hashes' | 'localStore' | 'peers' | 'placement' | 'self' | 'store'
->;
+export type DeciderContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'hashes' | 'localStore' | 'placement'>;
 
 /** Whom to ask, each one if those before it have done nothing. */
 export interface Route {

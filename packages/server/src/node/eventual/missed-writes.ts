@@ -4,13 +4,10 @@ import type { RunningRequest } from '../runtime/deadline.ts';
 import { storeTooSlow } from '../runtime/errors.ts';
 import { FIRST_GREETING_MS } from '../runtime/limits.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { fetchFrom, mergeFetched } from './neighbours.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'absence' | 'calls' | 'catalog' | 'clock' | 'lifecycle' | 'localStore' | 'peers' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'absence' | 'calls' | 'clock' | 'lifecycle' | 'localStore'>;
 type Request = Pick<RunningRequest, 'requestId' | 'deadline'>;
 
 /** Whether this region's clients may have written a key of an eventual namespace while this node was away, and this store lacks that. */

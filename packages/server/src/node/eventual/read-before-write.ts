@@ -8,26 +8,13 @@ import { readFilled } from '../routing/replica-reads.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { KeyAccess } from '../store/next-record.ts';
-import { type Readiness, storeWithin } from '../store/readiness.ts';
+import { storeWithin } from '../store/readiness.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import { fetchMissed, mayHaveMissed } from './missed-writes.ts';
-import { readQuorum } from './quorum-reads.ts';
+import { type QuorumContext, readQuorum } from './quorum-reads.ts';
 import type { RecordReads } from './record-reads.ts';
 
-type Dependencies = Readiness &
-  Pick<
-    NodeContext,
-    | 'absence'
-    | 'calls'
-    | 'catalog'
-    | 'clock'
-    | 'coverage'
-    | 'lifecycle'
-    | 'localStore'
-    | 'log'
-    | 'metrics'
-    | 'sharedCalls'
-  >;
+type Dependencies = QuorumContext & Pick<NodeContext, 'absence' | 'coverage' | 'lifecycle'>;
 
 export interface ReadBefore extends Pick<ReadOutcome, 'rounds' | 'hops'> {
   /**

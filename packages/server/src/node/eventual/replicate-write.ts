@@ -20,15 +20,12 @@ import type { RunningRequest } from '../runtime/deadline.ts';
 import { outcomeUnknown, quorumUnavailable, regionsOf, requiredBeyond, whyMissing } from '../runtime/errors.ts';
 import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import type { LocalWriteResult } from '../store/next-record.ts';
 import { isReachable, storeWithin } from '../store/readiness.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'bootstrap' | 'localStore' | 'peers' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore'>;
 
 /** How long a write waits for the calls within its region before other regions may stand in. */
 const REGION_PATIENCE_MS = 250;

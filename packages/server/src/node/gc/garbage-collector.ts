@@ -10,7 +10,7 @@ import type { LinkOwner } from '../replication/link-owner.ts';
 import { WRITES_PENDING_MAX } from '../runtime/limits.ts';
 import { inBackground, restAfter } from '../runtime/timing.ts';
 import type { RemovalMetrics } from '../service/status.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
 import { removedOf } from '../store/removed-notes.ts';
 import type { ClaimReports } from './claim-reports.ts';
 import { type RemovableRow, sortDeadRows, type WaitingRow } from './dead-rows.ts';
@@ -23,21 +23,9 @@ import { WaitingPages } from './waiting-pages.ts';
 import { WaitingRows } from './waiting-rows.ts';
 import type { WriterBrake } from './writer-brake.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'coverage'
-  | 'bootstrap'
-  | 'localStore'
-  | 'log'
-  | 'peers'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
->;
+type Dependencies = ClusterView &
+  Clocks &
+  Pick<NodeContext, 'calls' | 'coverage' | 'bootstrap' | 'localStore' | 'log' | 'storeChunks'>;
 
 /**
  * The longest pause between two passes of garbage collection. After a slow pass that removed little, the pause is made longer, up to this

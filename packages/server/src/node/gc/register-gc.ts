@@ -24,7 +24,7 @@ import type { StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts
 import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { inParallel } from '../runtime/timing.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { countedRemoval, floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
 import { removedOf } from '../store/removed-notes.ts';
 import type { ChosenFlags } from '../strong/registers/chosen/chosen-flags.ts';
@@ -34,10 +34,7 @@ import type { RemovedKeys } from './removed-keys.ts';
 import type { TombstoneQuestions } from './tombstone-questions.ts';
 import type { WriterBrake } from './writer-brake.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'links' | 'localStore' | 'peers' | 'self' | 'store' | 'storeChunks'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'clusterClock' | 'links' | 'localStore' | 'storeChunks'>;
 
 const READ_TIMEOUT_MS = 5_000;
 /** How many expired values are being replaced at any moment. Each takes round trips to other regions, so fewer would fall behind the writes. */

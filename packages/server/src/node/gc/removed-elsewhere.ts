@@ -17,26 +17,14 @@ import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries'
 import { EMPTY_VECTOR, join, meet } from '@meridian/core/record/causality/version-vector';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { pagesOf } from '../store/pages.ts';
 import { lacksFormerData } from '../store/readiness.ts';
 import { floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
 import { type Removed, untracedRemoval } from '../store/removed-notes.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'bootstrap'
-  | 'calls'
-  | 'catalog'
-  | 'clusterClock'
-  | 'localStore'
-  | 'losses'
-  | 'lostKeys'
-  | 'peers'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
->;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'bootstrap' | 'calls' | 'clusterClock' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'>;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const TIMEOUT_MS = 10_000;

@@ -16,12 +16,9 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RelaxedReads } from '../strong/registers/relaxed-reads.ts';
 import type { PreparedOperation } from './commit.ts';
-import { showingOf } from './seen-values.ts';
+import { showingOf, type ValueReader } from './seen-values.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'clock' | 'clusterClock' | 'valueCompressor' | 'placement' | 'quotas' | 'upgrade'
->;
+type Dependencies = ValueReader & Pick<NodeContext, 'clock' | 'quotas'>;
 
 /** A value that a client wants to write. */
 export interface PlannedWrite {

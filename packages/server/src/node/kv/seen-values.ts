@@ -17,11 +17,12 @@ import type { Tokens } from './tokens.ts';
 
 const EMPTY_BODY = new Uint8Array(0);
 
-type Reader = Pick<NodeContext, 'clusterClock' | 'placement' | 'valueCompressor' | 'upgrade'>;
+/** What it takes to show stored values to a client. */
+export type ValueReader = Pick<NodeContext, 'clusterClock' | 'placement' | 'valueCompressor' | 'upgrade'>;
 
 /** How a node shows the records of a namespace right now. */
 export function showingOf(
-  { clusterClock, valueCompressor }: Reader,
+  { clusterClock, valueCompressor }: ValueReader,
   { conflict }: Namespace,
   record: VersionedRecord,
 ): Showing {
@@ -36,7 +37,7 @@ export function showingOf(
 
 /** The live values of a record as clients see them, winner first. In a conflict, each has a context of its own. */
 export function seenValues(
-  reader: Reader,
+  reader: ValueReader,
   tokens: Tokens,
   key: RecordKey,
   record: VersionedRecord,
@@ -66,7 +67,7 @@ export function seenValues(
  * before they are parsed.
  */
 export function seenWithFields(
-  reader: Reader,
+  reader: ValueReader,
   record: VersionedRecord,
   showing: Showing,
   onDecompress: ((bytes: number) => void) | undefined,
@@ -92,7 +93,11 @@ function isCollection(sibling: Sibling): boolean {
 }
 
 /** The type, the time and the lifetime of a record's winning value. Nothing is written out for that. */
-export function winnerWithoutBody(reader: Reader, record: VersionedRecord, showing: Showing): readonly SeenValue[] {
+export function winnerWithoutBody(
+  reader: ValueReader,
+  record: VersionedRecord,
+  showing: Showing,
+): readonly SeenValue[] {
   const [winner] = isPlainRecord(record) ? liveSiblings(record, showing) : new ShownKey(record, showing).values;
   if (!winner) return [];
   const type = collectionOf(typeOfValue(winner));

@@ -42,13 +42,10 @@ import type { RegisterRequests } from '../strong/registers/register-requests.ts'
 import type { RelaxedAnswer, RelaxedReads } from '../strong/registers/relaxed-reads.ts';
 import type { OverflowingChanges } from '../strong/transactions/overflowing-changes.ts';
 import { headOf } from './answer-heads.ts';
-import { seenValue, seenValues, seenWithFields } from './seen-values.ts';
+import { seenValue, seenValues, seenWithFields, type ValueReader } from './seen-values.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'clusterClock' | 'hashes' | 'valueCompressor' | 'placement' | 'seal' | 'self' | 'upgrade'
->;
+type Dependencies = ValueReader & Pick<NodeContext, 'hashes' | 'seal' | 'self'>;
 
 /** What the client originally asked for. A strong write carries this along with the prepared change, to recognize a retried request. */
 export interface AsAsked {

@@ -23,27 +23,15 @@ import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ComparisonService, SyncAnswer } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { fingerprintOf } from '../store/fingerprint.ts';
 import { above } from '../store/pages.ts';
 import { sendRows } from '../store/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { countAgain, differingForLonger, differingIn } from './digest-comparison.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'hashes'
-  | 'localStore'
-  | 'metrics'
-  | 'peers'
-  | 'placement'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
->;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'localStore' | 'metrics' | 'placement' | 'storeChunks'>;
 
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };

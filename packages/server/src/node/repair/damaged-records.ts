@@ -4,13 +4,10 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { type MergeRules, mergeRows, type RowToMerge } from '../store/merge-rows.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'clusterClock' | 'log' | 'metrics' | 'peers' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'log' | 'metrics'>;
 
 /** The most damaged keys that are remembered for repair. Any further ones are found again when the background scan next reads them. */
 const KEYS_MAX = 10_000;

@@ -13,13 +13,10 @@ import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'hashes' | 'peers' | 'placement' | 'self' | 'store' | 'storeChunks'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'placement' | 'storeChunks'>;
 
 /**
  * How many chunks (ranges of adjacent keys) each digest covers in the first step of an anti-entropy comparison. Stores with equal data then

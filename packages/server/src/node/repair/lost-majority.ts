@@ -7,13 +7,10 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import type { Peer } from '../cluster/peer.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { lacksFormerData } from '../store/readiness.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'losses' | 'lostKeys' | 'peers' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'losses' | 'lostKeys'>;
 
 /** Enough for two pings and their answers over a slow link. */
 const FRESH_PINGS_MS_MAX = 10_000;

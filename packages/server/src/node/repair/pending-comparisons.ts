@@ -3,17 +3,14 @@ import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { inBackground } from '../runtime/timing.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { namespacesLostWith } from '../store/only-replicas.ts';
 import { changeNote, noteOf, PENDING_NOTE, pendingIn, scheduleComparisons } from '../store/owed-comparisons.ts';
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'log' | 'metrics' | 'peers' | 'placement' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'log' | 'metrics' | 'placement'>;
 
 /** The delay before the first anti-entropy comparison after a peer's disk was replaced, and before a failed comparison is retried. */
 const COMPARE_AFTER_MS = 5_000;

@@ -32,21 +32,7 @@ import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
 import { type MergedChanges, mergeChanges } from './merge-changes.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'links'
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'bootstrap'
-  | 'localStore'
-  | 'log'
-  | 'metrics'
-  | 'valueCompressor'
-  | 'peers'
-  | 'placement'
-  | 'store'
-> &
+type Dependencies = Pick<NodeContext, 'log' | 'metrics' | 'valueCompressor' | 'placement' | 'store'> &
   ExpandDependencies;
 
 /** Another store from which this node replicates, and the state of the stream from one of its nodes. */

@@ -7,14 +7,12 @@ import { deltaOf } from '@meridian/core/replication/delta';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
 import { SMALL_BYTES } from '../runtime/limits.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
 import { StreamBases, type StreamName } from './stream-bases.ts';
 
-export type ShortenDependencies = Pick<
-  NodeContext,
-  'bootstrap' | 'catalog' | 'clusterClock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self' | 'store' | 'upgrade'
->;
+export type ShortenDependencies = ClusterView &
+  Pick<NodeContext, 'bootstrap' | 'clusterClock' | 'hashes' | 'links' | 'localStore' | 'upgrade'>;
 
 interface Stream extends StreamName {
   readonly isBootstrap: boolean;

@@ -7,16 +7,14 @@ import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
 import { noneInTime, noReplicaReached, storeTooSlow } from '../runtime/errors.ts';
 import { type Attempt, firstSuccess } from '../runtime/timing.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
 import { gradeBorneBy } from './by-grade.ts';
 import type { ReadOutcome } from './outcomes.ts';
 import { hopTo, liveReplicas, patienceFor, readFromPeer } from './peer-reads.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'peers' | 'self' | 'sharedCalls' | 'store'
->;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'sharedCalls'>;
 
 /**
  * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked first, and the next one

@@ -122,6 +122,12 @@ export interface NodeContext {
   readonly writesBlocked: () => Promise<void> | undefined;
 }
 
+/** What it takes to find the replicas of a key, and to tell this node's store from those of its peers. */
+export type ClusterView = Pick<NodeContext, 'catalog' | 'peers' | 'self' | 'store'>;
+
+/** The node's own clock, for timers and durations, and the cluster's, for the times in records. */
+export type Clocks = Pick<NodeContext, 'clock' | 'clusterClock'>;
+
 export function newMetrics(): NodeMetrics {
   return {
     readsLocal: 0,

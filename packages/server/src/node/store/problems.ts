@@ -3,14 +3,14 @@ import { storesIn } from './losses.ts';
 import { type Readiness, whyOutside } from './readiness.ts';
 import { slowParts } from './slow-parts.ts';
 
-type Dependencies = Readiness &
+export type ProblemSources = Readiness &
   Pick<NodeContext, 'absence' | 'adapterProblems' | 'clusterClock' | 'links' | 'localStore' | 'losses' | 'metrics'>;
 
 /**
  * Lists this node's problems for operators, one phrase for each. Peers receive the list and show it in their status too. So it contains
  * no paths and no values: anyone who may read the status of any node can read it.
  */
-export function problemsOf(context: Dependencies): readonly string[] {
+export function problemsOf(context: ProblemSources): readonly string[] {
   const { bootstrap, peers, clusterClock, metrics, adapterProblems } = context;
   const outside = whyOutside(context);
   const aheadMs = clusterClock.ownAheadMs();
@@ -36,7 +36,7 @@ export function problemsOf(context: Dependencies): readonly string[] {
   ];
 }
 
-function linkProblems({ links, peers }: Dependencies): readonly string[] {
+function linkProblems({ links, peers }: ProblemSources): readonly string[] {
   const failing = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
   return failing.map(({ node }) => `large data does not cross its link to ${node}: check the MTU and packet loss`);
 }
@@ -56,18 +56,18 @@ function named(names: readonly string[]): string {
   return names.length === 0 ? '' : ` (${names.slice(0, NAMES_MAX).join(', ')}${more})`;
 }
 
-function absenceProblem({ absence }: Dependencies): readonly string[] {
+function absenceProblem({ absence }: ProblemSources): readonly string[] {
   if (absence.isCutOff) return ['it is not ready, because it is cut off from the rest of its region'];
   return absence.isCatchingUp ? ['it is not ready, because it is catching up on the writes that it has missed'] : [];
 }
 
-function lostKeysProblem({ lostKeys }: Dependencies): readonly string[] {
+function lostKeysProblem({ lostKeys }: ProblemSources): readonly string[] {
   if (lostKeys.withoutReplica().length === 0) return [];
   const files = named(lostKeys.salvage?.files ?? []);
   return [`damaged files${files} held keys that no other store has, so it refuses requests for them`];
 }
 
-function lossProblem({ losses: { open, isOwnDiskShutOut } }: Dependencies): readonly string[] {
+function lossProblem({ losses: { open, isOwnDiskShutOut } }: ProblemSources): readonly string[] {
   // A node that is shut out never learns that the loss has been accepted.
   if (open.length === 0 || isOwnDiskShutOut) return [];
   return [
@@ -75,7 +75,7 @@ function lossProblem({ losses: { open, isOwnDiskShutOut } }: Dependencies): read
   ];
 }
 
-function slowProblems(context: Dependencies): readonly string[] {
+function slowProblems(context: ProblemSources): readonly string[] {
   const { disk, node, links } = slowParts(context);
   const part = context.store.shared ? 'database' : 'disk';
   return [
@@ -87,7 +87,7 @@ function slowProblems(context: Dependencies): readonly string[] {
   ];
 }
 
-function storeProblem({ store, localStore }: Dependencies): readonly string[] {
+function storeProblem({ store, localStore }: ProblemSources): readonly string[] {
   if (store.damagedFiles) return [`files of its store are damaged${named(store.damagedFiles)}, so it answers nothing`];
   if (store.shared?.isAnswering === false) return ['its database does not answer'];
   if (localStore.isStalled) return ['its disk takes seconds for each sync'];

@@ -6,12 +6,9 @@ import type { StoreComparison } from '../repair/compare-stores.ts';
 import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
 
-export type MajorityContext = Pick<
-  NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'log' | 'peers' | 'placement' | 'self' | 'store'
->;
+export type MajorityContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'placement'>;
 
 /** The shortest pause between two checks of a namespace. After a long check, the pause is twice as long as the check. */
 const PAUSE_MS = 2_000;

@@ -7,7 +7,7 @@ import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { Place, RowPlace } from '@meridian/core/replication/watch/place';
-import { seenValues, showingOf } from '../kv/seen-values.ts';
+import { seenValues, showingOf, type ValueReader } from '../kv/seen-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import { noneInTime } from '../runtime/errors.ts';
 import { within } from '../runtime/timing.ts';
@@ -20,10 +20,7 @@ import { partialEndsOf } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'clock' | 'clusterClock' | 'log' | 'valueCompressor' | 'peers' | 'placement' | 'self' | 'upgrade'
->;
+type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'clock' | 'log' | 'peers' | 'self'>;
 
 /** How long a store may take for a page, besides the time that it waits for a change. */
 const PAGE_MS = 2_000;

@@ -11,7 +11,7 @@ import { assertInOrder } from '@meridian/core/replication/watch/watch-invariants
 import type { Commit } from '../../ports/store.ts';
 import { notReady } from '../runtime/errors.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { Clocks, NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
 import { stalenessMs } from '../store/staleness.ts';
 import { asMeridianError } from '../store/store-errors.ts';
@@ -22,10 +22,7 @@ import { PartialExpiries } from './partial-expiries.ts';
 import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
 import type { UnshownValues } from './unshown-values.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'lostKeys' | 'peers' | 'store'
->;
+type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'store'>;
 
 /** The clocks of two nodes differ by less than this. A place that is further ahead comes from a clock that was wrong. */
 const CLOCKS_APART_MS = 5_000;

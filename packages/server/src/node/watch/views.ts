@@ -10,7 +10,7 @@ import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type Readiness, refuseOutside } from '../store/readiness.ts';
 
-type Dependencies = Readiness &
+export type ViewDependencies = Readiness &
   Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'localStore' | 'losses'>;
 
 /** A store that has given no page for this long is passed over for a while, although its node seems to be well. */
@@ -39,14 +39,14 @@ interface Known {
 
 /** Chooses the stores that the watchers of a namespace read: those of the nearest region that has all keys. */
 export class Views {
-  readonly #context: Dependencies;
+  readonly #context: ViewDependencies;
   readonly #startedAtMs: number;
   readonly #hadData: boolean;
   readonly #byName = new Map<string, Known>();
   readonly #failingSinceMs = new Map<StoreName, number>();
   readonly #shunnedUntilMs = new Map<StoreName, number>();
 
-  constructor(context: Dependencies) {
+  constructor(context: ViewDependencies) {
     this.#context = context;
     this.#startedAtMs = context.clock.monotonicMs();
     this.#hadData = context.store.sequence > 0;

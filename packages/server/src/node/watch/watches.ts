@@ -12,7 +12,6 @@ import { inBackground, yieldToOthers } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { Readiness } from '../store/readiness.ts';
 import type { PromptFlags } from '../strong/registers/chosen/prompt-flags.ts';
 import type { RegisterRequests } from '../strong/registers/register-requests.ts';
 import { CatchUp } from './catch-up.ts';
@@ -26,27 +25,14 @@ import { type Reading, readingAt } from './reading.ts';
 import { Seats } from './seats.ts';
 import { WatchSource } from './source.ts';
 import { type UnshownParts, UnshownValues } from './unshown-values.ts';
-import { type NamespaceView, Views } from './views.ts';
+import { type NamespaceView, type ViewDependencies, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
 
-type Dependencies = Readiness &
+type Dependencies = ViewDependencies &
   Pick<
     NodeContext,
-    | 'calls'
-    | 'catalog'
-    | 'clock'
-    | 'clusterClock'
-    | 'hashes'
-    | 'layoutFingerprint'
-    | 'lifecycle'
-    | 'localStore'
-    | 'log'
-    | 'valueCompressor'
-    | 'losses'
-    | 'seal'
-    | 'unstreamed'
-    | 'upgrade'
+    'calls' | 'clusterClock' | 'lifecycle' | 'log' | 'seal' | 'unstreamed' | 'upgrade' | 'valueCompressor'
   >;
 
 interface WatchParts extends UnshownParts {

@@ -24,29 +24,22 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
 import { layoutProgress } from '../store/layout-notes.ts';
-import { problemsOf } from '../store/problems.ts';
+import { type ProblemSources, problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
-import { lacksFormerData, type Readiness, stepsAside } from '../store/readiness.ts';
+import { lacksFormerData, stepsAside } from '../store/readiness.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 import { gradesFor } from '../store/slow-parts.ts';
 
-type Dependencies = Readiness &
+type Dependencies = ProblemSources &
   Pick<
     NodeContext,
-    | 'absence'
-    | 'links'
-    | 'adapterProblems'
     | 'alertNews'
     | 'calls'
     | 'catalog'
     | 'clock'
-    | 'clusterClock'
     | 'coverage'
     | 'layoutFingerprint'
-    | 'localStore'
-    | 'losses'
     | 'log'
-    | 'metrics'
     | 'quotas'
     | 'requestLimits'
     | 'storeChunks'

@@ -34,7 +34,7 @@ import type { StreamSender } from '../replication/sender.ts';
 import { Deadline, type WritePermit } from '../runtime/deadline.ts';
 import { givenUp } from '../runtime/errors.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
-import type { NodeContext } from '../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
 import { answerLatest } from '../store/shared-store-nodes.ts';
 import type { DurableAcceptor } from '../strong/registers/durable-acceptor.ts';
 import type { TracedReads } from '../strong/registers/intents/traced-reads.ts';
@@ -44,24 +44,12 @@ import type { IntentResolver } from '../strong/transactions/intent-resolver.ts';
 import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
 import type { Watches } from '../watch/watches.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'coverage'
-  | 'hashes'
-  | 'lifecycle'
-  | 'links'
-  | 'localStore'
-  | 'lostKeys'
-  | 'peers'
-  | 'placement'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
->;
+type Dependencies = ClusterView &
+  Clocks &
+  Pick<
+    NodeContext,
+    'calls' | 'coverage' | 'hashes' | 'lifecycle' | 'links' | 'localStore' | 'lostKeys' | 'placement' | 'storeChunks'
+  >;
 
 export interface CallTargets {
   readonly recordReads: RecordReads;

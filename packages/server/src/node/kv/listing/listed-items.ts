@@ -15,15 +15,12 @@ import type { ListItem, SeenValue } from '../../service/key-values.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { damagedRecord } from '../../store/store-errors.ts';
 import type { KeyValues } from '../key-values.ts';
-import { seenValues, showingOf, winnerWithoutBody } from '../seen-values.ts';
+import { seenValues, showingOf, type ValueReader, winnerWithoutBody } from '../seen-values.ts';
 import type { Tokens } from '../tokens.ts';
 import type { MergedPages } from './listing-pages.ts';
 import type { ListingProgress } from './listing-progress.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clusterClock' | 'localStore' | 'valueCompressor' | 'placement' | 'self' | 'upgrade'
->;
+type Dependencies = ValueReader & Pick<NodeContext, 'catalog' | 'localStore' | 'self'>;
 
 /** For each row of a page, its value, or `undefined` if the key needs a read of its own. */
 export type Proofs = readonly (Proven | undefined)[];

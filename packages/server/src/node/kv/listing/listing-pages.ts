@@ -14,16 +14,13 @@ import type { Peer } from '../../cluster/peer.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { roundMs } from '../../runtime/timing.ts';
 import type { Hop } from '../../service/key-values.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { storeWithin } from '../../store/readiness.ts';
 import { edgeBeyond, isBeforeEdge } from './direction.ts';
 import { quorumProblem, storesToAsk } from './listed-stores.ts';
 import type { LocalPages, Page, PageRange } from './local-pages.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'clusterClock' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'placement'>;
 
 export interface PageRequest extends PageRange {
   readonly namespace: Namespace;

@@ -30,7 +30,7 @@ import type {
   SeenValue,
 } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
 import { type Readiness, refuseOutside } from '../../store/readiness.ts';
 import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
@@ -47,20 +47,11 @@ import { ListingQueue } from './listing-queue.ts';
 import { LocalPages, type Page } from './local-pages.ts';
 
 type Dependencies = Readiness &
+  Clocks &
+  ClusterView &
   Pick<
     NodeContext,
-    | 'calls'
-    | 'catalog'
-    | 'clock'
-    | 'clusterClock'
-    | 'coverage'
-    | 'hashes'
-    | 'localStore'
-    | 'losses'
-    | 'valueCompressor'
-    | 'seal'
-    | 'shedding'
-    | 'upgrade'
+    'calls' | 'coverage' | 'hashes' | 'localStore' | 'losses' | 'valueCompressor' | 'seal' | 'shedding' | 'upgrade'
   >;
 
 /**

@@ -22,7 +22,7 @@ import type { AbsentRecords } from '../../eventual/absent-records.ts';
 import { takeOverFloors } from '../../gc/removed-elsewhere.ts';
 import { withoutPromises } from '../../namespaces/chosen-rows.ts';
 import { inParallel } from '../../runtime/timing.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
 import { above, pagesOf } from '../../store/pages.ts';
 import { changePositions } from '../../store/positions.ts';
@@ -31,22 +31,9 @@ import { type Fingerprints, fingerprintsAt } from './fingerprints.ts';
 import { reachable } from './reachable-stores.ts';
 import { mustRejoin } from './rejoining.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'hashes'
-  | 'localStore'
-  | 'losses'
-  | 'lostKeys'
-  | 'peers'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
->;
+type Dependencies = ClusterView &
+  Clocks &
+  Pick<NodeContext, 'calls' | 'bootstrap' | 'hashes' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'>;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;

@@ -8,7 +8,7 @@ import type { StoredRow } from '../../../ports/store.ts';
 import { claimsOf, type Peer } from '../../cluster/peer.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
 import { above, pagesOf } from '../../store/pages.ts';
 import { sendRows } from '../../store/send-rows.ts';
@@ -16,10 +16,7 @@ import { fingerprintsAt } from './fingerprints.ts';
 import type { LeftoverBytes } from './leftover-bytes.ts';
 import { reachable } from './reachable-stores.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store' | 'storeChunks'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'storeChunks'>;
 
 const PAGE = { rowsMax: 2_000, bytesMax: 4 * 1024 * 1024 };
 const NAMESPACES_AT_ONCE = 4;

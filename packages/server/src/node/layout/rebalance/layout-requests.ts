@@ -16,7 +16,7 @@ import type {
   WantedRegion,
 } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import type { KnownStores } from '../../strong/registers/known-stores.ts';
 import { acceptLoss } from '../accept-loss.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
@@ -26,21 +26,9 @@ import { copiedByAll } from './copied-data.ts';
 import type { LayoutChanges } from './layout-changes.ts';
 import { completeRegions } from './wanted-regions.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'coverage'
-  | 'hashes'
-  | 'log'
-  | 'losses'
-  | 'peers'
-  | 'placement'
-  | 'self'
-  | 'store'
-  | 'storeChunks'
->;
+type Dependencies = ClusterView &
+  Clocks &
+  Pick<NodeContext, 'coverage' | 'hashes' | 'log' | 'losses' | 'placement' | 'storeChunks'>;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
 const SETTLE_MS_MAX = 3_000;

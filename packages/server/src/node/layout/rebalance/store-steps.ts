@@ -2,16 +2,13 @@ import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-de
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import type { LinkOwner } from '../../replication/link-owner.ts';
 import { inBackground } from '../../runtime/timing.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { ClusterView, NodeContext } from '../../store/context.ts';
 import type { StoreIdentity } from '../../store/identity.ts';
 import { layoutProgress, noteDone, notedEpoch, noteEpoch } from '../../store/layout-notes.ts';
 import { noteBootstrapped } from './copied-data.ts';
 import { mustRejoin, rejoin } from './rejoining.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'bootstrap' | 'log' | 'peers' | 'self' | 'store' | 'storeChunks' | 'writesBlocked'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'log' | 'storeChunks' | 'writesBlocked'>;
 
 /** The name of the task of doing a store's work in each phase. If several nodes share the store, `LinkOwner` picks one to do it. */
 const TASK = 'layout';

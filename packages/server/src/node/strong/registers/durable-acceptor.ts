@@ -31,28 +31,18 @@ import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { notReady } from '../../runtime/errors.ts';
 import { LEASE_HELD_MS, RECORD_BYTES_MAX } from '../../runtime/limits.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { Clocks, NodeContext } from '../../store/context.ts';
 import { untilReady } from '../../store/readiness.ts';
 import { floorOf } from '../../store/register-floors.ts';
 import { asMeridianError } from '../../store/store-errors.ts';
 import type { KnownStores } from './known-stores.ts';
 import { expanded, leaveOutKnownValues } from './known-values.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'hashes'
-  | 'links'
-  | 'localStore'
-  | 'losses'
-  | 'log'
-  | 'peers'
-  | 'store'
-  | 'writesBlocked'
->;
+type Dependencies = Clocks &
+  Pick<
+    NodeContext,
+    'catalog' | 'bootstrap' | 'hashes' | 'links' | 'localStore' | 'losses' | 'log' | 'peers' | 'store' | 'writesBlocked'
+  >;
 
 /** A proposer's message that an acceptor can answer only after a write to its disk. */
 type WritingQuestion = Prepare | Accept;

@@ -18,7 +18,7 @@ import { outcomeUnknown } from '../../runtime/errors.ts';
 import { LARGE_BYTES, LEASE_HELD_MS } from '../../runtime/limits.ts';
 import type { Hop } from '../../service/key-values.ts';
 import { wasEverHeld } from '../../store/backup-holds.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import { storeWithin } from '../../store/readiness.ts';
 import { floorOf } from '../../store/register-floors.ts';
 import type { ChosenNotices } from './chosen/chosen-notices.ts';
@@ -43,23 +43,9 @@ import { ProposerIdentity } from './proposing/proposer-identity.ts';
 import { ReplicaSet } from './proposing/replica-set.ts';
 import { Rounds } from './proposing/rounds.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'clusterClock'
-  | 'bootstrap'
-  | 'hashes'
-  | 'links'
-  | 'localStore'
-  | 'losses'
-  | 'upgrade'
-  | 'valueCompressor'
-  | 'peers'
-  | 'self'
-  | 'store'
->;
+type Dependencies = ClusterView &
+  Clocks &
+  Pick<NodeContext, 'calls' | 'bootstrap' | 'hashes' | 'links' | 'localStore' | 'losses' | 'valueCompressor'>;
 
 /**
  * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this long for that read, because

@@ -7,26 +7,14 @@ import { isFreshEnough } from '../../routing/freshness.ts';
 import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
 import { hereFirst, readFilled, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
-import type { NodeContext } from '../../store/context.ts';
+import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { stalenessMs } from '../../store/staleness.ts';
 import type { ChosenFlag, ChosenFlags } from './chosen/chosen-flags.ts';
 import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './chosen/visible-register.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'bootstrap'
-  | 'localStore'
-  | 'lostKeys'
-  | 'metrics'
-  | 'peers'
-  | 'self'
-  | 'sharedCalls'
-  | 'store'
->;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'metrics' | 'sharedCalls'>;
 
 export interface RelaxedAnswer {
   readonly value: RegisterValue | null;

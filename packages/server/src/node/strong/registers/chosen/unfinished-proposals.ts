@@ -8,17 +8,15 @@ import type { StoredRow } from '../../../../ports/store.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
 import { LARGE_BYTES, UNFLAGGED_MS } from '../../../runtime/limits.ts';
 import { yieldToOthers } from '../../../runtime/timing.ts';
-import type { NodeContext } from '../../../store/context.ts';
+import type { ClusterView, NodeContext } from '../../../store/context.ts';
 import { pagesOf } from '../../../store/pages.ts';
 import { valueAtHand } from '../known-values.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 import { UnreplicatedValues } from './unreplicated-values.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'peers' | 'placement' | 'self' | 'store'
->;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'clock' | 'bootstrap' | 'links' | 'localStore' | 'log' | 'placement'>;
 
 /**
  * If a proposal was accepted this long ago and is still not known to be chosen, this node finishes it, because its proposer may have

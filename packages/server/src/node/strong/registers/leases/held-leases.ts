@@ -7,13 +7,10 @@ import type { Peer } from '../../../cluster/peer.ts';
 import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
 import { inBackground } from '../../../runtime/timing.ts';
 import { replicasPerRegion } from '../../../store/catalog.ts';
-import type { NodeContext } from '../../../store/context.ts';
+import type { ClusterView, NodeContext } from '../../../store/context.ts';
 import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'catalog' | 'clock' | 'localStore' | 'log' | 'peers' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'localStore' | 'log'>;
 
 /** A namespace that nobody has read here for this long needs no leases, whose renewals would cost traffic for ever. */
 const UNREAD_MS_MAX = 60 * 60_000;

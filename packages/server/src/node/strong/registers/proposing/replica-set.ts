@@ -8,15 +8,12 @@ import { AWAY } from '../../../cluster/grade.ts';
 import { quorumUnavailable, whyMissing } from '../../../runtime/errors.ts';
 import { roundMs } from '../../../runtime/timing.ts';
 import type { Hop } from '../../../service/key-values.ts';
-import type { NodeContext } from '../../../store/context.ts';
+import type { Clocks, ClusterView, NodeContext } from '../../../store/context.ts';
 import { isReachable } from '../../../store/readiness.ts';
 import type { Distances } from './distances.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'localStore' | 'clock' | 'clusterClock' | 'bootstrap' | 'valueCompressor' | 'peers' | 'self' | 'store'
->;
+type Dependencies = ClusterView & Clocks & Pick<NodeContext, 'localStore' | 'bootstrap' | 'valueCompressor'>;
 
 /** How long a proposer waits for the replies to a round of Paxos messages, in addition to the time allowed for network round trips. */
 const PATIENCE_MS = 400;
