@@ -4,10 +4,6 @@ export const BYTES_MEDIA = 'application/octet-stream';
 /** The content types of Redis's hashes and sets. They are JSON objects, so every other door shows them as JSON. */
 export const COLLECTION_MEDIA = { hash: 'application/json;kind=hash', set: 'application/json;kind=set' } as const;
 
-export function isCollectionMedia(type: string): boolean {
-  return type === COLLECTION_MEDIA.hash || type === COLLECTION_MEDIA.set;
-}
-
 /**
  * How the field `value` of a JSON response (the envelope) carries a stored value: as JSON, as a string of text, or as base64. The
  * content type decides. Text and JSON whose bytes do not match their type are sent as base64 too.

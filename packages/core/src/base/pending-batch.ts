@@ -14,10 +14,6 @@ export class PendingBatch<Batch> {
     this.#rules = rules;
   }
 
-  get isOpen(): boolean {
-    return this.#batch !== undefined;
-  }
-
   /** The batch to add to. If there is none, this begins one. */
   open(): Batch {
     if (this.#batch !== undefined) return this.#batch;

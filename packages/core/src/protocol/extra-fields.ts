@@ -226,7 +226,6 @@ export const isNeverBootstrapped = flag;
  * write ends a read-modify-write, and whether it begins with the first edit, rather than with a put or a delete.
  */
 export const sentDetails = tuple(nullable(whole), list(detailedEdit, 16), nullable(flag), flag);
-export type SentDetails = ValueOf<typeof sentDetails>;
 /**
  * For each question about a large value: its index, whether it is an accept, and bytes. For an accept these are the whole question as a delta
  * on the value that the proposer has, and otherwise the hash of that value. The call then has a `shortRegisterResult`.

@@ -53,8 +53,6 @@ export interface NodeMetrics {
   readsQuorum: number;
   readsByLease: number;
   readRepairs: number;
-  /** Reads at level `strong` that found differing replicas, and wrote the merged record back to a majority before answering. */
-  writeBacks: number;
   writesAcknowledged: number;
   writesPassedOn: number;
   conflicts: number;
@@ -134,7 +132,6 @@ export function newMetrics(): NodeMetrics {
     readsQuorum: 0,
     readsByLease: 0,
     readRepairs: 0,
-    writeBacks: 0,
     writesAcknowledged: 0,
     writesPassedOn: 0,
     conflicts: 0,
