@@ -150,6 +150,19 @@ export const EXAMPLES: Readonly<Record<Exemption, Example>> = {
       await client.delete('us-1', named);
     },
   },
+  'delete-of-one-is-refused': {
+    regions: THREE_REGIONS,
+    async steps(client) {
+      await client.put('us-1', { a: 0 });
+      await client.heal();
+      isolate(client.cluster, 'ap-1');
+      await client.merge('us-1', { a: 1 });
+      await client.merge('eu-1', { a: 2 });
+      await client.cluster.settle();
+      const { winner } = await client.read('us-1');
+      await client.delete('ap-1', winner);
+    },
+  },
   'unsupported-in-layout-change': {
     regions: { us: 2, eu: 1 },
     settings: { placement: { us: 1 } },

@@ -21,6 +21,8 @@ export const EXEMPTIONS = {
     'A watched key that was written, but has no value before or after, may count as changed or not.',
   'delete-of-one-writes-nothing':
     'A delete of one value may write nothing, because the key may no longer show that value.',
+  'delete-of-one-is-refused':
+    'A delete of one value may get CONDITION_FAILED from a store that has other writes than its client has read.',
   'unsupported-in-layout-change':
     'While the layout changes, a node may refuse a request although its store holds all the keys.',
 

@@ -15,7 +15,16 @@ import { contextIn } from '../../cluster/requests.ts';
 import { type Route, UNKNOWN } from './front.ts';
 import { describeShown, describeVector, type KeyHistory, type KnownWrite, SHOWN } from './key-history.ts';
 import { defaultTtlMsOf } from './namespaces.ts';
-import { describeReply, type Expected, isFailure, matches, type Operation, type Reply, replyOf } from './operation.ts';
+import {
+  describeReply,
+  type Expected,
+  isFailedCondition,
+  isFailure,
+  matches,
+  type Operation,
+  type Reply,
+  replyOf,
+} from './operation.ts';
 import { Draft, type Step } from './oracle/draft.ts';
 import { effectOf, isDeletedWithoutEnd } from './oracle/effect.ts';
 import { ofKind, type Seen } from './oracle/facts.ts';
@@ -262,6 +271,7 @@ export class JudgedRequest implements Listener {
   onReply(reply: Reply): void {
     const contacts = [...this.#contacts.values()];
     const writes = contacts.flatMap((contact) => contact.writes.map(({ write }) => write));
+    if (isFailedCondition(reply)) this.#checkFailedCondition();
     if (isFailure(reply)) {
       const isOneWrite = this.operation.isOneStep || (contacts.length === 1 && !this.operation.isStepwise);
       if (isOneWrite && !JSON.stringify(reply).includes(UNKNOWN)) for (const write of writes) write.told = 'refused';
@@ -273,6 +283,18 @@ export class JudgedRequest implements Listener {
     const { watched } = this.operation;
     if (watched) this.#checkWatched(watched, reply === null);
     if (!watched || reply !== null) this.#checkReply(reply);
+  }
+
+  /** No request to an eventual namespace has a condition here, and an update that is overtaken has to begin again by itself. */
+  #checkFailedCondition(): void {
+    const key = this.operation.keys[0] as string;
+    const { history, glimpses } = this.#contact(key);
+    if (!history.isJudged) return;
+    const [step] = (this.#play(new Map()).drafts.get(key) as Draft).steps;
+    const seen = step?.kind === 'delete' && typeof step.context === 'object' && step.context;
+    const isInDoubt = seen && glimpses.some(({ vector }) => mayNotFindValue(seen, seenIn(history, vector)));
+    if (history.exempt('delete-of-one-is-refused', isInDoubt)) return;
+    throw history.broken(SHOWN, `answers CONDITION_FAILED to "${this.operation.text}", though no condition has failed`);
   }
 
   /** A transaction is given up if a watched key has changed, and only then. A key that has no value before or after may count either way. */
@@ -337,6 +359,12 @@ function namesAnotherSpelling(step: Step, { siblings }: VersionedRecord): boolea
       Buffer.from(body).toString() !== seen?.spelling &&
       describe(fromBody({ body, contentType })) === describe(named),
   );
+}
+
+/** Whether a context names one value, and a store lacks that value or has other changes than those that made it. */
+function mayNotFindValue({ isOfOne, own, facts, past = facts }: Seen, { facts: held }: Seen): boolean {
+  if (own && !held.has(own)) return true;
+  return !!isOfOne && (past.size !== held.size || [...past].some((fact) => !held.has(fact)));
 }
 
 function changeSinceWatch({ history, firstRead, read }: Contact): 'none' | 'unseen' | 'shown' {

@@ -124,3 +124,8 @@ export function isFailure(reply: Reply): boolean {
   if (Array.isArray(reply)) return reply.some(isFailure);
   return typeof reply === 'string' && /^-[A-Z]/.test(reply) && !OBSERVATIONS.includes(reply);
 }
+
+/** Whether the request, or one of its commands, was refused with `412`. */
+export function isFailedCondition(reply: Reply): boolean {
+  return Array.isArray(reply) ? reply.some(isFailedCondition) : reply === '-CONDITION_FAILED';
+}

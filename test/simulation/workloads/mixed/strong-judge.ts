@@ -5,7 +5,15 @@ import type { Verdict } from './eventual-judge.ts';
 import { type Front, type Route, UNKNOWN } from './front.ts';
 import { describeShown, SHOWN } from './key-history.ts';
 import { defaultTtlMsOf, type MixedNamespace } from './namespaces.ts';
-import { describeReply, isFailure, matches, type Operation, type Reply, replyOf } from './operation.ts';
+import {
+  describeReply,
+  isFailedCondition,
+  isFailure,
+  matches,
+  type Operation,
+  type Reply,
+  replyOf,
+} from './operation.ts';
 import { Draft } from './oracle/draft.ts';
 import type { Shown } from './oracle/values.ts';
 import { shownOf } from './reads.ts';
@@ -48,6 +56,9 @@ export class StrongJudge {
     this.#story.push(
       `${fromMs - EPOCH_MS} to ${toMs - EPOCH_MS} ${route.member.name}: ${operation.text}: ${describeReply(reply)}`,
     );
+    // Only transactions have conditions here. They reply with the operation that has failed, which the model checks below.
+    if (isFailedCondition(reply))
+      throw this.#broken(`answers CONDITION_FAILED to "${operation.text}", which has no condition`);
     const mayBeHalfDone = keys.length > 1 && !operation.isOneStep && !operation.playApart;
     if (isFailure(reply))
       return { reply, isOpen: mayWrite && (JSON.stringify(reply).includes(UNKNOWN) || mayBeHalfDone) };
