@@ -87,8 +87,9 @@ export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptC
   const [past, isOfOne] = [seenIn(history, vector).facts, shownAs === BY_DOT];
   const facts = new Set([...(isOfOne ? past : seen.facts), ...markedCounts(history, seen, context)]);
   const hasTotals = Boolean(totals?.size || fieldTotals);
+  const namesOnlyOwn = shownAs === undefined && vector.size === 0 && !totals?.size;
   const inherited = context.inherited && seenIn(history, context.inherited).facts;
-  contexts.push({ ...rest, token, seen: { ...seen, facts, past, inherited, life, isOfOne, hasTotals } });
+  contexts.push({ ...rest, token, seen: { ...seen, facts, past, inherited, life, isOfOne, hasTotals, namesOnlyOwn } });
   if (contexts.length > CONTEXTS_KEPT) contexts.shift();
 }
 

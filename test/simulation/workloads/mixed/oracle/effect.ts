@@ -184,7 +184,7 @@ class Write {
     const { read, knows, nowMs, isLww } = this.#writer;
     const seen = step.context === 'read' ? read : step.context;
     const notes = this.#notesOf(seen?.named ? undefined : seen);
-    if (seen?.named || seen?.isOfOne) {
+    if (seen && (seen.named || seen.isOfOne || this.#mayIncludeCounts(seen))) {
       this.#writeBeside(step, seen, notes);
       return;
     }
@@ -209,6 +209,11 @@ class Write {
         ? { kind: 'value', value: step.value, endMs: step.endMs, ...notes }
         : { kind: 'tombstone', endMs, past: notes.past },
     );
+  }
+
+  /** A value that the store lacks may include any of the store's increments. Adding them to the new value could count them twice. */
+  #mayIncludeCounts({ own, namesOnlyOwn = false }: Seen): boolean {
+    return namesOnlyOwn && !!own && !this.#writer.past.has(own) && ofKind(this.#standing, 'count').length > 0;
   }
 
   /** What a PUT had seen, also through the values that it has read, and which fields it still disputes. */
@@ -250,9 +255,9 @@ class Write {
   #writeBeside(step: Overwrite, seen: Seen, notes: Notes): void {
     const { nowMs, past, lacksWins } = this.#writer;
     const [facts, isPut] = [this.#standing, step.kind === 'put'];
-    const others = seen.named
-      ? othersBesideContent(seen.named, facts, nowMs)
-      : othersBesideOne(seen, isPut, facts, nowMs, lacksWins || !seen.past!.isSubsetOf(past));
+    const others = seen.isOfOne
+      ? othersBesideOne(seen, isPut, facts, nowMs, lacksWins || !seen.past!.isSubsetOf(past))
+      : othersBesideContent(seen.named, facts, nowMs);
     const folded = others.folded.filter(({ asPut }) => !isAbsent(asPut!()));
     const rewritten = others.rewritten.filter(({ value }) => !isAbsent(value));
     this.#dropUnshown();
@@ -263,7 +268,7 @@ class Write {
         ? !folded.some(({ base }) => base === fact)
         : fact.kind === 'tombstone' || !seen.isOfOne || seen.facts.has(fact),
     );
-    const replaced = seen.named ? past : past.intersection(seen.past!);
+    const replaced = seen.isOfOne ? past.intersection(seen.past!) : past;
     for (const { base, asPut, endMs, changes } of folded) {
       const form = formOf(base!, facts);
       if (changes.length > 0 || endMs !== form.endMs)

@@ -125,6 +125,8 @@ export interface Seen {
   readonly life?: { readonly firstMs: number; readonly endMs: number } | undefined;
   /** The one value that it names besides. */
   readonly own?: Fact | undefined;
+  /** Whether its token names nothing but `own`, not even the increments that this value includes. */
+  readonly namesOnlyOwn?: boolean;
   /** Whether it replaces no other value than `own`, or than the object that only changes make. */
   readonly isOfOne?: boolean;
   /** `Whole.version` of the version that it replaces, if fields of that value were in conflict. */

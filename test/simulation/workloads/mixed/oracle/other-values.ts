@@ -34,9 +34,9 @@ function showsChanges({ base, changes }: Whole, facts: readonly Fact[]): boolean
   );
 }
 
-export function othersBesideContent(content: Value, facts: readonly Fact[], nowMs: number): OtherValues {
+export function othersBesideContent(content: Value | undefined, facts: readonly Fact[], nowMs: number): OtherValues {
   const values = versionsIn(facts, nowMs);
-  const named = values.flat().find(({ value }) => describe(value) === describe(content));
+  const named = content && values.flat().find(({ value }) => describe(value) === describe(content));
   const kept = keeping(
     values.filter((versions) => !versions.includes(named!)),
     new Set(),
