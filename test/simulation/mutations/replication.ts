@@ -271,7 +271,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an expired record is removed only once all replicas have promised not to prolong it',
     edits: [
       {
-        file: 'packages/server/src/node/gc/dead-rows.ts',
+        file: 'packages/core/src/replication/gc.ts',
         find: 'report.pastMs >= endMs',
         replacement: 'endMs >= 0',
       },
@@ -293,7 +293,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a deleted record is removed only once all replicas have seen all that it had seen',
     edits: [
       {
-        file: 'packages/server/src/node/gc/dead-rows.ts',
+        file: 'packages/core/src/replication/gc.ts',
         find: 'descends(report.claims, vector)',
         replacement: '[...vector].some(([id, sequence]) => (report.claims.get(id) ?? 0) >= sequence)',
       },

@@ -402,7 +402,7 @@ export const sentFieldContext = tuple(nullable(sentFieldTotals), nullable(whole)
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
 /**
  * Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the writer's new context.
- * From version 13 on, that of a put or delete also has the totals of fields.
+ * That of a put or delete also has the totals of fields.
  */
 export const ofCounter = tuple(countedValue, nullable(sentTotals));
 export const counted = extended(ofCounter, sentFieldTotals) as Shape<
@@ -411,7 +411,7 @@ export const counted = extended(ofCounter, sentFieldTotals) as Shape<
 /** When the life of a key began, and one more than the time at which it ends, or 0 if it has no end. */
 export const sentLife = tuple(whole, whole);
 export type SentLife = ValueOf<typeof sentLife>;
-/** From version 13 on, the life of the key may follow. */
+/** The life of the key may follow. */
 export const editedWriteResult = extended(writeResult, counted, sentLife) as Shape<
   readonly [...WriteResult, ValueOf<typeof counted>?, SentLife?]
 >;

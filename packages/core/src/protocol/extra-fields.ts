@@ -12,12 +12,8 @@ import { hasExtras, type Message } from './messages.ts';
 export const EXTRA = {
   /** PING: the versions of the sender's program and store. The value has the shape `announcedVersions`. */
   versions: 1,
-  /** REQUEST: the user on whose behalf the sender asks. Reserved. */
-  principal: 2,
   /** PING: what the sender knows of the layout. The value has the shape `announcedLayout`. */
   layout: 3,
-  /** PING: digests of the data in the sender's store. Reserved. */
-  digests: 5,
   /** PING, within a region: how much of their rate limits clients have used at the sender. The value has the shape `reportedUsage`. */
   usage: 6,
   /**
@@ -79,10 +75,7 @@ export const EXTRA = {
    * no quorum, so other stores need not wait to read it. The value has the shape `isNeverBootstrapped`.
    */
   neverFilled: 21,
-  /**
-   * REQUEST with a WRITE or CHANGE: what nodes before version 12 do not know of a write, and skip. The value has the shape
-   * `sentDetails`.
-   */
+  /** REQUEST with a WRITE or CHANGE: the edits and the time of expiry, in the shape `sentDetails`. */
   details: 22,
   /** REQUEST with a WRITE: what the client's context says about changes of fields. The value has the shape `sentFieldContext` (`calls.ts`). */
   fieldContext: 23,

@@ -16,10 +16,7 @@ import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
 export interface Report {
   readonly id: StoreId;
   readonly claims: VersionVector;
-  /**
-   * The reporting store has promised not to prolong values that expire by this time (`ExpiryPromise`). It is 0 in reports from nodes before
-   * 0.4.0, which make no such promise.
-   */
+  /** The reporting store has promised not to prolong values that expire by this time (`ExpiryPromise`). */
   readonly pastMs: number;
 }
 
@@ -50,13 +47,12 @@ export function addReport({ counted, next }: Reports, latest: Report, merged: Ve
 }
 
 /**
- * Whether every replica has merged every write in a record's version vector. `claims` are those of all replicas. By rule 2 of removal, a
- * deleted record may be removed only then. Having merged just the delete is not enough, because a replica that missed another of the writes
- * could still send a value that the record has replaced.
+ * Whether a replica has merged every write in a record's version vector, and has promised not to prolong values that expired by `endMs`,
+ * which is 0 for a deleted record. By rule 2 of removal, all replicas must say so. Having merged just the delete is not enough, because a
+ * replica that missed another of the writes could still send a value that the record has replaced.
  */
-export function isSeenByAll(vector: VersionVector, claims: Iterable<VersionVector>): boolean {
-  for (const claimed of claims) if (!descends(claimed, vector)) return false;
-  return true;
+export function allowsRemoval(report: Omit<Report, 'id'> | undefined, vector: VersionVector, endMs: number): boolean {
+  return report !== undefined && descends(report.claims, vector) && report.pastMs >= endMs;
 }
 
 /**

@@ -13,7 +13,7 @@ import {
   type StreamBatch,
   type StreamPosition,
 } from './change-stream.ts';
-import { addReport, isSeenByAll, NO_REPORTS, type Reports, recordBefore, withoutRemoved } from './gc.ts';
+import { addReport, allowsRemoval, NO_REPORTS, type Reports, recordBefore, withoutRemoved } from './gc.ts';
 
 /** What the tests switch off, one at a time, to see what it prevents. */
 export type Rule =
@@ -281,7 +281,8 @@ export class ModelStore {
       const { siblings, vector } = recordOf(bytes);
       if (siblings.some(({ body }) => body !== null)) continue;
       const dots = new Map(siblings.map(({ dot }) => [dot.store, dot.sequence]));
-      if (!isSeenByAll(this.#without.has('whole-vector') ? dots : vector, [this.claims(), ...told])) continue;
+      const needed = this.#without.has('whole-vector') ? dots : vector;
+      if (![this.claims(), ...told].every((claims) => allowsRemoval({ claims, pastMs: 0 }, needed, 0))) continue;
       this.#remove(key);
       collected += 1;
     }

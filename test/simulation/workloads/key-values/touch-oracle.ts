@@ -4,7 +4,8 @@ import { covers } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { expiryOfEnd } from '@meridian/core/record/entries/crdt-entry';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
-import { LIFETIME, lifetimeBody, renewedIn } from '@meridian/core/record/legacy/sibling-kinds';
+import { lifetimeBody } from '@meridian/core/record/legacy/counter.testing';
+import { LIFETIME, renewedIn } from '@meridian/core/record/legacy/sibling-kinds';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
 

@@ -2,11 +2,13 @@
 //
 // Invariant: a record has at most one subtotal for each store, and only that store adds to it.
 
+import { ByteWriter } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
 import { type Context, hasSeen } from '../causality/context.ts';
-import { sameDot } from '../causality/dot.ts';
+import { type Dot, sameDot } from '../causality/dot.ts';
 import { nextTimeMs } from '../causality/hybrid-clock.ts';
 import type { Total, Totals } from '../causality/totals.ts';
+import { writeAmount } from '../causality/vector-codec.ts';
 import { covers, join, type VersionVector, withDot } from '../causality/version-vector.ts';
 import {
   compareSiblings,
@@ -24,16 +26,31 @@ import { heldValues, marksIn } from './held-values.ts';
 import {
   isValue,
   LIFETIME,
-  lifetimeBody,
   OVERWRITE,
   overwriteBody,
   plainOf,
   renewedIn,
   SUBTOTAL,
   type Subtotal,
-  subtotalBody,
   subtotalIn,
 } from './sibling-kinds.ts';
+
+const writer = new ByteWriter();
+
+function subtotalBody({ start, total }: Subtotal): Uint8Array {
+  writer.varint(start);
+  writeAmount(writer, total);
+  return writer.take();
+}
+
+export function lifetimeBody(renewed: readonly Dot[]): Uint8Array {
+  writer.varint(renewed.length);
+  for (const { store, sequence } of renewed) {
+    writer.shortText(store);
+    writer.varint(sequence);
+  }
+  return writer.take();
+}
 
 /**
  * Increments a counter. Each store keeps its own share of the counter, its subtotal, and this adds `by` to that of the writing store.

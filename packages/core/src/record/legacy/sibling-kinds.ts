@@ -1,11 +1,11 @@
 // Besides values and tombstones, release 0.3.0 wrote three internal kinds of sibling: the subtotals of a counter, overwrites of a counter,
-// and lifetimes. This file defines and encodes them. Their content types begin with NUL, so no client can send one.
+// and lifetimes. This file defines and decodes them. Their content types begin with NUL, so no client can send one.
 
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import type { Dot } from '../causality/dot.ts';
 import { readTotals, type Totals, writeTotals } from '../causality/totals.ts';
-import { readAmount, writeAmount } from '../causality/vector-codec.ts';
+import { readAmount } from '../causality/vector-codec.ts';
 import type { Sibling } from '../entries/record.ts';
 import type { Amount } from '../values/amount.ts';
 import { COMPRESSED, checkCompressed } from '../values/compressed-value.ts';
@@ -52,12 +52,6 @@ export function isValue({ contentType }: Pick<Sibling, 'contentType'>): boolean 
 
 const writer = new ByteWriter();
 
-export function subtotalBody({ start, total }: Subtotal): Uint8Array {
-  writer.varint(start);
-  writeAmount(writer, total);
-  return writer.take();
-}
-
 /** @throws MalformedBytes */
 export function subtotalIn({ body }: Sibling): Subtotal {
   const reader = readerOf(body);
@@ -92,19 +86,9 @@ export function overwriteIn({ body }: Sibling): Overwrite {
 }
 
 /**
- * Encodes the body of a `LIFETIME` sibling, which gives other siblings a new expiry time. `renewed` lists them by their dots. A store's
- * share of a counter gets a new dot with each increment, so it is listed by the dot of its first increment.
+ * Decodes a `LIFETIME` sibling: the dots of the siblings whose expiry time it sets. A store's share of a counter gets a new dot with each
+ * increment, so it is listed by the dot of its first increment. @throws MalformedBytes
  */
-export function lifetimeBody(renewed: readonly Dot[]): Uint8Array {
-  writer.varint(renewed.length);
-  for (const { store, sequence } of renewed) {
-    writer.shortText(store);
-    writer.varint(sequence);
-  }
-  return writer.take();
-}
-
-/** Decodes a `LIFETIME` sibling: the dots of the siblings whose expiry time it sets. @throws MalformedBytes */
 export function renewedIn({ body }: Sibling): readonly Dot[] {
   const reader = readerOf(body);
   const renewed: Dot[] = [];

@@ -1,8 +1,8 @@
 import { namespaceIdOf, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { descends, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
-import type { Report } from '@meridian/core/replication/gc';
+import { allowsRemoval } from '@meridian/core/replication/gc';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -59,12 +59,4 @@ export function sortDeadRows(
     else waiting.push({ ...row, waitsFor, hasLostWrite: hasLostWrite(vector) });
   }
   return { removable, waiting };
-}
-
-/**
- * Whether a store's report shows that it has merged every write in `vector`, and has promised not to prolong values that expired by
- * `endMs`. For a deleted record, `endMs` is 0.
- */
-function allowsRemoval(report: Report | undefined, vector: VersionVector, endMs: number): boolean {
-  return report !== undefined && descends(report.claims, vector) && report.pastMs >= endMs;
 }
