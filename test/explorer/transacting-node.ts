@@ -11,6 +11,7 @@ import { request as someChange } from '@meridian/core/consensus/paxos/register.t
 import { isReadOnly, type Transaction } from '@meridian/core/consensus/transactions/transaction';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
+import { Standing } from '@meridian/server/node/cluster/standing';
 import { Deadline } from '@meridian/server/node/runtime/deadline';
 import { Decisions } from '@meridian/server/node/strong/registers/intents/decisions';
 import { IntentProposer } from '@meridian/server/node/strong/registers/intents/intent-proposer';
@@ -145,6 +146,8 @@ function newNode(rank: number, leavesTraces: boolean, ports: NodePorts) {
     clusterClock: { wallMs: () => 0 },
     store: { note: nothing },
     lifecycle: {},
+    peers: { own: new Standing() },
+    shedding: { isOn: false },
     losses: { refuse: nothing },
     log: { debug: nothing, error: ({ reason }: { reason: string }) => ports.onBroken(reason) },
   };
@@ -170,11 +173,12 @@ function newNode(rank: number, leavesTraces: boolean, ports: NodePorts) {
   const notices = {
     tell: (_key: RecordKey, id: string, status: 'committed') => statusCache.learn(id, status),
   } as never;
+  const hotKeys = { mark: nothing, meetingPeer: nothing } as never;
   const coordinator = new Coordinator(hasty, {
     ...parts,
     snapshots: new Snapshots(parts),
-    intentResolver: new IntentResolver(leavesTraces ? (context as never) : hasty, parts, notices),
-    hotKeys: { mark: nothing, meetingPeer: nothing } as never,
+    intentResolver: new IntentResolver(leavesTraces ? (context as never) : hasty, parts, notices, hotKeys),
+    hotKeys,
     random: { uint32: () => 0, id: () => '' },
   });
   return { coordinator, change };

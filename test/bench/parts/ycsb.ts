@@ -46,7 +46,7 @@ async function measure(
     [output] = await Promise.all([text(bench.stdout!), once(bench, 'close')]);
   });
   if (output === '') throw new Error(`meridian bench has ended with ${bench.exitCode}`);
-  const { latencyMs, perSecond, failed } = (JSON.parse(output) as Report).regions[0]!;
+  const { latencyMs, perSecond, failed } = JSON.parse(output) as Report;
   if (failed > 0) throw new Error(`${failed} operations have failed: ${output}`);
   const line = (
     what: string,
