@@ -40,15 +40,20 @@ async function slowestMsOf(
   return Math.max(...(await Promise.all(times)));
 }
 
+async function counterIn(cluster: TestCluster) {
+  await createNamespace(cluster, 'counts', { placement: { us: 3 } });
+  const options = optionsOf({ isOrderedWithUpdates: true, timeoutMs: 5_000 });
+  const count = (node: string) =>
+    cluster.node(node).service.keyValues.edit('counts', 'key', { kind: 'increment', by: 1 }, options);
+  const decider = (await count('us-1')).head.receipt.node;
+  const others = ['us-1', 'us-2', 'us-3'].filter((node) => node !== decider);
+  return { count, decider, others };
+}
+
 /** The first decider of a counter has such links. Its successor must not wait for it after each new connection. */
 export function countsDoNotWaitForReconnectingNeighbour(): Promise<void> {
   return onCluster({ us: 3 }, async (cluster) => {
-    await createNamespace(cluster, 'counts', { placement: { us: 3 } });
-    const options = optionsOf({ isOrderedWithUpdates: true, timeoutMs: 5_000 });
-    const count = (node: string) =>
-      cluster.node(node).service.keyValues.edit('counts', 'key', { kind: 'increment', by: 1 }, options);
-    const decider = (await count('us-1')).head.receipt.node;
-    const others = ['us-1', 'us-2', 'us-3'].filter((node) => node !== decider);
+    const { count, decider, others } = await counterIn(cluster);
     const slowestMs = await slowestMsOf(cluster, decider, others, () => Promise.all(others.map(count)));
     ok(slowestMs < 200, `an increment has taken ${slowestMs} ms`);
   });
@@ -64,4 +69,17 @@ export function busyKeysMeetAwayFromBadLink(): Promise<void> {
     ok(slowestMs < 1_000, `a transfer has taken ${slowestMs} ms`);
   };
   return inBank(play, {}, withDemoDelays);
+}
+
+/** The first decider of a counter has one link that holds all messages up. Either of its ends would have to wait for the other. */
+export function countsAreDecidedAwayFromBadLink(): Promise<void> {
+  return onCluster({ us: 3 }, async (cluster) => {
+    const { count, decider, others } = await counterIn(cluster);
+    const ends = [decider, others[0]];
+    cluster.simulated.network.heldUntil = (from, to) =>
+      ends.includes(from) && ends.includes(to) ? cluster.time.sleep(400) : undefined;
+    await cluster.time.sleep(PHASE_MS);
+    const ms = await msOf(cluster, () => Promise.all([decider, ...others].map(count)));
+    ok(ms < 200, `the increments have taken ${ms} ms`);
+  });
 }

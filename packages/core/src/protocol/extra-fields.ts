@@ -138,7 +138,9 @@ export const EXTRA = {
   /** REQUEST with a WRITE: `KeyWrite.siblings`, in the shape `sentSiblings`. Sent only once all nodes know version 14. */
   siblings: 60,
   /** PING, while the sender's removal of registers is behind. The shape is `toldBrake`. */
-  brake: 62,
+  brake: 61,
+  /** PING: the sender has a bad link within its region. The shape is `flag`. */
+  hasBadNearLink: 62,
 } as const;
 /** The namespaces whose new keys are limited, and how many more keys a node may create in them. */
 export const toldBrake = tuple(list(text<NamespaceId>(80), 10_000), whole);

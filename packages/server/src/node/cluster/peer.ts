@@ -24,6 +24,7 @@ export class Peer {
   isUp = false;
   readonly link: LinkWatch;
   told: ToldGrades = ALL_WELL;
+  hasBadNearLink = false;
   /** The monotonic time of the last sign that the peer's store may decide any key without announcing it, or is deciding one. */
   decidingAtMs = Number.NEGATIVE_INFINITY;
   /** The problems that the peer reports for operators, as `problemsOf` words them. */

@@ -23,6 +23,8 @@ export class Standing {
   isCommitLate = false;
   /** The grade of most of its links, or of its processor, which makes all of them late. */
   links: Grade = WELL;
+  /** Whether a link within its region is bad, and the other end does not take the blame. A third node should then decide. */
+  hasBadNearLink = false;
   /** Until when others may believe that this node answers late. It is infinite while they are right. */
   lateUntilMs = Number.NEGATIVE_INFINITY;
   /** The same for any reason that another node may have to pass over this one. */

@@ -69,12 +69,12 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
     .map(({ store, distance }) => {
       const peer = store === self.store ? undefined : peers.ofStore(store);
       const grade = peer ? peers.gradeOf(peer) : ownGrade;
+      // Of two with the same grade, it is the one that can announce its updates to all neighbours quickly.
+      const rank = grade + ((peer ?? peers.own).hasBadNearLink ? 0.5 : 0);
       const isUnfit = peer ? !peer.isFilled || peers.isRetired(peer) : !isFitHere(context);
-      return { peer, grade, distance, isUnfit: Number(isUnfit) };
+      return { peer, grade, rank, distance, isUnfit: Number(isUnfit) };
     })
-    .sort(
-      (one, other) => compareRegions(one, other, VERY_SLOW) || one.isUnfit - other.isUnfit || one.grade - other.grade,
-    )
+    .sort((one, other) => compareRegions(one, other, VERY_SLOW) || one.isUnfit - other.isUnfit || one.rank - other.rank)
     .map(({ peer }) => peer);
   const here = ranked.indexOf(undefined);
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };

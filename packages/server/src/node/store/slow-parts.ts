@@ -3,6 +3,7 @@ import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import { GRADES_SINCE } from '@meridian/core/protocol/protocol';
 import { WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
+import { linkGradeOf } from '../cluster/standing.ts';
 import type { NodeContext } from './context.ts';
 
 type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;
@@ -11,7 +12,7 @@ type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;
 const TOLD_FROM_MS = 5;
 
 /** Grades this node's disk and links. It is called with each tick, before the pings are sent. */
-export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log'>): void {
+export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log' | 'self'>): void {
   const { clock, links, localStore, log, peers } = context;
   const [all, before] = [[...peers.all()], peers.own.grade];
   const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
@@ -28,6 +29,10 @@ export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | '
     .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.told.commitMs ?? []);
   peers.own.gradeDisk(isHeeded ? commitMs : undefined, othersMs);
   peers.own.gradeLinks(all, clock.monotonicMs(), isHeeded && all.length > 0 ? peers.own.processor.grade : WELL);
+  peers.own.hasBadNearLink = all.some(
+    (peer) =>
+      peer.region === context.self.region && peer.isUp && peer.told.links === WELL && linkGradeOf(peer) !== WELL,
+  );
   if ((before === WELL) === (peers.own.grade === WELL)) return;
   if (before !== WELL) log.info({}, 'this node is no longer slow');
   else
@@ -41,9 +46,9 @@ export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | '
 export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
   const commitMs = Math.round(localStore.commits.commitMs);
   const isWell = commitMs < TOLD_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
-  return isWell
-    ? []
-    : [[EXTRA.grades, [commitMs, own.disk.grade, own.links, link.grading.grade, link.grading.isLasting]]];
+  const near: Extras = own.hasBadNearLink ? [[EXTRA.hasBadNearLink, true]] : [];
+  const grades = [commitMs, own.disk.grade, own.links, link.grading.grade, link.grading.isLasting];
+  return isWell ? near : [...near, [EXTRA.grades, grades]];
 }
 
 /** The parts of this node that have been slow for a while. A link is left out if one of its ends has that trouble with most of its links. */
