@@ -149,4 +149,19 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `all, lww: create a=v1 at 1; add at 1; read at 1; save b=v2 at 0; delete at 0; save a=v3 at 0;
     merge a=v4 at 0; delete at 0`,
   ],
+  [
+    'a stale write-back wins over a put that had read a merge which its store lacks',
+    `inner, lww: put a=v0 at 0; heal; merge b=v5 at 2; read at 2; read at 0 client 1; save a=v12 at 1;
+    save b=v13 at 1 client 1; clear at 1`,
+  ],
+  [
+    'the same, if that merge has created the key, and the key is deleted',
+    `all, lww: create a=w1 at 1; add at 0; read at 0 client 1; read at 1; save b=w2 at 0; save a=v3 at 0 client 1;
+    merge a=v6 at 0; delete at 0`,
+  ],
+  [
+    'the same, if the stale write-back finds only the tombstone of that put',
+    `all, lww: create a=w1 at 1; add at 0; read at 0 client 1; read at 1; save b=w2 at 0; delete at 0;
+    save a=v3 at 0 client 1; merge a=v6 at 0; delete at 0`,
+  ],
 ];

@@ -17,7 +17,7 @@ export const EARLIEST_LIFE: Life = { firstMs: 0, lastMs: 0 };
 /** The notes of a value or a tombstone. A change notes only its life. */
 export interface Notes {
   readonly life: Life;
-  /** The vector of the put's context. It is empty if the key surely never had changes. */
+  /** The vector of the put's context, and what it has inherited from other siblings. It is empty if the key surely never had changes. */
   readonly seen: VersionVector;
   /**
    * The digests of the paths that the replaced value had changed, in conflict with a change that the put has not seen. If the put sets such
@@ -27,7 +27,7 @@ export interface Notes {
   /**
    * The last few fields that earlier puts had won against a change, as `digestOfWin` names them. A put that still holds such a value has only
    * carried it along. So it loses to the successors of that change, as the earlier put would have. `UNKNOWN_DIGEST` says that its
-   * store lacked some of what the client had read, so that any field may be such a win.
+   * store lacked some of what the client had read, or that it hides changes which the client had not read. Any field may then be such a win.
    */
   readonly wins: readonly number[];
   /** The time of the last write that has folded changes into this value, or 0. */

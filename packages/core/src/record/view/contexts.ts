@@ -78,8 +78,8 @@ function lifeIn(record: VersionedRecord): SeenLife | undefined {
   return { firstMs: life.firstMs, endMs: Math.max(0, ...ends) };
 }
 
-/** `vector` is that of the context. */
-function inheritedIn(record: VersionedRecord, vector = record.vector): Context['inherited'] {
+/** All that those siblings have seen which have seen more than `vector`. */
+export function inheritedIn(record: VersionedRecord, vector = record.vector): Context['inherited'] {
   let inherited: Context['inherited'];
   for (const { notes } of record.siblings)
     if (notes?.seen.size && !descends(vector, notes.seen)) inherited = join(inherited ?? EMPTY_VECTOR, notes.seen);

@@ -5,12 +5,13 @@ import type { Dot } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { EARLIEST_LIFE, type Life, lifeOf, NO_PATHS, type Notes } from '../causality/notes.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
-import { covers, descends, join, meet } from '../causality/version-vector.ts';
+import { covers, descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
 import type { Edit } from '../edits/edit.ts';
 import type { EditRefusal } from '../edits/edit-refusals.ts';
 import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
 import { EMPTY_RECORD, type VersionedRecord } from '../entries/record.ts';
 import { isOvertakenAt, type NewValue, updateRecord, type Writing } from '../merge/update.ts';
+import { inheritedIn } from '../view/contexts.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { type Showing, ShownKey } from '../view/shown-key.ts';
 import { isShown } from '../view/whole-values.ts';
@@ -194,11 +195,15 @@ export class RecordWriter {
     const record = this.#record ?? EMPTY_RECORD;
     const life = this.#lifeOf(body !== null);
     const isBehind = body && context && !descends(record.vector, vectorBeyond(context));
+    const { isLww } = this.#showing;
+    // Even unseen siblings lose to this write and leave the record. Only their notes say which writes were replaced before they arrived.
+    const inherited = isLww ? inheritedIn(record) : undefined;
+    const seen = join(seenBy(record, context, body !== null), inherited ?? EMPTY_VECTOR);
     return {
       life: isBehind ? lifeWith(life, this.#setting.wallMs, read) : life,
-      seen: seenBy(record, context, body !== null),
+      seen,
       disputed: body && context && record.changes ? disputedBy(this.#shown, context) : NO_PATHS,
-      wins: body && context ? winsBefore(record, context, () => this.#shown) : NO_PATHS,
+      wins: body && context ? winsBefore(record, context, isLww ? seen : EMPTY_VECTOR, () => this.#shown) : NO_PATHS,
       foldedMs: 0,
     };
   }

@@ -70,10 +70,14 @@ export function disputedBy(key: ShownKey, context: Context): readonly number[] {
   return [...new Set(unseen.filter(isDisputed).map(({ path }) => digestOfText(path)))];
 }
 
-/** `Notes.wins`: those of the replaced value, and the fields that it has won against changes that the client has seen. */
+/**
+ * `Notes.wins`: those of the replaced value, and the fields that it has won against changes that the client has seen. `hidden` covers the
+ * changes that the put hides. If its client has not read them all, any field that it has left alone may be a win against one.
+ */
 export function winsBefore(
   { vector, changes, siblings }: VersionedRecord,
   context: Context,
+  hidden: VersionVector,
   shown: () => ShownKey,
 ): readonly number[] {
   const known = changes || siblings.some(({ notes }) => notes?.wins.length) ? knownWins(shown(), context) : NO_PATHS;
@@ -81,7 +85,9 @@ export function winsBefore(
   const { own, shownAs } = context;
   const previous = own && shownAs === undefined ? siblings.find(({ dot }) => sameDot(dot, own)) : undefined;
   const isKnown = descends(vector, vectorBeyond(context)) && !previous?.notes?.wins.includes(UNKNOWN_DIGEST);
-  return isKnown ? known : [...known, UNKNOWN_DIGEST];
+  // The context of a single value does not say what else its client has read.
+  const hasReadHidden = descends(context.vector.size > 0 ? vectorBeyond(context) : vector, hidden);
+  return isKnown && hasReadHidden ? known : [...known, UNKNOWN_DIGEST];
 }
 
 function knownWins(key: ShownKey, context: Context): readonly number[] {

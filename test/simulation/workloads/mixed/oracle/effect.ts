@@ -221,7 +221,7 @@ class Write {
     const [facts, read] = [this.#standing, seen ? (seen.past ?? seen.facts) : this.#writer.past];
     const isRead = (fact: Fact | undefined) => fact !== undefined && (read.has(fact) || fact === seen?.own);
     const past = ofKind(facts, 'value', 'tombstone')
-      .filter(isRead)
+      .filter((one) => isRead(one) || (this.#writer.isLww && one.past?.isSubsetOf(this.#writer.past) === false))
       .map((one) => (one.kind === 'value' ? formOf(one, facts) : one))
       .reduce((all, one) => all.union(one.past ?? read), read.union(seen?.inherited ?? read));
     const values = seen ? wholeValues(facts, this.#writer.nowMs, false) : [];
