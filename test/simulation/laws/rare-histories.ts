@@ -164,4 +164,14 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `all, lww: create a=w1 at 1; add at 0; read at 0 client 1; read at 1; save b=w2 at 0; delete at 0;
     save a=v3 at 0 client 1; merge a=v6 at 0; delete at 0`,
   ],
+  [
+    'a removal after a put that had read ahead of its store has lost to one from another store',
+    `fields, lww: put a=v1 at 0; heal; merge b=v2 at 2; read at 2; save a=v3 at 1; update a=v4 at 0; send at 0 to 1;
+    remove b at 1`,
+  ],
+  [
+    'the same with an edit and a delete',
+    `all, lww: put a=v1 at 0; read at 0 client 1; create a=v2 at 2; read at 2; save b=v3 at 1; save a=v4 at 0 client 1;
+    send at 0 to 1; add at 1; delete at 1`,
+  ],
 ];

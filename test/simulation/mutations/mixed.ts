@@ -30,7 +30,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/write/draft.ts',
-        find: 'if (key.showing.isLww) this.hide(hiddenSiblings(key));',
+        find: 'this.hide(losers);',
         replacement: '',
       },
     ],

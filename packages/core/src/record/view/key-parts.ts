@@ -59,7 +59,7 @@ export class KeyParts {
   readonly life: Life;
   /** The changes of lives that are over. All other members leave them out. */
   readonly former: readonly CrdtEntry[] = NONE;
-  /** The changes that have arrived after their delete (`late-changes.ts`). All other members but `life` leave them out. */
+  /** The changes that have arrived after the write that replaced them (`late-changes.ts`). All other members but `life` leave them out. */
   readonly late: readonly CrdtEntry[];
   /** The marks that `table` has beyond those of the record (`early-marks.ts`). */
   readonly resolvedMarks: readonly Mark[];

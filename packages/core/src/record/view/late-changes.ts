@@ -1,11 +1,13 @@
 // Where the last writer wins, a put replaces only what its store has, because no other could keep the losers for the ledger. So changes
 // that its client had read elsewhere can arrive after the put was deleted. The tombstone notes them as seen, and readers leave them out.
+// The same holds if the put has lost to a write that knows nothing of them.
 
+import { type Dot, sameDot } from '../causality/dot.ts';
 import { lifeOf } from '../causality/notes.ts';
-import { covers, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
 import type { CrdtEntry } from '../entries/crdt-entry.ts';
 import { type CrdtTable, changesIn } from '../entries/crdt-table.ts';
-import type { Sibling } from '../entries/record.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
 import { Memo } from '../objects/memo.ts';
 import { KEY_PATH } from '../values/paths.ts';
 
@@ -17,11 +19,11 @@ const searched = new Memo<boolean>(4 * 1024 * 1024, () => 0);
 const searchedInVain = new WeakMap<CrdtTable, string>();
 
 /**
- * The edits of fields that a delete has seen, and that the record has all the same. Lifetimes are not among them: without one, the key could
- * outlive the time at which stores remove its record. The counts of the key itself get `impliedMarks`.
+ * The edits of fields that a delete or a loser has seen, and that the record has all the same. Lifetimes are not among them: without one,
+ * the key could outlive the time at which stores remove its record. The counts of the key itself get `impliedMarks`.
  */
 export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): readonly CrdtEntry[] {
-  const seen = seenByDeletes(siblings, table.ofKey);
+  const seen = seenByDeletesAndLosers(siblings, table.ofKey);
   if (seen.size === 0) return NONE;
   const isOfFields = (one: CrdtEntry): boolean => (one.path === KEY_PATH ? 'type' in one : one.kind !== 'mark');
   const isLate = (one: CrdtEntry): boolean => isOfFields(one) && covers(seen, one.dot);
@@ -34,12 +36,24 @@ export function lateChanges(siblings: readonly Sibling[], table: CrdtTable): rea
   return changesIn(pages).filter(isLate);
 }
 
-function seenByDeletes(siblings: readonly Sibling[], ofKey: readonly CrdtEntry[]): VersionVector {
+/** Whether a loser has seen writes that neither the record nor the winner knows of. It must stay a sibling, because the ledger has no notes. */
+export function awaitsLateChanges({ vector, siblings }: VersionedRecord, loser: Dot): boolean {
+  const known = join(vector, notedAsSeen(siblings[0]));
+  return !descends(known, notedAsSeen(siblings.find(({ dot }) => sameDot(dot, loser))));
+}
+
+function notedAsSeen(sibling: Sibling | undefined): VersionVector {
+  return sibling?.notes?.seen ?? EMPTY_VECTOR;
+}
+
+function seenByDeletesAndLosers(siblings: readonly Sibling[], ofKey: readonly CrdtEntry[]): VersionVector {
   const [winner] = siblings;
   let seen = EMPTY_VECTOR;
   for (const { body, notes, timeMs } of siblings) {
-    // A value from a fast clock can win against a delete that has seen it. It then needs its changes, which hide its blanked fields.
-    if (body || !notes || (winner?.body && covers(notes.seen, winner.dot))) continue;
+    // A value from a fast clock can win against a write that has seen it. It then needs its changes, which hide its blanked fields.
+    if (!notes || (winner?.body && covers(notes.seen, winner.dot))) continue;
+    // The winner hides what it has seen by itself.
+    if (body && descends(notedAsSeen(winner), notes.seen)) continue;
     // This spares a key that was only deleted and created again the search of its pages.
     const laterFromMs = Math.max(timeMs, notes.life.lastMs + 1);
     const isOfDeletedKey = (one: CrdtEntry): boolean =>

@@ -71,7 +71,7 @@ export class ShownKey {
     return new ShownKey(this.record, { ...this.showing, isLww: false }, this.withLate().parts);
   }
 
-  /** The same key with the changes that have arrived after their delete. */
+  /** The same key with the changes that have arrived after the write that replaced them. */
   withLate(): ShownKey {
     const { record, showing, parts } = this;
     if (parts.late.length === 0) return this;

@@ -1,5 +1,6 @@
 // Writes out what a key shows as whole values, for every reader that does not pick single fields.
 
+import { sameBytes } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { isLive, type Sibling, type VersionedRecord } from '../entries/record.ts';
@@ -63,13 +64,24 @@ export function hiddenValues(key: ShownKey): readonly WholeValue[] {
   return [...losersOf(key), ...hiddenSiblings(key), ...lateValues(key)];
 }
 
-/** Those of `hiddenValues` that late changes make. The store of their delete could not move them to the ledger. */
+/** Those of `hiddenValues` that late changes make. The store that replaced them could not move them to the ledger. */
 export function lateValues(key: ShownKey): readonly WholeValue[] {
   const { late } = key.parts;
   if (late.length === 0) return [];
-  const values = wholeValuesOf(key.withLate()).filter(({ dot }) => late.some((change) => sameDot(change.dot, dot)));
+  const all = wholeValuesOf(key.withLate());
+  const values = [...changedWinner(key, all), ...all].filter(({ dot }) =>
+    late.some((change) => sameDot(change.dot, dot)),
+  );
   // The ledger keeps one value for each dot. That must be the loser, which nobody has read.
   return values.filter((value) => value === values.findLast(({ dot }) => sameDot(dot, value.dot)));
+}
+
+/** The stored winner as late changes would make it, under the dot of one. Nobody may have read them, if they had lost a conflict. */
+function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly WholeValue[]): readonly WholeValue[] {
+  const changed = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
+  const change = parts.late.find((one) => one.kind === 'field' && !withLate.some(({ dot }) => sameDot(dot, one.dot)));
+  if (!changed || !change || sameBytes(changed.body, winnerOf(winner).body)) return [];
+  return [{ ...changed, dot: change.dot, timeMs: change.timeMs, writer: change.dot.store }];
 }
 
 /**

@@ -21,6 +21,7 @@ import type { Writing } from '../merge/update.ts';
 import { COMPRESSED, type Compression } from '../values/compressed-value.ts';
 import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
 import { isLifted } from '../view/key-parts.ts';
+import { awaitsLateChanges } from '../view/late-changes.ts';
 import type { ShownKey } from '../view/shown-key.ts';
 import { hiddenSiblings, lateValues, type WholeValue } from '../view/whole-values.ts';
 
@@ -214,10 +215,12 @@ export class Draft {
   #dropEndedValues(): void {
     const { key } = this;
     if (this.siblings.length === 0) return;
-    if (key.showing.isLww) this.hide(hiddenSiblings(key));
+    const losers = key.showing.isLww ? hiddenSiblings(key) : [];
+    this.hide(losers);
     const staying = [
       ...key.values.flatMap(({ sources }) => sources),
       ...key.parts.siblings.filter(({ body }) => body === null),
+      ...losers.filter(({ dot }) => key.values.length > 0 && awaitsLateChanges(key.record, dot)),
     ];
     this.siblings = this.siblings.filter(({ dot, contentType }) =>
       contentType === LIFETIME ? key.values.length > 0 : staying.some((one) => sameDot(one.dot, dot)),

@@ -13,7 +13,7 @@ function afterPutAheadOfStore() {
 }
 
 describe('a last writer that wins over a put which was ahead of its store', () => {
-  it.each([1])('hides the merge that the put had replaced, if it writes at store %i', (at) => {
+  it.each([0, 1])('hides the merge that the put had replaced, if it writes at store %i', (at) => {
     const { replicas, stale } = afterPutAheadOfStore();
     replicas.write(at, put({ state: 'new', note: 'gift' }, undefined, stale));
     replicas.heal();
@@ -27,5 +27,19 @@ describe('a last writer that wins over a put which was ahead of its store', () =
     replicas.write(at, put({ state: 'new', note: 'gift' }, undefined, stale));
     replicas.heal();
     expect(replicas.values()).toEqual([{ state: 'shipped', note: 'gift' }]);
+  });
+
+  it('keeps that put as a sibling only until the merge has arrived', () => {
+    const { replicas, stale } = afterPutAheadOfStore();
+    replicas.write(0, put({ state: 'new' }, undefined, stale));
+    replicas.send(0, 1);
+    replicas.write(1, merge({ note: 'gift' }));
+    expect(replicas.record(1)?.siblings).toHaveLength(2);
+    expect(replicas.hidden(1)).toMatchObject([{ state: 'packed' }, { state: 'new' }]);
+    replicas.heal();
+    replicas.write(1, merge({ note: 'urgent' }));
+    expect(replicas.record(1)?.siblings).toHaveLength(1);
+    expect(replicas.values(1)).toEqual([{ state: 'new', note: 'urgent' }]);
+    expect(replicas.hidden(1)).toMatchObject([{ state: 'packed' }, { state: 'paid' }, { state: 'new' }]);
   });
 });

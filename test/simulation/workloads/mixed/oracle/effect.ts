@@ -16,7 +16,7 @@ import {
   type Written,
 } from './facts.ts';
 import { othersBesideContent, othersBesideOne } from './other-values.ts';
-import { endOfKey, hiddenValues, presentLife, type Whole, wholeValues } from './shown.ts';
+import { endOfKey, heldValues, hiddenValues, losersAheadOf, presentLife, type Whole, wholeValues } from './shown.ts';
 import {
   type Fields,
   fieldAt,
@@ -173,11 +173,19 @@ class Write {
   #dropUnshown(): void {
     const values = this.#values();
     const [sinceMs] = presentLife(this.#standing);
+    const waiting = this.#writer.isLww && values.length > 0 ? this.#waitingLosers() : [];
     const isShown = (fact: Fact) =>
       fact.kind === 'lifetime'
         ? values.length > 0 && fact.life[1] >= sinceMs
         : values.some(({ base, changes }) => base === fact || changes.includes(fact));
-    this.#replace((fact) => fact.kind !== 'tombstone' && !isShown(fact));
+    this.#replace((fact) => fact.kind !== 'tombstone' && !isShown(fact) && !waiting.includes(fact));
+  }
+
+  /** Rule 7: a live loser stays while only it knows of writes that the store lacks. */
+  #waitingLosers(): readonly Fact[] {
+    const { past, nowMs } = this.#writer;
+    const isLive = (loser: Fact) => hiddenValues(this.#standing, nowMs).some(({ base }) => base === loser);
+    return losersAheadOf(past, this.#standing).filter(isLive);
   }
 
   #overwrite(step: Overwrite): void {
@@ -288,7 +296,7 @@ class Write {
       kind: 'lifetime',
       endMs,
       isImplied,
-      saw: new Set(ofKind(this.#standing, 'value')),
+      saw: new Set(heldValues(this.#standing, this.#writer.isLww)),
     });
     return endMs;
   }
@@ -345,7 +353,7 @@ class Write {
       ofKind(this.#standing, 'field').some(
         (one) => isInside(one) && one.path.length === path.length && one.saw.has(value),
       );
-    const saw = ofKind(this.#standing, 'value').filter(
+    const saw = heldValues(this.#standing, this.#writer.isLww).filter(
       (value) => wasSeen(value) || !keeping.some(({ base }) => base === value),
     );
     const staysBelow = (fact: Fact) =>

@@ -35,8 +35,14 @@ interface Group {
 const LAST = -1;
 
 /** The values that count. Where the last writer wins, that is the first sibling, unless it is a tombstone. */
-function heldValues(facts: readonly Fact[], isLww: boolean): readonly Written[] {
+export function heldValues(facts: readonly Fact[], isLww: boolean): readonly Written[] {
   return ofKind(ofKind(facts, 'value', 'tombstone').slice(0, isLww ? 1 : undefined), 'value');
+}
+
+/** The losers that have seen more than the last writer and `known` together. */
+export function losersAheadOf(known: ReadonlySet<Fact>, facts: readonly Fact[]): readonly Written[] {
+  const [winner, ...losers] = ofKind(facts, 'value', 'tombstone');
+  return ofKind(losers, 'value').filter(({ past }) => !past.isSubsetOf(known.union(winner?.past ?? known)));
 }
 
 /** Rule 9: a life that showed nothing when the next one began is over. */
@@ -61,11 +67,11 @@ export function wholeValues(
   hidesLate = isLww,
 ): readonly Whole[] {
   const [sinceMs] = presentLife(facts);
-  const deletes = hidesLate ? ofKind(facts, 'tombstone') : [];
+  const replacers = hidesLate ? [...ofKind(facts, 'tombstone'), ...losersAheadOf(new Set(), facts)] : [];
   // The last writer wins whatever its life is, so a former sibling still hides earlier ones.
   const present = facts.flatMap((fact): Fact[] => {
-    // Rule 7: the edits of fields that a delete has seen do not show, even if they arrive after it.
-    if ((fact.kind === 'field' || fact.kind === 'stamp') && deletes.some(({ past }) => past?.has(fact))) return [];
+    // Rule 7: the edits of fields that a delete or a loser has seen do not show, even if they arrive after it.
+    if ((fact.kind === 'field' || fact.kind === 'stamp') && replacers.some(({ past }) => past?.has(fact))) return [];
     if (fact.kind === 'fold' || fact.life[1] >= sinceMs) return [fact];
     return fact.kind === 'value' || fact.kind === 'tombstone' ? [{ ...fact, kind: 'tombstone', endMs: NEVER }] : [];
   });
