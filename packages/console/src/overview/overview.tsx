@@ -35,7 +35,6 @@ interface OverviewProps {
 export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewProps): VNode {
   const ask = useCallback(() => askCluster(connection, mayCut), [connection, mayCut]);
   const { value: cluster, error, refresh } = useRepeated(ask, EVERY_MS);
-  // Nodes before 0.4.0 have no history, and a load balancer may lead to one.
   const askHistory = useCallback(() => connection.client().history(), [connection]);
   const { value: history } = useRepeated(askHistory, HISTORY_EVERY_MS);
   const [failure, setFailure] = useState('');
