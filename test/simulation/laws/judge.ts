@@ -173,7 +173,10 @@ export class Judge {
       this.#exempt('unclear-count', !wins && this.#hasUnclearCount()) ||
       this.#exempt('other-version-outlives-delete', !wins && this.#wholes.some(keepsVersion)) ||
       this.#exempt('unclear-count-outlives-delete', this.#writes.some(isLeftByPut)) ||
-      this.#exempt('clocks-decide-at-lagging-store', this.#skewMs > 0 && lagging.length > 0) ||
+      this.#exempt(
+        'clocks-decide-at-lagging-store',
+        this.#skewMs > 0 && [fact.write, ...copies].some((one) => this.#laggingDeletesOf(one).length > 0),
+      ) ||
       this.#exempt('created-after-lagging-delete', lagging.some(isReplacedByPut)) ||
       this.#mayLag()
     );
@@ -200,10 +203,18 @@ export class Judge {
     const missesBoth = (put: Write) =>
       put.body && areConcurrent(put, write) && wholes.some((other) => areConcurrent(other, put));
     const mayInclude = (put: Write) => put.isPart && put.met.has(write) && isAheadOfStore(put);
+    const isContestedRemoval = (one: Write) =>
+      !!one.sets?.[1] &&
+      one.sets.some((field) => this.#writes.some((other) => other.sets?.includes(field) && areConcurrent(one, other)));
+    const restoresObject = (put: Write) =>
+      put.body &&
+      areConcurrent(put, write) &&
+      [...write.saw].some((one) => isContestedRemoval(one) && areConcurrent(put, one));
     return (
       this.#exempt('repeated-values', this.#history.workload.repeats) ||
       this.#exempt('loses-with-its-put', carriers.some(isRivalled)) ||
       this.#exempt('write-back-missed-put', !!write.sets && wholes.some(missesBoth)) ||
+      this.#exempt('write-back-restores-object', !!write.sets && wholes.some(restoresObject)) ||
       this.#exempt('unclear-count', this.#hasUnclearCount()) ||
       this.#exempt(
         'loser-written-back',

@@ -174,4 +174,13 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `all, lww: put a=v1 at 0; read at 0 client 1; create a=v2 at 2; read at 2; save b=v3 at 1; save a=v4 at 0 client 1;
     send at 0 to 1; add at 1; delete at 1`,
   ],
+  [
+    'a write-back from a fast clock, which wins with the fields that it has read',
+    'all, lww, clocks 2000 0 2000: put b=v0 at 0; heal; update a=v9 at 2; read at 2; save b=v5 at 1; delete at 1',
+  ],
+  [
+    'a write-back beside a merge into an object that has outlived its removal',
+    `inner: put b=v0 at 1; heal; read at 1; save a=v3 at 2; merge b=v9 at 0; clear at 2; heal; merge a=v21 at 1;
+      save b=v22 at 2`,
+  ],
 ];
