@@ -1,4 +1,4 @@
-import { type Mutation, scenario, seeds } from './mutation.ts';
+import { type Mutation, scenario } from './mutation.ts';
 
 /** Writes in one round trip, and turns on busy keys. */
 export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -61,7 +61,7 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '',
       },
     ],
-    foundBy: seeds('registers+usual-faults+plain'),
+    foundBy: scenario('offers', 'answersToOfferAreLost'),
   },
   'declined-offer-in-doubt': {
     rule: 'D: an offer that all have refused is not in doubt',

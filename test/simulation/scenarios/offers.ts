@@ -5,6 +5,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { REGISTER } from '@meridian/core/protocol/calls';
 import { CHOSEN, type Message, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import {
+  codeOf,
   onCluster,
   optionsOf,
   type Regions,
@@ -170,4 +171,15 @@ export function lateOfferMeetsRemovedKey(): Promise<void> {
     ok(!(await cluster.get('us-1', 'key', BANK)).includes('2'), 'a deleted count is back');
   };
   return onCluster(THREE_REGIONS, play, removeSoon);
+}
+
+/** The other regions take an offer, but their answers are lost. The client must not hear that nothing was written. */
+export function answersToOfferAreLost(): Promise<void> {
+  return inBank(async (cluster) => {
+    await cluster.put('us-1', 'key', '1', BANK);
+    await cluster.settle();
+    cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind === PING || kind === PONG;
+    const code = await codeOf(cluster.put('ap-1', 'key', '2', BANK));
+    deepStrictEqual([code, await cluster.get('us-1', 'key', BANK)], ['OUTCOME_UNKNOWN', ['2']]);
+  });
 }
