@@ -96,11 +96,11 @@ function callsOf(member: Member, cluster: SimulatedCluster, requests: Requests):
     addAccess: unused,
     continueBackups: unused,
     hasNamespace: async (name) => !name.endsWith('-copy'),
-    async away() {
+    async condition() {
       const away = cluster.members.filter(
         ({ name }) => name !== member.name && !cluster.network.link(member.name, name).isUp,
       );
-      return away.map(({ name }) => name);
+      return { away: away.map(({ name }) => name), earlierNodes: [] };
     },
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
     store: async () => ({ name: 'simulated', bytesFree: undefined }),

@@ -8,9 +8,18 @@ import type { RestoreCluster, Time } from './restore/surroundings.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
+/** Nodes of that release refuse a restore that sends more than values. */
+const isEarlier = (version: string | null): boolean => version === '0.4.0';
+
 /** Makes the calls of a restore over HTTP, at the node that flags and settings name. Nothing is retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
+  let versions: readonly (string | null)[] | undefined;
+  /** Whether some node runs 0.4.0. Behind a load balancer, that one may get the next request. */
+  const hasEarlierNode = async (): Promise<boolean> => {
+    versions ??= (await client.regions()).flatMap(({ nodes }) => nodes.map(({ version }) => version));
+    return versions.some(isEarlier);
+  };
   return {
     namespaceNames: async () => (await client.namespaces()).map(({ name }) => name),
     hasNamespace: async (name) => (await findNamespace(client, name)) !== undefined,
@@ -20,19 +29,31 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     },
     regions: async () =>
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
-    async away() {
+    async condition() {
       const regions = await client.regions();
-      return regions.flatMap(({ name, nodes }) => {
+      const away = regions.flatMap(({ name, nodes }) => {
         const lacking = nodes.filter(({ reachable }) => !reachable);
         return lacking.length === nodes.length ? name : lacking.map((node) => node.name);
       });
+      const earlier = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isEarlier(version)));
+      return { away, earlierNodes: earlier.map(({ name }) => name) };
     },
     async store() {
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
-    prepare: (name, settings) => client.prepareRestore(name, settings),
-    write: (into, records, how) => client.restoreRecords(into, records, how),
+    async prepare(name, { formerIds, ...settings }) {
+      return client.prepareRestore(name, {
+        ...settings,
+        ...(formerIds && !(await hasEarlierNode()) && { formerIds }),
+      });
+    },
+    async write(into, all, how) {
+      const records = (await hasEarlierNode())
+        ? all.flatMap(({ key, values }) => (values.length > 0 ? { key, values } : []))
+        : all;
+      return client.restoreRecords(into, records, how);
+    },
     async swap(name, id) {
       await client.restoreNamespace(name, id, { replace: true });
     },

@@ -70,6 +70,8 @@ function warningText(warning: Warning): string {
         : '';
       return `If clients keep locks in ${warning.namespaces.join(', ')}: ${held}A lock that was held at the restored moment comes back, and blocks others until its lifetime ends.`;
     }
+    case 'earlier-nodes':
+      return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored. A request that is repeated with its idempotency key may be applied again, and increments of a region that is away may count twice. Upgrade all nodes first to avoid that.`;
     case 'not-continued':
       return `The data is restored, but a backup of the cluster file has not resumed: ${warning.problem}`;
   }

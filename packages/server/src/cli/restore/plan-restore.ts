@@ -101,9 +101,9 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
       tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
     };
     if (withAccess && roleNames) ensureRoles(access, roleNames);
-    const away = (await cluster?.away()) ?? [];
-    for (const warning of consequencesOf(wanted, namespaces, away)) await observer.warn(warning);
-    return { wanted, atMs: rows.earliestAtMs, namespaces, access, withAccess, away, rows };
+    const condition = await cluster?.condition();
+    for (const warning of consequencesOf(wanted, namespaces, condition)) await observer.warn(warning);
+    return { wanted, atMs: rows.earliestAtMs, namespaces, access, withAccess, away: condition?.away ?? [], rows };
   } catch (error) {
     await rows.close();
     throw error;

@@ -33,7 +33,7 @@ class Scene {
     hasNamespace: async (name) => name === 'default',
     hasKeys: async () => true,
     regions: async () => new Map([['us-east', 1]]),
-    away: async () => [],
+    condition: async () => ({ away: [], earlierNodes: [] }),
     store: async () => ({ name: 'us-1', bytesFree: undefined }),
     prepare: async (name) => {
       this.#change(`prepare ${name}`);

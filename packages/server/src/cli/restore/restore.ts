@@ -79,7 +79,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     await context.onRestored({ namespace: into, counts, former, tookMs: Math.round(time.monotonicMs() - startedMs) });
   }
   // A region may have gone away while the keys were written. The restore is done, whether or not the cluster can tell.
-  const away = await cluster.away().catch(() => []);
+  const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
   const newlyAway = away.filter((place) => !plan.away.includes(place));
   for (const warning of awayWarnings(wanted, plan.namespaces, newlyAway)) await context.observer.warn(warning);
   const added = plan.withAccess ? await retrying(time, () => cluster.addAccess(plan.access)) : { roles: 0, tokens: 0 };

@@ -20,6 +20,14 @@ export type RestoredSettings = NamespaceSettings & {
   readonly formerIds?: readonly string[];
 };
 
+/** What a restore has to reckon with, as the node that is asked sees it. */
+export interface ClusterCondition {
+  /** The regions that cannot be reached, and such nodes of the other regions. */
+  readonly away: readonly string[];
+  /** The nodes whose release restores only values. */
+  readonly earlierNodes: readonly string[];
+}
+
 /**
  * The calls of the cluster that a restore makes. They fail with the errors of the client package, which tell whether a
  * retry can help. `cli/backup-cluster.ts` makes them over HTTP.
@@ -30,8 +38,7 @@ export interface RestoreCluster {
   hasKeys(namespace: string): Promise<boolean>;
   /** How many stores each region has. */
   regions(): Promise<ReadonlyMap<string, number>>;
-  /** The regions that the asked node cannot reach, and such nodes of the other regions. */
-  away(): Promise<readonly string[]>;
+  condition(): Promise<ClusterCondition>;
   /** The store of the node that is asked. `bytesFree` is unknown if that store is a database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */
@@ -97,6 +104,8 @@ export type Warning =
     }
   /** These strong namespaces get the locks of the backup. With `takesHeld`, they lose those that are held now. */
   | { readonly kind: 'locks'; readonly namespaces: readonly string[]; readonly takesHeld: boolean }
+  /** These nodes neither bring idempotency keys back, nor wait for the increments that a value includes. */
+  | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
   /** The restored cluster could not go on with a backup of its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };
 
