@@ -30,7 +30,7 @@ export function gradeIn(sent: number): Grade {
   return Math.min(sent, VERY_SLOW) as Grade;
 }
 
-/** Grades one part by what it has delivered in the last seconds. It counts ticks, so a pause of this process does not pile up strikes. */
+/** Grades one part by what it has delivered in the last seconds. It measures time in ticks, which stand still while this process does. */
 export class Grading {
   readonly #slowMs: number;
   readonly #slow = new Doubt();
@@ -51,7 +51,7 @@ export class Grading {
     return this.grade !== WELL && this.#slow.lastedTicks >= LASTING_TICKS;
   }
 
-  /** `delayMs` is how much longer than it should the part has taken since the last tick. */
+  /** `delayMs` is how much longer than it should the part has taken since the last tick. Two `outages` raise a doubt at once. */
   onTick(delayMs: number, outages = 0): void {
     this.#tick += 1;
     const strikes = Math.min(outages * OUTAGE_STRIKES, STRIKES) || 1;

@@ -4,7 +4,7 @@ import type { Grading } from './grade.ts';
 
 /** Each sample is taken this much later in its tick than the one before. */
 const STEP_MS = 191;
-/** Each such time by which a tick is late counts as an outage. So after a long pause, a node does not take its work back at once. */
+/** A late tick counts as one outage for each full second. So after a long pause, a node does not take its work back at once. */
 const OUTAGE_MS = 1_000;
 
 /**

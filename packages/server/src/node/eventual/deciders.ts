@@ -69,7 +69,7 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
     .map(({ store, distance }) => {
       const peer = store === self.store ? undefined : peers.ofStore(store);
       const grade = peer ? peers.gradeOf(peer) : ownGrade;
-      // Of two with the same grade, it is the one that can announce its updates to all neighbours quickly.
+      // Within a grade, a replica with a bad link in its region comes last, because its updates would wait for that link.
       const rank = grade + ((peer ?? peers.own).hasBadNearLink ? 0.5 : 0);
       const isUnfit = peer ? !peer.isFilled || peers.isRetired(peer) : !isFitHere(context);
       return { peer, grade, rank, distance, isUnfit: Number(isUnfit) };

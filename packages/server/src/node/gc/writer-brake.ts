@@ -64,7 +64,7 @@ export class WriterBrake {
     return [[...this.#namespaces], keys];
   }
 
-  /** Unless this node is behind itself, its writers get the average of what those peers earn that are. */
+  /** Takes the report of a peer that is behind. If this node keeps up, its writers get the average allowance of all such peers. */
   onReport(node: NodeName, [namespaces, keys]: ToldBrake): void {
     this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
     if (!this.#isBehind) this.#keysLeft += keys / this.#peersBehind.size;

@@ -35,6 +35,7 @@ import { type Answered, type Queued, TransactionQueue } from './transaction-queu
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' | 'peers' | 'self'>;
 
+/** The pause before a transaction is sent to the meeting node again. */
 const AGAIN_MS = 100;
 
 /**
@@ -175,7 +176,7 @@ export class TransactionRouting {
     } catch (error) {
       if (error instanceof MeridianError && NOTHING_DONE.has(error.code)) {
         if (this.#hotKeys.meetingPeer(call.namespace) !== peer) return this.#atMeeting(transaction, call);
-        // A pause of this node has ended the write's permit. If the transaction ran here, the next pause would leave its intents in the way.
+        // The write has probably expired while this node was paused. If it ran here instead, the next pause would block its keys.
         const isOwnFault =
           error.code === 'REPLICA_UNAVAILABLE' && this.#context.peers.own.links !== WELL && peer?.told.links === WELL;
         return isOwnFault && call.deadline.leftMs > AGAIN_MS ? this.#atMeetingSoon(transaction, call) : undefined;
