@@ -8,9 +8,10 @@ import { mergeRecords } from '@meridian/core/record/merge/merge';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { namesIn } from '@meridian/core/record/values/paths';
 import { contextAfter, contextOfAll, contextOfValue } from '@meridian/core/record/view/contexts';
+import { hiddenValues } from '@meridian/core/record/view/hidden-values';
 import { overruledIn } from '@meridian/core/record/view/overruled';
 import { ShownKey } from '@meridian/core/record/view/shown-key';
-import { hiddenValues, shownValues, type WholeValue } from '@meridian/core/record/view/whole-values';
+import { shownValues, type WholeValue } from '@meridian/core/record/view/whole-values';
 import { RecordWriter } from '@meridian/core/record/write/record-writer';
 import { recordBefore } from '@meridian/core/replication/gc';
 

@@ -30,7 +30,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/write/draft.ts',
-        find: 'this.hide(losers);',
+        find: 'this.#hide(losers);',
         replacement: '',
       },
     ],
@@ -41,8 +41,8 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/write/field-writes.ts',
-        find: 'hideLosersAt(draft, object.type, sets);',
-        replacement: 'void 0;',
+        find: 'losersOf(key, values)',
+        replacement: '[]',
       },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),

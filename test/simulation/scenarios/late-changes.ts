@@ -63,3 +63,29 @@ export function loserOfDeletedFieldStaysInLedger(): Promise<void> {
     ok(await isListed(), 'the next write has dropped the loser');
   });
 }
+
+/** Two regions each have a put that has lost to the same merge. All three then move what they have to the ledger, while they are apart. */
+export function putsThatLostToOneMergeStayInLedger(): Promise<void> {
+  return onCluster({ us: 1, eu: 1, ap: 1 }, async (cluster) => {
+    await createNamespace(cluster, LAST.in, { conflict: 'lww' });
+    const { ledger } = cluster.node('us-1').service;
+    const list = async () => (await ledger.list(LAST.in, 'key', optionsOf())).items;
+    const { context } = (await cluster.put('us-1', 'key', '{"a":0}', LAST)).head;
+    await cluster.settle();
+    for (const a of [1, 2]) await merge(cluster, 'ap-1', 'key', { a });
+    await cluster.settle();
+    isolate(cluster, 'us-1');
+    for (const node of ['us-1', 'eu-1']) await cluster.put(node, 'key', `{"a":"${node}"}`, { ...LAST, context });
+    await cluster.settle();
+    const early = (await list()).find(({ value }) => value.region === 'us');
+    ok(early);
+    isolate(cluster, 'ap-1');
+    for (const node of ['us-1', 'eu-1', 'ap-1']) await cluster.put(node, 'key', '{}', LAST);
+    cluster.heal();
+    await cluster.settle();
+    const listed = (await list()).map(({ value }) => Buffer.from(value.body).toString());
+    deepStrictEqual(listed.filter((text) => text !== '{}').sort(), ['{"a":"eu-1"}', '{"a":"us-1"}']);
+    await ledger.restore(LAST.in, 'key', early.id, optionsOf());
+    deepStrictEqual(await cluster.get('us-1', 'key', LAST), ['{"a":"us-1"}']);
+  });
+}

@@ -19,3 +19,8 @@ export function sameDot(left: Dot, right: Dot): boolean {
 export function dotText(dot: Dot): string {
   return `${dot.store}:${dot.sequence}`;
 }
+
+/** The dot that comes so many sequences later at the same store. */
+export function dotAfter(dot: Dot, count: number): Dot {
+  return count === 0 ? dot : { store: dot.store, sequence: (dot.sequence + count) as Sequence };
+}

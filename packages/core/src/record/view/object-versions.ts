@@ -78,7 +78,7 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
     .map(([party, { dot, timeMs, writer }]) => {
       const choose: Choose = (path, rivals) =>
         rivals.findLast((rival) => losses.partyOf(path, rival) === party) ?? (rivals[0] as Rival);
-      // A put and a merge can each lose a field to the other. The ledger keeps one value for each dot.
+      // A put and a merge can each lose a field to the other. Their versions must still have different dots.
       const isTaken = party === PUT_PARTY && dot.sequence === losses.latest.get(dot.store)?.dot.sequence;
       return { ...versionOf(object, choose), dot: isTaken && put ? put : dot, timeMs, writer, party };
     });

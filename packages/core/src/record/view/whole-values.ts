@@ -1,8 +1,7 @@
 // Writes out what a key shows as whole values, for every reader that does not pick single fields.
 
-import { sameBytes } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
-import { type Dot, sameDot } from '../causality/dot.ts';
+import type { Dot } from '../causality/dot.ts';
 import { isLive, type Sibling, type VersionedRecord } from '../entries/record.ts';
 import { AS_PUT, type Removal, type ShownObject } from '../objects/shown-object.ts';
 import { typeOfValue } from '../values/compressed-value.ts';
@@ -21,7 +20,7 @@ export interface Version {
   readonly digest: number;
 }
 
-/** A value as clients get it. It may still be compressed. Its dot is its id in the ledger. */
+/** A value as clients get it. It may still be compressed. */
 export interface WholeValue extends StoredValue {
   /** The store that has last changed it, if that is not the store of its dot. */
   readonly writer?: StoreId | undefined;
@@ -57,55 +56,6 @@ export function wholeValuesOf({ values }: ShownKey): readonly WholeValue[] {
     const source = objects.length > 1 && objects.includes(value) ? value.sources[0] : undefined;
     return versionsOf(source ? { ...value, timeMs: source.timeMs, writer: source.dot.store } : value);
   });
-}
-
-/** The live values that readers do not get where the last writer wins, apart from those that are in the record's ledger already. */
-export function hiddenValues(key: ShownKey): readonly WholeValue[] {
-  return [...losersOf(key), ...hiddenSiblings(key), ...lateValues(key)];
-}
-
-/** Those of `hiddenValues` that late changes make. The store that replaced them could not move them to the ledger. */
-export function lateValues(key: ShownKey): readonly WholeValue[] {
-  const { late } = key.parts;
-  if (late.length === 0) return [];
-  const all = wholeValuesOf(key.withLate());
-  const values = [...changedWinner(key, all), ...all].filter(({ dot }) =>
-    late.some((change) => sameDot(change.dot, dot)),
-  );
-  // The ledger keeps one value for each dot. That must be the loser, which nobody has read.
-  return values.filter((value) => value === values.findLast(({ dot }) => sameDot(dot, value.dot)));
-}
-
-/** The stored winner as late changes would make it, under the dot of one. Nobody may have read them, if they had lost a conflict. */
-function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly WholeValue[]): readonly WholeValue[] {
-  const changed = winner?.sources[0] && withLate.find(({ dot }) => sameDot(dot, winner.dot));
-  const change = parts.late.find((one) => one.kind === 'field' && !withLate.some(({ dot }) => sameDot(dot, one.dot)));
-  if (!changed || !change || sameBytes(changed.body, winnerOf(winner).body)) return [];
-  return [{ ...changed, dot: change.dot, timeMs: change.timeMs, writer: change.dot.store }];
-}
-
-/**
- * All values of a key but the winner, under the dots by which the ledger knows them. The version of a put borrows the dot of an edit that it
- * has lost to, and that edit can lose another field. If one of the two is in the ledger, the other gets the dot of the stored value.
- */
-export function losersOf(key: ShownKey, all = wholeValuesOf(key)): readonly WholeValue[] {
-  const losers = all.slice(1);
-  const stored = key.values[0]?.sources[0]?.dot;
-  if (!stored || losers.some(({ dot }) => sameDot(dot, stored))) return losers;
-  const at = losers.findIndex(
-    ({ dot, timeMs, version }) =>
-      version && key.record.ledger.some(({ sibling }) => sameDot(sibling.dot, dot) && sibling.timeMs !== timeMs),
-  );
-  return at < 0 ? losers : losers.with(at, { ...(losers[at] as WholeValue), dot: stored });
-}
-
-/** Those of `hiddenValues` that are stored as siblings of the winner, each with the changes applied. */
-export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
-  if (key.parts.siblings.length < 2) return [];
-  const shown = key.values.flatMap(({ sources }) => sources);
-  const isHidden = ({ sources: [source] }: ShownValue): boolean =>
-    source !== undefined && !shown.some(({ dot }) => sameDot(dot, source.dot));
-  return key.withLosers().values.filter(isHidden).map(ownVersionOf);
 }
 
 /** A value with the changes applied, except in the fields that its put has changed too. */

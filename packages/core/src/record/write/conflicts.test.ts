@@ -132,3 +132,63 @@ describe('a put and a merge that each lose a field, where the last writer wins',
     expect(replicas.hidden(2)).toContainEqual({ a: 4, b: 3 });
   });
 });
+
+describe('a put that has lost fields to a merge, where the last writer wins', () => {
+  /** Each of `puts` is written at its own replica, and has missed two changes of each field. */
+  function afterStale(...puts: readonly object[]): Replicas {
+    const replicas = new Replicas(true);
+    replicas.write(0, put({ a: 0, b: 0 }));
+    const read = replicas.context(0);
+    replicas.write(0, merge({ a: 1, b: 1 }), merge({ a: 2, b: 2 }));
+    replicas.heal();
+    // With clocks that are behind the record, all puts get the same time.
+    replicas.nowMs -= 100;
+    for (const [at, value] of puts.entries()) replicas.write(at, put(value, undefined, read));
+    return replicas;
+  }
+  const [US, EU] = [
+    { a: 'us', b: 'us' },
+    { a: 'eu', b: 'eu' },
+  ];
+
+  it.each([
+    ['a merge', merge({ a: 3, b: 3 })],
+    ['a put', put({})],
+    ['a delete', remove()],
+  ])('stays in the ledger beside another such put, if %s follows each', (_name, act) => {
+    const replicas = afterStale(US, EU);
+    for (const at of [0, 1]) replicas.write(at, act);
+    replicas.heal();
+    expect(replicas.hidden()).toEqual(expect.arrayContaining([US, EU]));
+  });
+
+  it('is listed once while its fields are written again one by one', () => {
+    const replicas = afterStale(US);
+    for (const patch of [{ a: 3 }, { b: 3 }]) {
+      replicas.write(0, merge(patch));
+      expect(replicas.hidden()).toEqual([US]);
+    }
+  });
+
+  it('is not taken for another put of the same time that is in the ledger', () => {
+    const replicas = afterStale(US, EU);
+    replicas.write(0, merge({ a: 3 }));
+    replicas.heal();
+    replicas.write(0, put({}));
+    expect(replicas.hidden()).toEqual(expect.arrayContaining([US, EU]));
+  });
+
+  it('goes to the ledger with a write whose client has seen only one of those merges', () => {
+    const replicas = new Replicas(true);
+    replicas.write(0, put({ a: 0, b: 0 }));
+    replicas.heal();
+    replicas.write(0, put(US));
+    replicas.write(1, merge({ a: 1 }));
+    replicas.write(2, merge({ b: 1 }));
+    replicas.send(1, 0);
+    const read = replicas.context(0);
+    replicas.heal();
+    replicas.write(0, put({ c: 1 }, undefined, read));
+    expect(replicas.hidden()).toContainEqual(US);
+  });
+});

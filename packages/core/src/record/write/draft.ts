@@ -1,6 +1,6 @@
 import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
-import { type Dot, sameDot } from '../causality/dot.ts';
+import { type Dot, dotAfter, sameDot } from '../causality/dot.ts';
 import { nextTimeMs, TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import type { Total } from '../causality/totals.ts';
 import { EMPTY_VECTOR, join, type VersionVector, withDot } from '../causality/version-vector.ts';
@@ -20,16 +20,23 @@ import { type LedgerPolicy, ledgerEntryOf, mergeLedgers } from '../merge/ledger.
 import type { Writing } from '../merge/update.ts';
 import { COMPRESSED, type Compression } from '../values/compressed-value.ts';
 import { KEY_PATH, type Path, rootOf } from '../values/paths.ts';
+import { hiddenSiblings, lateValues, needsNewDot } from '../view/hidden-values.ts';
 import { isLifted } from '../view/key-parts.ts';
 import { awaitsLateChanges } from '../view/late-changes.ts';
 import type { ShownKey } from '../view/shown-key.ts';
-import { hiddenSiblings, lateValues, type WholeValue } from '../view/whole-values.ts';
+import type { WholeValue } from '../view/whole-values.ts';
 
 /** What a write needs to know of its namespace and its node. */
 export interface WriteRules {
   /** Set where the last writer wins. */
   readonly ledgerPolicy: LedgerPolicy | undefined;
   readonly compression: Compression;
+}
+
+/** The record after a write, and the dot that the write has in it. */
+export interface Written {
+  readonly record: VersionedRecord;
+  readonly dot: Dot;
 }
 
 /**
@@ -52,9 +59,12 @@ export class Draft {
   readonly #marks = new Map<string, CrdtEntry>();
   readonly #hidden: LedgerEntry[] = [];
 
-  constructor(key: ShownKey, writing: Writing, rules: WriteRules) {
+  /** `losers` go to the ledger. Those that need a new dot take the first ones, and the write gets the next. */
+  constructor(key: ShownKey, writing: Writing, rules: WriteRules, losers: readonly WholeValue[] = []) {
+    let taken = 0;
+    const hidden = losers.map((one) => (needsNewDot(key, one) ? { ...one, dot: dotAfter(writing.dot, taken++) } : one));
     this.key = key;
-    this.writing = writing;
+    this.writing = taken === 0 ? writing : { ...writing, dot: dotAfter(writing.dot, taken) };
     this.rules = rules;
     this.timeMs = nextTimeMs(writing.wallMs, key.record);
     invariant(
@@ -67,6 +77,7 @@ export class Draft {
     this.renewMarks(key.parts.resolvedMarks);
     this.#dropEndedValues();
     this.#dropEndedChanges();
+    this.#hide(hidden);
     invariant(
       key.values.length > 0 || this.#hasOnlyTombstonesAndMarks(),
       'rule 2 of merging: a write on an absent key keeps nothing that could show again',
@@ -150,7 +161,7 @@ export class Draft {
   }
 
   /** Moves values that readers never saw to the ledger, if the namespace has one. */
-  hide(values: readonly WholeValue[]): void {
+  #hide(values: readonly WholeValue[]): void {
     const { ledgerPolicy, compression } = this.rules;
     if (!ledgerPolicy) return;
     for (const { dot, timeMs, body, contentType, expiresAtMs, session } of values) {
@@ -216,7 +227,7 @@ export class Draft {
     const { key } = this;
     if (this.siblings.length === 0) return;
     const losers = key.showing.isLww ? hiddenSiblings(key) : [];
-    this.hide(losers);
+    this.#hide(losers);
     const staying = [
       ...key.values.flatMap(({ sources }) => sources),
       ...key.parts.siblings.filter(({ body }) => body === null),
@@ -230,7 +241,7 @@ export class Draft {
   #dropEndedChanges(): void {
     const { values, counts, parts } = this.key;
     this.drop(parts.former);
-    this.hide(lateValues(this.key));
+    this.#hide(lateValues(this.key));
     this.drop(parts.late);
     for (const change of parts.changes) {
       if (change.kind === 'count' && !counts.includes(change)) this.drop([change]);

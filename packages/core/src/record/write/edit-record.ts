@@ -17,8 +17,8 @@ import { KEY_PATH } from '../values/paths.ts';
 import { isLifted, nameOf } from '../view/key-parts.ts';
 import { ShownKey, type ShownValue } from '../view/shown-key.ts';
 import { addCount } from './add-count.ts';
-import { Draft, type WriteRules } from './draft.ts';
-import { writeFields } from './field-writes.ts';
+import { Draft, type WriteRules, type Written } from './draft.ts';
+import { losersEndedBy, writeFields } from './field-writes.ts';
 
 /** The most room that the changes of an object may take. Only very long paths get here before `MERGE_BYTES_MAX` is reached. */
 export const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
@@ -28,8 +28,7 @@ export const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
 const UNSHOWN_BYTES_MIN = 12;
 
 /** A record after an edit, with what the client is told. */
-export interface EditedRecord {
-  readonly record: VersionedRecord;
+export interface EditedRecord extends Written {
   readonly expiresAtMs: number | null;
   /** See `Edited.counter`. */
   readonly counter?: string | undefined;
@@ -39,11 +38,11 @@ export interface EditedRecord {
 export function editRecord(key: ShownKey, edit: Edit, writing: Writing, rules: WriteRules): EditedRecord | EditRefusal {
   const [winner] = key.values;
   if (!winner && !createsKey(edit)) return 'absent';
+  if (edit.kind === 'merge' || edit.kind === 'increment-fields') return editFields(key, edit, writing, rules);
   const draft = new Draft(key, writing, rules);
   if (edit.kind === 'increment') return increment(draft, edit);
-  if (edit.kind !== 'touch') return editFields(draft, edit);
   const expiresAtMs = applyLifetime(draft, edit, winner);
-  return { record: draft.result(), expiresAtMs };
+  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs };
 }
 
 function increment(draft: Draft, edit: Increment): EditedRecord | EditRefusal {
@@ -59,11 +58,15 @@ function increment(draft: Draft, edit: Increment): EditedRecord | EditRefusal {
   if (by === undefined) return 'out-of-range';
   const expiresAtMs = applyLifetime(draft, edit, number);
   addCount(draft, KEY_PATH, by, { place: 0, endMs: endOfExpiry(expiresAtMs), session: draft.writing.session });
-  return { record: draft.result(), expiresAtMs, counter: amountText(before + by) };
+  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs, counter: amountText(before + by) };
 }
 
-function editFields(draft: Draft, edit: Merge | FieldIncrement): EditedRecord | EditRefusal {
-  const { key } = draft;
+function editFields(
+  key: ShownKey,
+  edit: Merge | FieldIncrement,
+  writing: Writing,
+  rules: WriteRules,
+): EditedRecord | EditRefusal {
   const [winner] = key.values;
   if (winner && !edit.type && plainBytesOf(winner) > MERGE_BYTES_MAX) return 'too-large';
   const object = winner
@@ -73,6 +76,7 @@ function editFields(draft: Draft, edit: Merge | FieldIncrement): EditedRecord | 
   const plan = planFields(object, edit);
   if (typeof plan === 'string') return plan;
   if (winner && plan.depth * plainBytesOf(winner) > SCANNED_BYTES_MAX) return 'too-deep';
+  const draft = new Draft(key, writing, rules, losersEndedBy(key, object.type, plan.steps));
   const expiresAtMs = applyLifetime(draft, edit, winner);
   writeFields(draft, object, plan.steps);
   addStamp(draft, {
@@ -83,7 +87,7 @@ function editFields(draft: Draft, edit: Merge | FieldIncrement): EditedRecord | 
   const record = draft.result();
   return !edit.type && plan.mayGrow && hasOutgrown(key, record)
     ? 'too-large'
-    : { record, expiresAtMs, counter: counterOf(plan) };
+    : { record, dot: draft.writing.dot, expiresAtMs, counter: counterOf(plan) };
 }
 
 /** Replaces the stamps of the object, and its creations if the new one is a creation too. Their sessions live on in the new one. */

@@ -14,9 +14,10 @@ import { type ObjectType, releasedCollectionOf } from '../values/object-types.ts
 import { nameBelow, type Path, pathOf, rootOf } from '../values/paths.ts';
 import { blanked, storedAt } from '../values/stored-fields.ts';
 import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
+import { losersOf } from '../view/hidden-values.ts';
 import { plainBytesIn } from '../view/key-parts.ts';
-import type { StoredValue } from '../view/shown-key.ts';
-import { losersOf, type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
+import type { ShownKey, StoredValue } from '../view/shown-key.ts';
+import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
 import { addCount } from './add-count.ts';
 import type { Draft } from './draft.ts';
 
@@ -52,7 +53,6 @@ export function writeFields(draft: Draft, object: ShownObject, steps: readonly F
   const hiding = sets.filter(({ value, before }) => !value || isLarge(before)).map(({ path }) => path);
   const stored = objects.map((one) => storedAt(one, hiding));
   const over = key.values.flatMap(({ sources }) => sources.map(({ dot }) => dot));
-  if (key.showing.isLww && sets.length > 0) hideLosersAt(draft, object.type, sets);
 
   const pages = key.parts.table.pagesOfFields();
   const hasManyTallies = totalOf(pages, 'tallies') > CONTEXT_TALLIES_MAX;
@@ -155,20 +155,14 @@ function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
   return places.length > 0 ? Math.min(...places) : undefined;
 }
 
-/** Moves the versions of the object to the ledger if this edit is about to end one of their conflicts. */
-function hideLosersAt(draft: Draft, type: ObjectType, sets: readonly SetStep[]): void {
-  const { record, parts } = draft.key;
-  if (parts.stamps.length === 0 || plainBytesIn({ ...record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return;
-  const values = wholeValuesOf(draft.key);
+/** The versions that go to the ledger, because these steps end one of their conflicts. */
+export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
+  if (!key.showing.isLww || key.parts.stamps.length === 0) return [];
+  const sets = steps.filter(({ kind }) => kind === 'set');
+  if (sets.length === 0 || plainBytesIn({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return [];
+  const values = wholeValuesOf(key);
   const paths = (values[0]?.conflicts ?? []).map((names) => pathOf(type, names));
-  if (!paths.some((path) => sets.some((set) => path.startsWith(set.path)))) return;
-  // The stored value stays, and a record must not have its dot twice.
-  const hasStoredDot = ({ dot }: WholeValue): boolean => record.siblings.some((one) => sameDot(one.dot, dot));
-  draft.hide(
-    losersOf(draft.key, values).map((one) =>
-      one.version?.loser !== undefined && hasStoredDot(one) ? { ...one, dot: draft.writing.dot } : one,
-    ),
-  );
+  return paths.some((path) => sets.some((set) => path.startsWith(set.path))) ? losersOf(key, values) : [];
 }
 
 /** Drops the oldest spare removals. One that hides a field of a value that has arrived since stays, or that field would come back. */

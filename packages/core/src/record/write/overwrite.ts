@@ -8,13 +8,15 @@ import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../cau
 import { byPath, type CrdtEntry, expiryOfEnd } from '../entries/crdt-entry.ts';
 import { changesIn } from '../entries/crdt-table.ts';
 import { earlyPathOf } from '../entries/early-marks.ts';
-import type { Sibling, VersionedRecord } from '../entries/record.ts';
+import type { Sibling } from '../entries/record.ts';
 import { LIFETIME, plainOf } from '../legacy/sibling-kinds.ts';
 import { type NewValue, seenOf, type Writing } from '../merge/update.ts';
+import { PUT_PARTY } from '../objects/shown-object.ts';
 import { KEY_PATH, type Path } from '../values/paths.ts';
+import { losersOf } from '../view/hidden-values.ts';
 import type { ShownKey } from '../view/shown-key.ts';
-import { losersOf, wholeValuesOf } from '../view/whole-values.ts';
-import { Draft, storedFormOf, type WriteRules } from './draft.ts';
+import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
+import { Draft, storedFormOf, type WriteRules, type Written } from './draft.ts';
 import type { Folded } from './other-values.ts';
 import { countsBeyond, isTakenWhole, seenTotalOf, totalsAt } from './seen-counts.ts';
 
@@ -29,8 +31,7 @@ export function overwrite(
   writing: Writing,
   rules: WriteRules,
   folded?: readonly Folded[],
-): VersionedRecord {
-  const draft = new Draft(key, writing, rules);
+): Written {
   // If other values stay, a vector beyond the record's would replace those that have yet to arrive.
   const seen =
     folded && context ? withinVector(context, key.record.vector) : seenOf(key.record, context, key.showing.isLww);
@@ -38,14 +39,15 @@ export function overwrite(
   // that put must remove them too, or they would show again.
   const readBefore = key.showing.isLww && !value.body ? value.notes?.seen : undefined;
   const replaced = readBefore ? { ...seen, vector: join(seen.vector, readBefore) } : seen;
-  if (key.showing.isLww) hideLosers(draft, context, replaced);
+  const draft = new Draft(key, writing, rules, key.showing.isLww ? replacedLosers(key, context, replaced) : []);
+  const { dot } = draft.writing;
 
   const ofFields = changesIn(key.parts.table.pagesOfFields());
   const all = [...draft.ofKey, ...ofFields];
   // The client may have seen a write elsewhere that has replaced these marks with its own. A later merge would then drop both sets, and
   // the increments would count twice.
   if (!descends(key.record.vector, seen.vector)) draft.renewMarks(all);
-  if (readBefore) draft.drop(all.filter(({ dot }) => covers(readBefore, dot)));
+  if (readBefore) draft.drop(all.filter((one) => covers(readBefore, one.dot)));
   replaceAt(draft, KEY_PATH, draft.ofKey, seen);
   for (const group of byPath(ofFields)) replaceAt(draft, (group[0] as CrdtEntry).path, group, seen);
   for (const [digest, store, total] of context ? countsBeyond(key.record.vector, context) : [])
@@ -59,8 +61,8 @@ export function overwrite(
         !hasSeen(replaced, sibling.dot) && (sibling.contentType === LIFETIME || plainOf(sibling).body !== null),
     );
   const expiresAtMs = value.body ? value.expiresAtMs : formerExpiryOf(key);
-  draft.siblings = [{ dot: writing.dot, timeMs: draft.timeMs, ...value, expiresAtMs }, ...kept];
-  return draft.result(seen.vector);
+  draft.siblings = [{ dot, timeMs: draft.timeMs, ...value, expiresAtMs }, ...kept];
+  return { record: draft.result(seen.vector), dot };
 }
 
 function foldedSibling(
@@ -100,14 +102,16 @@ function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen
 }
 
 /** The ledger gets the replaced values that had lost, and the winner if the writer may have read another (see `hiddenBy`). */
-function hideLosers(draft: Draft, context: Context | undefined, seen: Context): void {
-  const { record, values, parts } = draft.key;
+function replacedLosers(key: ShownKey, context: Context | undefined, seen: Context): readonly WholeValue[] {
+  const { record, values, parts } = key;
   const [winner] = values;
-  if (!winner) return;
+  if (!winner) return [];
   const isWinnerKnown = !context || (hasSeen(context, winner.dot) && descends(record.vector, vectorBeyond(context)));
-  if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return;
-  const hidden = isWinnerKnown ? losersOf(draft.key) : wholeValuesOf(draft.key);
-  draft.hide(hidden.filter(({ dot }) => hasSeen(seen, dot)));
+  if (isWinnerKnown && values.length === 1 && parts.stamps.length === 0) return [];
+  const all = wholeValuesOf(key);
+  return [...all.slice(0, isWinnerKnown ? 0 : 1), ...losersOf(key, all)].filter(
+    ({ dot, version }) => hasSeen(seen, dot) || (version?.loser === PUT_PARTY && hasSeen(seen, version.of)),
+  );
 }
 
 /** When the key would have ended without the delete. Increments that the delete has not seen end then too. */

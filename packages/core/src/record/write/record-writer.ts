@@ -1,7 +1,6 @@
-import type { Sequence } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { BY_DOT, type Context, NOTHING_SEEN, type SeenLife, vectorBeyond } from '../causality/context.ts';
-import type { Dot } from '../causality/dot.ts';
+import { type Dot, dotAfter } from '../causality/dot.ts';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { EARLIEST_LIFE, type Life, lifeOf, NO_PATHS, type Notes } from '../causality/notes.ts';
 import type { VersionVector } from '../causality/version-vector.ts';
@@ -15,7 +14,7 @@ import { inheritedIn } from '../view/contexts.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { type Showing, ShownKey } from '../view/shown-key.ts';
 import { isShown } from '../view/whole-values.ts';
-import { storedFormOf, type WriteRules } from './draft.ts';
+import { storedFormOf, type WriteRules, type Written } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
 import { canFold, type Folded, type OtherValues, othersByDigest, othersByDot } from './other-values.ts';
 import { overwrite } from './overwrite.ts';
@@ -133,7 +132,7 @@ export class RecordWriter {
   edit(edit: Edit): EditedRecord | EditRefusal {
     const edited = editRecord(this.#shown, edit, this.#nextWriting(this.#lifeOf(true)), this.#setting);
     if (typeof edited === 'string') return edited;
-    this.#advance(edited.record);
+    this.#advance(edited);
     return edited;
   }
 
@@ -141,7 +140,7 @@ export class RecordWriter {
   touchDeleted(edit: Edit): EditedRecord | undefined {
     if (!this.#record) return undefined;
     const edited = touchDeleted(this.#shown, edit, this.#nextWriting(this.#lifeOf(false)), this.#setting);
-    if (edited) this.#advance(edited.record);
+    if (edited) this.#advance(edited);
     return edited;
   }
 
@@ -171,9 +170,10 @@ export class RecordWriter {
     const [record, writing, rules] = [this.#record, this.#nextWriting(notes.life), this.#setting];
     const { body, contentType, expiresAtMs, session } = given;
     const value = { body, contentType, expiresAtMs, session, notes };
+    const { dot, wallMs } = writing;
     const mayLeaveMarks = context?.totals?.size || context?.fieldTotals;
     if ((!record || isPlainRecord(record)) && !mayLeaveMarks && !folded)
-      this.#advance(updateRecord(record, context, value, writing.dot, writing.wallMs, rules.ledgerPolicy));
+      this.#advance({ record: updateRecord(record, context, value, dot, wallMs, rules.ledgerPolicy), dot });
     else this.#advance(overwrite(this.#shown, context, value, writing, rules, folded));
   }
 
@@ -224,15 +224,13 @@ export class RecordWriter {
 
   #nextWriting(life: Life): Writing {
     const { firstDot, wallMs, session } = this.#setting;
-    const dot =
-      this.#steps === 0 ? firstDot : { store: firstDot.store, sequence: (firstDot.sequence + this.#steps) as Sequence };
-    return { dot, wallMs, session, life };
+    return { dot: dotAfter(firstDot, this.#steps), wallMs, session, life };
   }
 
-  #advance(record: VersionedRecord): void {
+  #advance({ record, dot }: Written): void {
     this.#record = record;
     this.#key = undefined;
-    this.#steps += 1;
+    this.#steps = dot.sequence - this.#setting.firstDot.sequence + 1;
   }
 }
 

@@ -10,12 +10,13 @@ import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { type Compression, decompressed } from '../values/compressed-value.ts';
 import type { ObjectType } from '../values/object-types.ts';
 import { contextOfAll } from '../view/contexts.ts';
+import { hiddenValues } from '../view/hidden-values.ts';
 import { ShownKey } from '../view/shown-key.ts';
-import { hiddenValues, shownValues, type WholeValue } from '../view/whole-values.ts';
+import { shownValues, type WholeValue } from '../view/whole-values.ts';
 import { RecordWriter } from './record-writer.ts';
 
 /** What a client does at one replica. */
-export type Act = (writer: Pick<RecordWriter, 'record' | 'edit' | 'overwrite'>, nowMs: number) => unknown;
+export type Act = (writer: RecordWriter | ReleasedWriter, nowMs: number) => unknown;
 
 export const jsonOf = (value: unknown): Buffer =>
   Buffer.from(typeof value === 'string' ? value : JSON.stringify(value));

@@ -26,7 +26,7 @@ export function touchDeleted(key: ShownKey, edit: Edit, writing: Writing, rules:
     over: [],
     session: writing.session,
   });
-  return { record: draft.result(), expiresAtMs: endMs };
+  return { record: draft.result(), dot: draft.writing.dot, expiresAtMs: endMs };
 }
 
 function isDeletedWithoutEnd({ record, parts }: ShownKey): boolean {

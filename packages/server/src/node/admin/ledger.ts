@@ -1,11 +1,14 @@
+import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
-import { dotText, sameDot } from '@meridian/core/record/causality/dot';
-import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import { dotText } from '@meridian/core/record/causality/dot';
 import { join } from '@meridian/core/record/causality/version-vector';
-import { isLive, type LedgerEntry, lastTimeOf } from '@meridian/core/record/entries/record';
+import { isLive, lastTimeOf } from '@meridian/core/record/entries/record';
+import { PUT_PARTY } from '@meridian/core/record/objects/shown-object';
+import { digestOfValue } from '@meridian/core/record/view/contexts';
+import { hiddenValues, needsNewDot } from '@meridian/core/record/view/hidden-values';
 import { ShownKey } from '@meridian/core/record/view/shown-key';
-import { hiddenValues } from '@meridian/core/record/view/whole-values';
+import type { WholeValue } from '@meridian/core/record/view/whole-values';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
 import type { RecordReads } from '../eventual/record-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
@@ -20,8 +23,17 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
+interface Entry {
+  /** The dot of the value. If the next write will give it another one, a digest of its content follows, which finds it then. */
+  readonly id: string;
+  readonly sibling: WholeValue;
+  readonly hiddenAtMs: number;
+}
+
+const BEFORE_DIGEST = '~';
+
 interface FoundLedger {
-  readonly entries: readonly LedgerEntry[];
+  readonly entries: readonly Entry[];
   /** A session token that covers the ledger entries that were found. */
   readonly token: SessionToken;
 }
@@ -46,21 +58,20 @@ export class Ledger implements LedgerService {
   }
 
   async list(namespaceName: string, key: string, options: RequestOptions): Promise<LedgerAnswer> {
-    const { entries, token } = await this.#find(namespaceName, key, options);
-    const seen = entries.map(({ sibling }) => seenValue(this.#context, sibling, sibling.dot.store));
+    const { entries: all, token } = await this.#find(namespaceName, key, options);
+    // Stores that have moved the same version of an object at once have each given it a dot.
+    const entries = all.filter((entry) => entry === all.find((other) => isSameValue(entry.sibling, other.sibling)));
+    const seen = entries.map(({ sibling }) =>
+      seenValue(this.#context, sibling, (sibling.version && sibling.writer) ?? sibling.dot.store),
+    );
     const values = await this.#context.valueCompressor.decompress(seen, options.onDecompress);
-    const items = entries.map(({ sibling, hiddenAtMs }, at) => ({
-      id: dotText(sibling.dot),
-      key,
-      value: values[at] as SeenValue,
-      hiddenAtMs,
-    }));
+    const items = entries.map(({ id, hiddenAtMs }, at) => ({ id, key, value: values[at] as SeenValue, hiddenAtMs }));
     return { items, session: token.size === 0 ? '' : this.#tokens.session(token) };
   }
 
   async restore(namespaceName: string, key: string, id: string, options: RequestOptions): Promise<WriteAnswer> {
     const { entries, token } = await this.#find(namespaceName, key, options);
-    const entry = entries.find(({ sibling }) => dotText(sibling.dot) === id);
+    const entry = this.#entryWith(id, entries);
     if (!entry)
       throw new MeridianError(
         'LEDGER_ENTRY_NOT_FOUND',
@@ -78,6 +89,25 @@ export class Ledger implements LedgerService {
     });
   }
 
+  #idOf(key: ShownKey, value: WholeValue): string {
+    const { dot, version } = value;
+    if (!needsNewDot(key, value)) return dotText(dot);
+    return dotText(version?.loser === PUT_PARTY ? version.of : dot) + BEFORE_DIGEST + this.#digestOf(value);
+  }
+
+  #entryWith(id: string, entries: readonly Entry[]): Entry | undefined {
+    const [dot, digest] = id.split(BEFORE_DIGEST);
+    if (digest === undefined) return entries.find((entry) => entry.id === id);
+    return (
+      entries.find((entry) => entry.id.startsWith(dot + BEFORE_DIGEST)) ??
+      entries.find(({ sibling }) => this.#digestOf(sibling) === digest)
+    );
+  }
+
+  #digestOf(value: WholeValue): string {
+    return digestOfValue(value, this.#context.valueCompressor.atOnce.decompress).toString(36);
+  }
+
   /**
    * Reads the unexpired values of a key that lost against a concurrent write. At level session, the read includes all that the session
    * has seen.
@@ -91,16 +121,18 @@ export class Ledger implements LedgerService {
     if (!record) return { entries: [], token };
     const wallMs = this.#context.clusterClock.wallMs();
     const shown = new ShownKey(record, { ...showingOf(this.#context, namespace, record), nowMs: wallMs });
-    const kept = record.ledger.filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs));
+    const kept = record.ledger
+      .filter(({ sibling, keepUntilMs }) => keepUntilMs > wallMs && isLive(sibling, wallMs))
+      .map(({ sibling, hiddenAtMs }) => ({ id: dotText(sibling.dot), sibling: sibling as WholeValue, hiddenAtMs }));
     const hiddenAtMs = record.changes ? lastTimeOf(record) : shown.parts.siblings[0]?.timeMs;
     const hiddenNow = hiddenValues(shown).map((sibling) => ({
+      id: this.#idOf(shown, sibling),
       sibling,
       hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
-      keepUntilMs: TIME_MS_MAX,
     }));
     // A version of an object can be both: kept in the ledger since one of its fields was written again, and still losing in another field.
     // The kept one has all that it had lost.
-    const isKept = ({ sibling }: LedgerEntry): boolean => kept.some((entry) => sameDot(sibling.dot, entry.sibling.dot));
+    const isKept = ({ id }: Entry): boolean => kept.some((entry) => entry.id === id);
     const entries = [...hiddenNow.filter((entry) => !isKept(entry)), ...kept];
     const after = kept.reduce((seen, { sibling }) => join(seen, sibling.session), tokenAfterRead(token, record));
     return { entries, token: after };
@@ -113,4 +145,13 @@ export class Ledger implements LedgerService {
   #secondsLeft(atMs: number | null): number | null {
     return atMs === null ? null : Math.max(1, atMs - this.#context.clusterClock.wallMs()) / 1000;
   }
+}
+
+function isSameValue(one: WholeValue, other: WholeValue): boolean {
+  return (
+    one.timeMs === other.timeMs &&
+    one.expiresAtMs === other.expiresAtMs &&
+    one.contentType === other.contentType &&
+    sameBytes(one.body, other.body)
+  );
 }
