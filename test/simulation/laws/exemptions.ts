@@ -72,6 +72,11 @@ export const EXEMPTIONS = {
     why: 'A put that has missed another put or a delete competes with merges even for fields that it left alone.',
     history: 'fields: put a=v1 at 0; read at 0; update a=v2 at 0; merge a=v3 at 0; save b=v4 at 0',
   },
+  'write-back-missed-expiry': {
+    why: 'A put of a prolonged key competes with merges that have created it again where it had expired.',
+    history: `all: put b=v1 at 0 ttl 1000; heal; touch at 0; wait for 1500; read at 0; create b=v2 at 2;
+      save a=v3 at 2`,
+  },
   'write-back-after-expiry': {
     why: 'A put brings back what it had read if the merge that replaced it has expired.',
     history: 'all: put a=v1 at 0; read at 0; create a=v2 at 0 ttl 1000; wait for 1500; save b=v3 at 0',
@@ -90,6 +95,10 @@ export const EXEMPTIONS = {
   'unclear-count': {
     why: 'If an object has too many counts for a context, a put may leave the present object as a sibling.',
     history: 'wide: widen at 1; add at 1; send at 1 to 0; add at 1 burst; read at 0; save a=v1 at 1',
+  },
+  'unclear-count-after-put': {
+    why: 'One increment is enough for that sibling, if another put has meanwhile replaced most of the counts.',
+    history: 'wide: widen at 1; heal; read at 1; add at 0; save a=v1 at 1; read at 0; heal; add at 0; save a=v2 at 0',
   },
 
   // Law 5: a write adds at most one value.

@@ -151,6 +151,17 @@ export class Judge {
     return this.#writes.some((one) => one.isBurst && this.#wholes.some((whole) => !whole.saw.has(one)));
   }
 
+  /** Whether a put has read a count while the object had too many, and has missed both a put that replaced those and a later increment. */
+  #missesNarrowing(put: Write): boolean {
+    const isIncrement = ({ facts }: Write) => facts[0]?.by !== undefined;
+    const goesOn = (add: Write) =>
+      [...put.saw].some((one) => isIncrement(one) && one.at === add.at) &&
+      this.#wholes.some((other) => add.met.has(other) && areConcurrent(other, put));
+    return (
+      this.#history.workload.first === 'widen' && [...put.met.difference(put.saw)].filter(isIncrement).some(goesOn)
+    );
+  }
+
   /** The exemptions from law 6, for a fact that shows although it was deleted or its key has ended. */
   #mayOutlive(fact: WrittenFact, copies: readonly Write[], wins: boolean): boolean {
     const keepsVersion = (one: Write) =>
@@ -202,6 +213,12 @@ export class Judge {
     const isIncrement = write === fact.write && fact.by !== undefined;
     const missesBoth = (put: Write) =>
       put.body && areConcurrent(put, write) && wholes.some((other) => areConcurrent(other, put));
+    const followsExpiry = (put: Write, one: Write) =>
+      begins(one) && !put.saw.has(one) && [...one.met.intersection(put.saw)].some(({ endMs }) => endMs <= one.timeMs);
+    const missesExpiry = (put: Write) =>
+      put.body?.[fact.field] !== undefined &&
+      areConcurrent(put, write) &&
+      [write, ...write.saw].some((one) => followsExpiry(put, one));
     const mayInclude = (put: Write) => put.isPart && put.met.has(write) && isAheadOfStore(put);
     const isContestedRemoval = (one: Write) =>
       !!one.sets?.[1] &&
@@ -215,7 +232,12 @@ export class Judge {
       this.#exempt('loses-with-its-put', carriers.some(isRivalled)) ||
       this.#exempt('write-back-missed-put', !!write.sets && wholes.some(missesBoth)) ||
       this.#exempt('write-back-restores-object', !!write.sets && wholes.some(restoresObject)) ||
+      this.#exempt('write-back-missed-expiry', !!write.sets && wholes.some(missesExpiry)) ||
       this.#exempt('unclear-count', this.#hasUnclearCount()) ||
+      this.#exempt(
+        'unclear-count-after-put',
+        wholes.some((put) => put.met.has(write) && this.#missesNarrowing(put)),
+      ) ||
       this.#exempt(
         'loser-written-back',
         wholes.some(({ isOfLoser }) => isOfLoser),
