@@ -2,6 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { ClientOptions } from '@meridian/client/options';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { readSettings } from '../config/read-settings.ts';
 import { SettingError } from '../config/setting-error.ts';
 import type { Dependencies } from './dependencies.ts';
@@ -32,11 +33,7 @@ export function certificatesFor(
 }
 
 function belongTogether(certificate: string, key: string): boolean {
-  try {
-    return new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key));
-  } catch {
-    return false;
-  }
+  return orUndefined(() => new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key))) ?? false;
 }
 
 function pemOf(path: string, what: string, kind: string): string {

@@ -1,10 +1,12 @@
 import { parseExact } from '@meridian/client/exact-json';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 
 /** The JSON object in an argument, with the digits of its numbers. `undefined` if the argument is anything else. */
 export function objectIn(json: string): object | undefined {
-  try {
-    return /^\s*\{/.test(json) ? (parseExact(json) as object) : undefined;
-  } catch {
-    return undefined;
-  }
+  return /^\s*\{/.test(json) ? orUndefined(() => parseExact(json) as object) : undefined;
+}
+
+/** The object if the whole text is one JSON object, else `undefined`. Long numbers lose digits. */
+export function parseObject(text: string): Readonly<Record<string, unknown>> | undefined {
+  return text.startsWith('{') ? orUndefined(() => JSON.parse(text)) : undefined;
 }

@@ -1,5 +1,6 @@
 import { SettingError } from '../config/setting-error.ts';
 import type { Dependencies } from './dependencies.ts';
+import { parseObject } from './json-object.ts';
 import { jsonTextsOf } from './transfer/formats/json-texts.ts';
 import { decoded, encodingOf, UNREADABLE } from './transfer/formats/text-encoding.ts';
 import { type Source, sourceOf } from './transfer/source.ts';
@@ -70,7 +71,7 @@ async function itemsIn(json: string, firstLine: number, name: string): Promise<r
     const line = firstLine + found.line - 1;
     if (found.isCutOff) throw new SettingError(name, `line ${line}: the JSON is cut off`);
     if (found.text === undefined) throw new SettingError(name, `line ${line}: too large for one transaction`);
-    const fields = objectOf(found.text);
+    const fields = parseObject(found.text);
     if (!fields) throw new SettingError(name, `line ${line}: expected a valid JSON object such as ${EXAMPLE}`);
     items.push({ text: found.text, line, fields });
   }
@@ -93,14 +94,6 @@ function itemsOfBody({ text, line, fields }: Item, name: string): Promise<readon
 function operationOf({ text, line, fields: { op, key } }: Item, name: string): GivenOperation {
   if (typeof op === 'string' && typeof key === 'string') return { text, op, key, line };
   throw new SettingError(name, `line ${line}: an operation needs texts in "op" and "key", as in ${EXAMPLE}`);
-}
-
-function objectOf(text: string): Item['fields'] | undefined {
-  try {
-    return text.startsWith('{') ? (JSON.parse(text) as Item['fields']) : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 async function* streamOf(text: string): AsyncGenerator<string, void, void> {

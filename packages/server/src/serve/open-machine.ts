@@ -1,3 +1,4 @@
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { receiverAt } from '../adapters/alerts/call-receiver.ts';
 import { openFileFigures, syncMsIn } from '../adapters/system/machine-figures.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
@@ -83,9 +84,5 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
 
 /** A new layout needs no restart, so the file counts as it is now. */
 function layoutNow({ path }: ClusterFile): string {
-  try {
-    return readClusterFile(path).digests.layout;
-  } catch {
-    return '';
-  }
+  return orUndefined(() => readClusterFile(path).digests.layout) ?? '';
 }

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { BackupTargetError } from '../../ports/backup-target.ts';
 
 export interface AwsCredentials {
@@ -129,11 +130,7 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
 }
 
 function parsed(json: string): Readonly<Record<string, unknown>> {
-  try {
-    return Object(JSON.parse(json));
-  } catch {
-    return {};
-  }
+  return orUndefined(() => Object(JSON.parse(json))) ?? {};
 }
 
 /** Refuses characters that a header cannot contain, because the error about the header would show the secret. */

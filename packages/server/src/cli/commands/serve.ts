@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { type ClusterFile, findNode, readClusterFile } from '../../config/cluster-file.ts';
 import { hint } from '../../config/nearest.ts';
 import { readSecret } from '../../config/secret-file.ts';
@@ -53,11 +54,7 @@ function reloadFiles(node: RunningNode, file: ClusterFile, textAtStart: string |
 }
 
 function textOf({ path }: ClusterFile): string | undefined {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => readFileSync(path, 'utf8'));
 }
 
 async function startNode(options: ServeOptions, dependencies: Dependencies): Promise<RunningNode> {

@@ -1,4 +1,5 @@
 import { escapeControls } from '@meridian/core/base/control-characters';
+import { parseObject } from '../json-object.ts';
 import type { Style } from '../output/style.ts';
 
 /** pino's levels. Nodes log their names. */
@@ -17,7 +18,7 @@ const HIDDEN = new Set(['level', 'time', 'msg', 'pid', 'hostname', 'node', 'regi
  * unless `isVerbose`.
  */
 export function shownLogLine(node: string, line: string, isVerbose: boolean, style: Style): string | undefined {
-  const event = parseEvent(line);
+  const event = parseObject(line);
   const start = `${style('dim', `${node} │`)} `;
   if (!event) return line.trim() === '' ? undefined : start + escapeControls(line);
   const level = typeof event.level === 'number' ? event.level : (NUMBERS[String(event.level)] ?? 30);
@@ -27,15 +28,6 @@ export function shownLogLine(node: string, line: string, isVerbose: boolean, sty
     .filter(([field]) => !HIDDEN.has(field))
     .map(([field, value]) => style('dim', `${field}=`) + escapeControls(figureText(value)));
   return [start + style(look, name.padEnd(5)), escapeControls(figureText(event.msg ?? '')), ...figures].join(' ');
-}
-
-function parseEvent(line: string): Record<string, unknown> | undefined {
-  if (!line.startsWith('{')) return undefined;
-  try {
-    return JSON.parse(line) as Record<string, unknown>;
-  } catch {
-    return undefined;
-  }
 }
 
 function figureText(value: unknown): string {

@@ -1,5 +1,6 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
 import { type Certified, newNodeCertificate } from '../authority.ts';
 import { NAMES } from './new-files.ts';
@@ -49,13 +50,4 @@ function fits({ certificate, key }: Certified, host: string, root: X509Certifica
   const isForHost = (isIP(host) ? present.checkIP(host) : present.checkHost(host)) !== undefined;
   const lasts = Date.parse(present.validTo) - Date.now() > RENEW_DAYS * DAY_MS;
   return isForHost && lasts && (!root || present.verify(root.publicKey));
-}
-
-/** For what is read from files that may be damaged. */
-function orUndefined<Value>(read: () => Value): Value | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { namesTag } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { wantedCodings } from '../codings.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
@@ -92,9 +93,5 @@ function hashOf(text: string): string {
 }
 
 function textOf(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => readFileSync(file, 'utf8'));
 }

@@ -1,3 +1,4 @@
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { folderOf, needlessSince, type SegmentName } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { Listing } from './listing.ts';
@@ -39,11 +40,7 @@ export async function noteSettings(
 /** A damaged note counts as none. @throws BackupTargetError */
 export async function settingsOf(target: BackupTarget, copy: Copy, { notes }: Listing): Promise<CopySettings> {
   const bytes = notes.has(settingsName(copy)) ? await readIfThere(target, settingsName(copy)) : undefined;
-  try {
-    return Object(JSON.parse(Buffer.from(bytes ?? []).toString()));
-  } catch {
-    return {};
-  }
+  return orUndefined(() => Object(JSON.parse(Buffer.from(bytes ?? []).toString()))) ?? {};
 }
 
 /** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */

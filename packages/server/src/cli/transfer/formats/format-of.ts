@@ -1,3 +1,4 @@
+import { parseObject } from '../../json-object.ts';
 import { quoted } from '../columns.ts';
 import { isFailedRow } from '../failed-row.ts';
 import { jqCommand, type ReadFile } from './jq-command.ts';
@@ -26,12 +27,7 @@ export function formatOf(text: string): Format | { readonly problem: string } {
 
 /** The object if the whole text is one JSON object, else `undefined`. */
 export function objectIn(text: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = text.startsWith('{') ? JSON.parse(text.replace(/,$/, '')) : undefined;
-    return value as Readonly<Record<string, unknown>> | undefined;
-  } catch {
-    return undefined;
-  }
+  return parseObject(text.replace(/,$/, ''));
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   recordKey,
   type StoreName,
 } from '@meridian/core/base/ids';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
@@ -285,11 +286,7 @@ export class Listing implements ListingService {
    */
   #otherStores({ namespace, options, failed }: ListingProgress): readonly StoreName[] | undefined {
     if (options.level === 'quorum' || failed.size === 0 || options.deadline.isOver) return undefined;
-    try {
-      return storesToAsk(this.#context, namespace, options, failed);
-    } catch {
-      return undefined;
-    }
+    return orUndefined(() => storesToAsk(this.#context, namespace, options, failed));
   }
 
   /** Adds items from the stores' merged pages to the listing's answer, until the answer is full. */
