@@ -84,3 +84,7 @@ export class MeridianError extends Error {
 export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(ERRORS, text);
 }
+
+export function invalidBody(detail: string, figures?: Figures): MeridianError {
+  return new MeridianError('INVALID_BODY', detail, figures);
+}

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyContextConfig, FastifyReply, FastifyRequest } from 'fastify';
@@ -132,7 +132,7 @@ function decode(
   const fail = (error: unknown): void => {
     if (!(error instanceof JsonError)) done(error as Error);
     // Earlier releases ignored every body of a DELETE, so one that cannot hold a context is no error.
-    else done(shape === CONTEXT ? null : invalidBody(error, shape));
+    else done(shape === CONTEXT ? null : errorOfJson(error, shape));
   };
   let body: unknown;
   try {
@@ -159,13 +159,13 @@ function jsonIn(bytes: Buffer, shape: Shape): unknown {
   return inTimeSlices(readJson(json, shape));
 }
 
-function invalidBody(error: JsonError, shape: Shape | undefined): MeridianError {
-  if (!(error instanceof PartError)) return new MeridianError('INVALID_BODY', `The body ${error.message}.`);
+function errorOfJson(error: JsonError, shape: Shape | undefined): MeridianError {
+  if (!(error instanceof PartError)) return invalidBody(`The body ${error.message}.`);
   const { path, field } = error;
   const part = path.length === 0 ? 'The body' : `"${path.join('.').slice(0, 60)}"`;
-  if (field === undefined) return new MeridianError('INVALID_BODY', `${part} ${error.message}.`);
+  if (field === undefined) return invalidBody(`${part} ${error.message}.`);
   const hint = HINTS.get(shape) ?? '';
-  return new MeridianError('INVALID_BODY', `${part} ${error.message}. ${adviceFor(field, `Leave it out${hint}.`)}`, {
+  return invalidBody(`${part} ${error.message}. ${adviceFor(field, `Leave it out${hint}.`)}`, {
     field,
   });
 }

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { STALENESS, stalenessOf } from '@meridian/core/base/staleness';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import type { FastifyRequest } from 'fastify';
@@ -231,9 +231,5 @@ function pathOf(request: FastifyRequest): string {
 export function checkRegion(http: HttpContext, region: string): void {
   const regions = http.regions();
   if (regions.includes(region)) return;
-  throw new MeridianError(
-    'INVALID_BODY',
-    `There is no region "${region.slice(0, 60)}". The regions are ${regions.join(', ')}.`,
-    { regions },
-  );
+  throw invalidBody(`There is no region "${region.slice(0, 60)}". The regions are ${regions.join(', ')}.`, { regions });
 }

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import { JsonError, JsonScanner } from '@meridian/core/base/json/scanner';
 import type { Collection } from '@meridian/core/record/values/object-types';
 import { checkJson } from '../json/reader.ts';
@@ -25,11 +25,11 @@ export function* checkCollection(body: Buffer, collection: Collection): Generato
   try {
     yield* checkJson(body);
   } catch (error) {
-    throw error instanceof JsonError ? invalid(`${rule}, but "value" ${error.message}.`) : error;
+    throw error instanceof JsonError ? invalidBody(`${rule}, but "value" ${error.message}.`) : error;
   }
   const scanner = new JsonScanner(body);
-  if (!scanner.takeIf(BRACE_OPEN)) throw invalid(`${rule}.`);
-  if (scanner.takeIf(BRACE_CLOSE)) throw invalid(`A ${collection} cannot be empty. Delete the key instead.`);
+  if (!scanner.takeIf(BRACE_OPEN)) throw invalidBody(`${rule}.`);
+  if (scanner.takeIf(BRACE_CLOSE)) throw invalidBody(`A ${collection} cannot be empty. Delete the key instead.`);
   do {
     if (scanner.isDue()) yield;
     scanner.peek();
@@ -37,11 +37,8 @@ export function* checkCollection(body: Buffer, collection: Collection): Generato
     while (!scanner.skip()) yield;
     const nameTo = Math.min(scanner.at, nameFrom + NAME_BYTES_SHOWN);
     scanner.take(COLON, 'a colon');
-    if (scanner.peek() !== memberStart) throw invalid(`${rule}. Change ${body.toString('utf8', nameFrom, nameTo)}.`);
+    if (scanner.peek() !== memberStart)
+      throw invalidBody(`${rule}. Change ${body.toString('utf8', nameFrom, nameTo)}.`);
     while (!scanner.skip()) yield;
   } while (scanner.takeIf(COMMA));
-}
-
-function invalid(detail: string): MeridianError {
-  return new MeridianError('INVALID_BODY', detail);
 }

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { inTimeSlices } from '../../admission/time-slices.ts';
 import { checkSteps, stepOf } from './steps.ts';
@@ -23,24 +23,25 @@ export function editOf(sent: SentEdit, valueBytesMax: number): Edit | Promise<Ed
   const { increment, min, max, merge, create } = sent;
   if (increment !== undefined) {
     if (merge !== undefined)
-      throw invalid('"increment" and "merge" are two changes. Send each in a request of its own.');
-    if (create === false) throw invalid('An "increment" always creates a key that has no value. Leave out "create".');
+      throw invalidBody('"increment" and "merge" are two changes. Send each in a request of its own.');
+    if (create === false)
+      throw invalidBody('An "increment" always creates a key that has no value. Leave out "create".');
     if (increment[0] === BRACE_OPEN) return inTimeSlices(fieldIncrementOf(increment, sent, valueBytesMax));
-    if (min !== undefined && max !== undefined && min > max) throw invalid('"min" must not be above "max".');
+    if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');
     return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(sent) };
   }
-  if (min !== undefined || max !== undefined) throw invalid('"min" and "max" belong to an "increment".');
+  if (min !== undefined || max !== undefined) throw invalidBody('"min" and "max" belong to an "increment".');
   if (merge !== undefined) return mergeOf(merge, sent, valueBytesMax);
   if (create !== undefined)
-    throw invalid('"create" belongs to a "merge". A "ttl" alone changes the lifetime of a value that exists.');
+    throw invalidBody('"create" belongs to a "merge". A "ttl" alone changes the lifetime of a value that exists.');
   const ttlMs = ttlMsOf(sent);
-  if (ttlMs === undefined) throw invalid('The body must have an "increment", a "ttl" or a "merge".');
+  if (ttlMs === undefined) throw invalidBody('The body must have an "increment", a "ttl" or a "merge".');
   return { kind: 'touch', ttlMs };
 }
 
 function* fieldIncrementOf(steps: Buffer, sent: SentEdit, valueBytesMax: number): Generator<void, Edit> {
   if (sent.min !== undefined || sent.max !== undefined)
-    throw invalid(
+    throw invalidBody(
       '"min" and "max" bound a key that is a number, not fields. Keep a number with bounds in a key of its own.',
     );
   checkSize('increment', steps, valueBytesMax);
@@ -50,7 +51,7 @@ function* fieldIncrementOf(steps: Buffer, sent: SentEdit, valueBytesMax: number)
 
 function mergeOf(patch: Buffer, sent: SentEdit, valueBytesMax: number): Edit {
   if (patch[0] !== BRACE_OPEN)
-    throw invalid('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
+    throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);
   // `"create": false` must be the same request as none, to an idempotency key and to nodes that do not know the option.
   return { kind: 'merge', patch, create: sent.create || undefined, ttlMs: ttlMsOf(sent) };
@@ -64,8 +65,4 @@ function checkSize(change: string, json: Buffer, valueBytesMax: number): void {
   if (json.length <= valueBytesMax) return;
   const detail = `The ${change} has ${json.length} bytes, but a value may have at most ${valueBytesMax}.`;
   throw new MeridianError('VALUE_TOO_LARGE', detail, { bytes: json.length, bytesMax: valueBytesMax });
-}
-
-function invalid(detail: string): MeridianError {
-  return new MeridianError('INVALID_BODY', detail);
 }

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
 import type { ArrivingBodies } from '../connection/client-memory.ts';
 import { connectionLost } from '../connection/read-body.ts';
@@ -55,5 +55,5 @@ function refusalOf(problem: Extract<Expanded, string>, coding: Coding, bytesMax:
       bytesMax,
     });
   const form = coding === 'gzip' ? 'compressed with gzip' : 'one frame of zstd';
-  return new MeridianError('INVALID_BODY', `The body is damaged, or not ${form}, as its "Content-Encoding" says.`);
+  return invalidBody(`The body is damaged, or not ${form}, as its "Content-Encoding" says.`);
 }

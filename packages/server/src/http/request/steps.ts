@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
 import { PartError, readJson, type Shape } from '../json/reader.ts';
@@ -20,11 +20,11 @@ const STEPS: Shape = { others: inner, partsMax: PATCH_FIELDS_MAX };
 export function stepOf(json: Buffer): number | string {
   if (!/^[-\d]/.test(json.toString('latin1', 0, 1))) {
     const text = json[0] === 0x22 ? ', not a text' : '';
-    throw invalid(
+    throw invalidBody(
       `"increment" must be a number${text}, or an object with a number for each field, such as ${EXAMPLE}.`,
     );
   }
-  if (json.length > STEP_LENGTH_MAX) throw invalid('"increment" has too many digits.');
+  if (json.length > STEP_LENGTH_MAX) throw invalidBody('"increment" has too many digits.');
   const text = json.toString('latin1');
   const step = Number(text);
   return Number.isSafeInteger(step) && significantDigits(text) === significantDigits(String(step)) ? step : text;
@@ -47,19 +47,19 @@ export function* checkSteps(json: Buffer): Generator<void, void> {
       const detail = `An increment can count in up to ${PATCH_FIELDS_MAX} fields at once. Nothing was written.`;
       throw new MeridianError('VALUE_TOO_LARGE', detail, { fieldsMax: PATCH_FIELDS_MAX });
     }
-    throw error instanceof JsonError ? invalid(`"increment" ${error.message}.`) : error;
+    throw error instanceof JsonError ? invalidBody(`"increment" ${error.message}.`) : error;
   }
 }
 
 function checkMembers(steps: object, path: string): void {
   const members = Object.entries(steps);
   if (members.length === 0)
-    throw invalid(`"${shortened(path)}" is an empty object. Name the fields to count in, as in ${EXAMPLE}.`);
+    throw invalidBody(`"${shortened(path)}" is an empty object. Name the fields to count in, as in ${EXAMPLE}.`);
   for (const [name, step] of members) {
     if (typeof step === 'number') continue;
     const field = shortened(`${path}.${name}`);
     if (typeof step !== 'object' || step === null || Array.isArray(step))
-      throw invalid(`"${field}" must be a number, not ${kindOf(step)}. To set or remove a field, use a "merge".`);
+      throw invalidBody(`"${field}" must be a number, not ${kindOf(step)}. To set or remove a field, use a "merge".`);
     checkMembers(step, field);
   }
 }
@@ -71,8 +71,4 @@ function kindOf(value: unknown): string {
 
 function shortened(path: string): string {
   return path.length > NAME_LENGTH_SHOWN ? `${path.slice(0, NAME_LENGTH_SHOWN).toWellFormed()}...` : path;
-}
-
-function invalid(detail: string): MeridianError {
-  return new MeridianError('INVALID_BODY', detail);
 }

@@ -1,4 +1,4 @@
-import { type ErrorCode, MeridianError } from '@meridian/core/base/errors';
+import { type ErrorCode, invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
 
 type HttpPart = 'body' | 'querystring' | 'headers' | 'params';
@@ -170,11 +170,11 @@ function errorOf(part: HttpPart, validate: ValidateFunction): MeridianError {
   if (part !== 'body') return parameterError(part, error, unknown);
   const at = error.instancePath === '' ? 'The body' : `"${short(error.instancePath.slice(1).replaceAll('/', '.'))}"`;
   if (unknown !== undefined)
-    return new MeridianError('INVALID_BODY', `${at} has the unknown field "${unknown}". ${adviceFor(unknown)}`, {
+    return invalidBody(`${at} has the unknown field "${unknown}". ${adviceFor(unknown)}`, {
       field: unknown,
     });
   const hint = error.instancePath === '' && isEnvelope(validate) ? ENVELOPE_HINT : '';
-  return new MeridianError('INVALID_BODY', `${at} ${messageOf(error)}.${hint}`);
+  return invalidBody(`${at} ${messageOf(error)}.${hint}`);
 }
 
 const ENVELOPE_HINT = ' Send the value in an envelope: {"value": ...}.';

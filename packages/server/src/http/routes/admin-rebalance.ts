@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import { type Static, Type } from 'typebox';
 import type { LayoutPlanAnswer } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
@@ -111,7 +111,7 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
       const { dryRun = true, layout, action } = body;
       if (action !== undefined) {
         if (Object.keys(body).length > 1)
-          throw new MeridianError('INVALID_BODY', 'Send "action" without other fields: it is for the present change.');
+          throw invalidBody('Send "action" without other fields: it is for the present change.');
         return { body: await service.layout.steer(action, options) };
       }
       if (dryRun) return { body: planBody(await service.layout.plan(layout && regionsOf(layout), options)) };
@@ -138,10 +138,7 @@ function progressRoute(app: App, http: HttpContext): void {
 
 function versionOf({ version }: Static<typeof RebalanceBody>): number {
   if (version !== undefined) return version;
-  throw new MeridianError(
-    'INVALID_BODY',
-    'To change the layout, send the "version" from the plan. "dryRun": true makes the plan.',
-  );
+  throw invalidBody('To change the layout, send the "version" from the plan. "dryRun": true makes the plan.');
 }
 
 function planBody({ regions, ...plan }: LayoutPlanAnswer): object {

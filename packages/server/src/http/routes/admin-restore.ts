@@ -1,5 +1,5 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { decodePast, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
@@ -199,5 +199,5 @@ function pastIn(text: string, at: number): RegisterPast {
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
   }
-  throw new MeridianError('INVALID_BODY', `"records.${at}.past" is not what "meridian backup" sends.`);
+  throw invalidBody(`"records.${at}.past" is not what "meridian backup" sends.`);
 }

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import type { Caller } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
@@ -86,7 +86,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
       const change = request.body as WanChange;
       checkWan(http, change);
       const problem = wan.apply(change);
-      if (problem !== undefined) throw new MeridianError('INVALID_BODY', problem);
+      if (problem !== undefined) throw invalidBody(problem);
       return { body: wan.status() };
     }),
   });
@@ -105,16 +105,13 @@ function wanFor(http: HttpContext, service: Service, caller: Caller, act?: strin
 /** @throws INVALID_BODY */
 function checkWan(http: HttpContext, change: WanChange): void {
   if (Object.keys(change).length === 0)
-    throw new MeridianError(
-      'INVALID_BODY',
-      'The body has no change. Send "split", "cut", "heal", "rtt", "mbit" or "loss".',
-    );
+    throw invalidBody('The body has no change. Send "split", "cut", "heal", "rtt", "mbit" or "loss".');
   for (const pair of [...(change.split ?? []), ...(change.cut ?? [])]) checkPair(http, pair);
   for (const pair of Object.keys({ ...change.rtt, ...change.mbit })) checkPair(http, pair.split('|'));
 }
 
 function checkPair(http: HttpContext, pair: readonly string[]): void {
   if (pair.length !== 2 || pair[0] === pair[1])
-    throw new MeridianError('INVALID_BODY', 'A link needs two different regions, such as "us-east|eu-central".');
+    throw invalidBody('A link needs two different regions, such as "us-east|eu-central".');
   for (const region of pair) checkRegion(http, region);
 }

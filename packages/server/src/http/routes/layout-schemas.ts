@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import { type Static, Type } from 'typebox';
@@ -78,8 +78,7 @@ export function regionsOf({ regions }: Static<typeof WantedLayout>): readonly Wa
   ]);
   const wrong = named.find(({ name }) => !NAME.test(name));
   if (wrong)
-    throw new MeridianError(
-      'INVALID_BODY',
+    throw invalidBody(
       `${JSON.stringify(wrong.name)} cannot be a name. Names have 1 to 63 of the characters a-z, 0-9 and "-".`,
     );
   return regions.map(({ stores, formerStores = [], nodes, ...region }) => {

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
 import { Type } from 'typebox';
@@ -107,10 +107,7 @@ function* checkRecord(record: PortableRecord, where: string, valueBytesMax: numb
   for (const sibling of [...record.siblings, ...(record.ledger ?? [])]) {
     const seen = Object.hasOwn(record.vector, sibling.store) ? (record.vector[sibling.store] as number) : 0;
     if (seen < sibling.sequence)
-      throw new MeridianError(
-        'INVALID_BODY',
-        `${where} has a sibling with a higher sequence than the record's vector.`,
-      );
+      throw invalidBody(`${where} has a sibling with a higher sequence than the record's vector.`);
     if (sibling.body !== null) yield* decodeValue(sibling.body, sibling.contentType, where, valueBytesMax);
   }
 }
@@ -123,7 +120,7 @@ export function* decodeValue(
   valueBytesMax: number,
 ): Generator<void, Uint8Array> {
   const body = decodeBase64(text);
-  if (!body) throw new MeridianError('INVALID_BODY', `${where} has a "body" that is not base64.`);
+  if (!body) throw invalidBody(`${where} has a "body" that is not base64.`);
   if (body.length > valueBytesMax) {
     throw new MeridianError(
       'VALUE_TOO_LARGE',

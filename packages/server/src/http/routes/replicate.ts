@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, type MeridianError } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import { inTimeSlices } from '../../admission/time-slices.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
@@ -36,8 +36,7 @@ const Changes = model('ChangePage', {
 const tags = ['Between regions'];
 
 function noRecords(): MeridianError {
-  return new MeridianError(
-    'INVALID_BODY',
+  return invalidBody(
     'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To compare regions now, use POST /replicate/sync.',
     { field: 'records' },
   );

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { ALL_GRANTS, BUILT_IN_ROLES, type Grant } from '@meridian/core/cluster/access/grants';
 import {
@@ -95,8 +95,7 @@ export class AccessAdministration implements AccessService {
   /** Checks the limits, and that the roles of the `added` tokens exist. @throws INVALID_BODY, ACCESS_CONFLICT */
   #checked(access: AccessDefinition, added: readonly StoredToken[]): AccessDefinition {
     const unknown = added.flatMap(({ roles }) => roles).find((role) => !this.#hasRole(access, role));
-    if (unknown !== undefined)
-      throw new MeridianError('INVALID_BODY', `There is no role "${unknown}". Create it first.`, { role: unknown });
+    if (unknown !== undefined) throw invalidBody(`There is no role "${unknown}". Create it first.`, { role: unknown });
     if (access.tokens.length > TOKENS_MAX)
       throw conflict(`There are ${TOKENS_MAX} tokens, and no more are possible. Revoke some that are not used.`);
     if (access.roles.length > ROLES_MAX)

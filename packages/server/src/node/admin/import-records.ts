@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import {
   namespaceIdOf,
   plainKeyOf,
@@ -118,15 +118,11 @@ export class RecordImport implements ImportService {
     for (const [store, sequence] of named) {
       const issued = await this.#lastSequenceOf(store, sequence, options);
       if (issued !== undefined && sequence > issued) {
-        throw new MeridianError(
-          'INVALID_BODY',
-          'A record contains a write that its store has not made. Check where the records come from.',
-          {
-            store,
-            sequence,
-            issued,
-          },
-        );
+        throw invalidBody('A record contains a write that its store has not made. Check where the records come from.', {
+          store,
+          sequence,
+          issued,
+        });
       }
     }
   }
@@ -150,8 +146,7 @@ export class RecordImport implements ImportService {
     const foreign = claimed.find(({ dot }) => !covers(known, dot));
     if (foreign === undefined) return;
     const { store, sequence } = foreign.dot;
-    throw new MeridianError(
-      'INVALID_BODY',
+    throw invalidBody(
       'A record contains a write that was made for another key or another namespace of this name, or that was lost. Write its value with a PUT instead.',
       { key: plainKeyOf(key), store, sequence },
     );

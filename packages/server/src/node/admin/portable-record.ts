@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/base/bytes';
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { Dot } from '@meridian/core/record/causality/dot';
@@ -44,7 +44,7 @@ const KINDS: ReadonlyMap<string, NonNullable<PortableSibling['kind']>> = new Map
 
 function typeOfKind(kind: PortableSibling['kind']): string {
   for (const [type, name] of KINDS) if (name === kind) return type;
-  throw invalid('A value has an unknown kind.');
+  throw invalidBody('A value has an unknown kind.');
 }
 
 /** Converts a record to its JSON form. Values that are stored compressed are decompressed. */
@@ -112,7 +112,7 @@ function notesFrom(text: string, timeMs: number): Notes {
   } catch (error) {
     if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
   }
-  throw invalid('The "notes" of a value are damaged. Send them as they were exported, or leave them out.');
+  throw invalidBody('The "notes" of a value are damaged. Send them as they were exported, or leave them out.');
 }
 
 /**
@@ -134,7 +134,7 @@ export function fromPortable(portable: PortableRecord): VersionedRecord {
     .sort(compareEntries);
   const dots = [...siblings, ...ledger.map(({ sibling }) => sibling)].map(({ dot }) => `${dot.store}:${dot.sequence}`);
   if (new Set(dots).size < dots.length)
-    throw invalid('A record names the same write twice. Each write may have one value.');
+    throw invalidBody('A record names the same write twice. Each write may have one value.');
   return { vector, siblings, ledger };
 }
 
@@ -156,7 +156,7 @@ function storedRecordFrom(bytes: Uint8Array, vector: VersionVector): VersionedRe
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
   }
-  throw invalid(
+  throw invalidBody(
     'The "stored" form of a record is damaged, or does not belong to its vector. Send the record as it was exported.',
   );
 }
@@ -178,8 +178,8 @@ function vectorFrom(entries: Readonly<Record<string, number>>): VersionVector {
   const vector = new Map<StoreId, Sequence>();
   for (const [store, sequence] of Object.entries(entries)) {
     if (!STORE_ID.test(store))
-      throw invalid('A vector contains an invalid store id. Store ids look like "us-east-1.k3j9".');
-    if (!Number.isSafeInteger(sequence) || sequence < 1) throw invalid('A sequence must be a whole number from 1.');
+      throw invalidBody('A vector contains an invalid store id. Store ids look like "us-east-1.k3j9".');
+    if (!Number.isSafeInteger(sequence) || sequence < 1) throw invalidBody('A sequence must be a whole number from 1.');
     vector.set(store as StoreId, sequence as Sequence);
   }
   return vector;
@@ -188,7 +188,7 @@ function vectorFrom(entries: Readonly<Record<string, number>>): VersionVector {
 function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling {
   const dot = { store: portable.store, sequence: portable.sequence } as Dot;
   if (!Number.isSafeInteger(dot.sequence) || dot.sequence < 1 || !covers(vector, dot))
-    throw invalid('A value names a write that is not in the vector of its record.');
+    throw invalidBody('A value names a write that is not in the vector of its record.');
   const sibling = {
     dot,
     timeMs: timeFrom(portable.timeMs, VALUE_TIME_MS_MAX),
@@ -198,7 +198,7 @@ function siblingFrom(portable: PortableSibling, vector: VersionVector): Sibling 
     session: vectorFrom(portable.session ?? {}),
     notes: portable.notes === undefined ? undefined : notesFrom(portable.notes, portable.timeMs),
   };
-  if (portable.kind !== undefined && !isOfKind(sibling)) throw invalid(`A "${portable.kind}" has an invalid body.`);
+  if (portable.kind !== undefined && !isOfKind(sibling)) throw invalidBody(`A "${portable.kind}" has an invalid body.`);
   return sibling;
 }
 
@@ -215,18 +215,14 @@ function isOfKind(sibling: Sibling): boolean {
 
 function timeFrom(timeMs: number, maxMs = TIME_MS_MAX): number {
   if (!Number.isSafeInteger(timeMs) || timeMs < 0 || timeMs > maxMs)
-    throw invalid('A time is out of range. Times are milliseconds since 1970.');
+    throw invalidBody('A time is out of range. Times are milliseconds since 1970.');
   return timeMs;
-}
-
-function invalid(detail: string): MeridianError {
-  return new MeridianError('INVALID_BODY', detail);
 }
 
 function bodyFrom(text: string): Uint8Array {
   try {
     return Uint8Array.fromBase64(text);
   } catch {
-    throw invalid('A body is not valid base64.');
+    throw invalidBody('A body is not valid base64.');
   }
 }

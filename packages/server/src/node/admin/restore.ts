@@ -1,5 +1,5 @@
 import { sameBytes } from '@meridian/core/base/bytes';
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { type Former, withFilling } from '@meridian/core/cluster/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -101,7 +101,7 @@ export class Restore implements RestoreService {
     const known = catalog.byId(into as NamespaceId) ?? catalog.get(into);
     if (!known || known === 'dropped') throw namespaceNotFound(into, catalog.restorable());
     if (new Set(records.map(({ key }) => key)).size < records.length)
-      throw new MeridianError('INVALID_BODY', 'Two records have the same key. Nothing was written.');
+      throw invalidBody('Two records have the same key. Nothing was written.');
     const nowMs = this.#context.clusterClock.wallMs();
     const keepsOne = known.mode === 'strong' || known.conflict === 'lww';
     const live = records.flatMap(({ values, ...record }) => {

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/protocol/calls';
@@ -225,7 +225,7 @@ export class Backups implements BackupService {
     // Open the target here first, so that the client gets an error at once if it cannot be used.
     await this.#open({ target, publicKey }, { ...this.#writer(true), maySucceed }).catch((error: unknown) => {
       if (!(error instanceof BackupTargetError)) throw error;
-      throw new MeridianError('INVALID_BODY', error.message, { target });
+      throw invalidBody(error.message, { target });
     });
     return this.#ask([BACKUP, target, publicKey ?? null], options);
   }

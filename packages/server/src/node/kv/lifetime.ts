@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, type MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import type { Edit } from '@meridian/core/record/edits/edit';
@@ -37,8 +37,7 @@ export function withDefaultLifetime(edit: Edit, { defaultTtlSeconds }: Namespace
 /** The error for a value whose time of expiry has passed already, or `undefined` for any other value. */
 export function refusalIfExpired({ expiresAtMs }: PutValue, clock: WallClock): MeridianError | undefined {
   if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) return undefined;
-  return new MeridianError(
-    'INVALID_BODY',
+  return invalidBody(
     // Clients up to 0.5.0 know this refusal by its first words, so those must stay.
     'The time in "expiresAt" has passed, so the value would expire at once. Nothing was written. Send a "ttl" to give it a new lifetime.',
     { reason: 'expired' },

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { utf8BytesOf } from '@meridian/core/base/texts';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Condition, VerdictKind } from '@meridian/core/consensus/paxos/change';
@@ -143,11 +143,10 @@ export function checkLimits(operations: readonly KeyOperation[]): void {
   ] as const;
   for (const [count, max, what] of limits)
     if (count > max)
-      throw new MeridianError(
-        'INVALID_BODY',
-        `The transaction has ${count} ${what}, but at most ${max} are allowed. Nothing was done.`,
-        { count, max },
-      );
+      throw invalidBody(`The transaction has ${count} ${what}, but at most ${max} are allowed. Nothing was done.`, {
+        count,
+        max,
+      });
   checkBytes(operations);
 }
 

@@ -1,5 +1,5 @@
 import { completed } from '@meridian/core/base/coroutine';
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { endOfNamespace, type NamespaceId, recordKey, type StoreName } from '@meridian/core/base/ids';
 import { hasReplicas, type LayoutRegion, type PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
@@ -151,7 +151,7 @@ function continuedRegions(context: Dependencies, regions: readonly PlacedRegion[
     stores > PLANNED_STORES_MAX
       ? `The layout has ${stores} present and former stores. At most ${PLANNED_STORES_MAX} can be planned.`
       : problemOfRegions(regions);
-  if (invalid !== undefined) throw new MeridianError('INVALID_BODY', invalid);
+  if (invalid !== undefined) throw invalidBody(invalid);
   const present = context.placement.layout.regions;
   const retired = context.catalog.layout.away().map(({ store }) => store);
   const problems = problemsOfNewStores(present, regions, retired);

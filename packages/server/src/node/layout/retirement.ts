@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { type LayoutDefinition, withRetired } from '@meridian/core/cluster/definitions/layout-definition';
 import type { RequestOptions } from '../service/request.ts';
@@ -28,10 +28,7 @@ export async function retireStore(
   const stores = placement.allStores().map(({ name }) => name);
   const store = stores.find((name) => name === wanted);
   if (store === undefined)
-    throw new MeridianError(
-      'INVALID_BODY',
-      `The layout has no store "${wanted}". Its stores are ${stores.join(', ')}.`,
-    );
+    throw invalidBody(`The layout has no store "${wanted}". Its stores are ${stores.join(', ')}.`);
   const agreed = await agreement.agreed(options);
   refuseLive(context, store);
   refuseOnlyHolder(context, store);

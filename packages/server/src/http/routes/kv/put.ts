@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
@@ -94,7 +94,7 @@ function putValueOf(http: HttpContext, request: FastifyRequest, key: string): Pu
   }
   if (body.key !== undefined && body.key !== key) {
     const detail = 'The "key" in the body is not the key in the path. Leave it out, or send the same one.';
-    throw new MeridianError('INVALID_BODY', detail, { key });
+    throw invalidBody(detail, { key });
   }
   if (ttlSeconds === undefined) return valueOfEnvelope(body, http.limits.valueBytesMax);
   if (body.ttl !== undefined && body.ttl !== ttlSeconds) {

@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import {
   TRANSACTION_BYTES_MAX,
   TRANSACTION_KEYS_MAX,
@@ -143,7 +143,7 @@ async function operationOf(sent: Sent, valueBytesMax: number): Promise<KeyOperat
       return { key, conditions, action: 'get' };
     case 'check':
       if ((ifMatch ?? ifNoneMatch ?? sent.context) === undefined)
-        throw new MeridianError('INVALID_BODY', 'A "check" needs a condition: "ifMatch", "ifNoneMatch" or "context".', {
+        throw invalidBody('A "check" needs a condition: "ifMatch", "ifNoneMatch" or "context".', {
           key,
         });
       return { key, conditions, action: 'check', context: sent.context };

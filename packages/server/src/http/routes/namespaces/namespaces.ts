@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import type { FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
 import type { NamespaceChange } from '../../../node/service/namespaces.ts';
@@ -117,7 +117,7 @@ async function putNamespace(service: Service, options: RequestOptions, request: 
   const name = namespaceOf(request);
   if (sent.name !== undefined && sent.name !== name) {
     const detail = 'The "name" in the body is not the name in the path. Leave it out, or send the same one.';
-    throw new MeridianError('INVALID_BODY', detail, { name });
+    throw invalidBody(detail, { name });
   }
   const { namespace, isNew } = await service.namespaces.put(name, changeOf(sent), options);
   return { status: isNew ? 201 : 200, body: renderNamespace(namespace) };

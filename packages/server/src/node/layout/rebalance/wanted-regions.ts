@@ -1,4 +1,4 @@
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import type { LayoutNode, LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { WantedRegion } from '../../service/layout.ts';
 
@@ -21,7 +21,7 @@ export function completeRegions(
     };
   });
   const problem = problemOfNodes(regions, present);
-  if (problem !== undefined) throw new MeridianError('INVALID_BODY', problem);
+  if (problem !== undefined) throw invalidBody(problem);
   return regions;
 }
 
