@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { groupsOf } from '@meridian/core/base/groups';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type { DeadEntry, DeadOrder } from '../../ports/dead-place.ts';
@@ -586,16 +587,6 @@ export class UnknownFormat extends Error {
  * Splits index entries into groups whose records are fetched together. Groups are limited in bytes, because records may be large and a page
  * may need only the first few.
  */
-function* readAtOnce(entries: readonly IndexEntry[], keysMax: number): Generator<readonly IndexEntry[]> {
-  let some: IndexEntry[] = [];
-  let sum = 0;
-  for (const entry of entries) {
-    some.push(entry);
-    sum += entry.bytes;
-    if (sum < LOOKUP_BYTES && some.length < keysMax) continue;
-    yield some;
-    some = [];
-    sum = 0;
-  }
-  if (some.length > 0) yield some;
+function readAtOnce(entries: readonly IndexEntry[], keysMax: number): Generator<readonly IndexEntry[]> {
+  return groupsOf(entries, keysMax, LOOKUP_BYTES, ({ bytes }) => bytes);
 }

@@ -1,4 +1,5 @@
 import { backoffMs } from '@meridian/core/base/backoff';
+import { groupsOf } from '@meridian/core/base/groups';
 import {
   type NodeName,
   namespaceIdOf,
@@ -230,14 +231,7 @@ function isBefore(theirs: Uint8Array | undefined, origin: StoreId, { sequence }:
 }
 
 /** Each key once. */
-function* chunksOf(rows: readonly Row[]): Generator<readonly RecordKey[]> {
-  let [keys, bytes]: [RecordKey[], number] = [[], 0];
-  for (const [key, delta] of new Map(rows.map(({ key, sent }) => [key, sent]))) {
-    keys.push(key);
-    bytes += lengthAfter(delta);
-    if (keys.length < FETCH_MAX.keys && bytes < FETCH_MAX.bytes) continue;
-    yield keys;
-    [keys, bytes] = [[], 0];
-  }
-  if (keys.length > 0) yield keys;
+function chunksOf(rows: readonly Row[]): Generator<readonly RecordKey[]> {
+  const deltas = new Map(rows.map(({ key, sent }) => [key, sent]));
+  return groupsOf(deltas.keys(), FETCH_MAX.keys, FETCH_MAX.bytes, (key) => lengthAfter(deltas.get(key) as Uint8Array));
 }

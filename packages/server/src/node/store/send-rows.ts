@@ -1,3 +1,4 @@
+import { groupsOf } from '@meridian/core/base/groups';
 import type { NodeName } from '@meridian/core/base/ids';
 import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
@@ -25,25 +26,11 @@ export async function sendRows(
 ): Promise<SentRows> {
   let applied = 0;
   let concurrent = 0;
-  for (const chunk of chunksOf(rows)) {
+  for (const chunk of groupsOf(rows, MESSAGE_ROWS_MAX, MESSAGE_BYTES_MAX, ({ bytes }) => bytes.length)) {
     const entries: RowEntries = chunk.map(({ key, bytes }) => [key, bytes] as const);
     const [, changed, conflicts] = await calls.call(to, requestId, { timeoutMs }, [MERGE, entries], mergeResult);
     applied += changed;
     concurrent += conflicts;
   }
   return { applied, concurrent };
-}
-
-function* chunksOf(rows: readonly RowToMerge[]): Generator<readonly RowToMerge[]> {
-  let chunk: RowToMerge[] = [];
-  let bytes = 0;
-  for (const row of rows) {
-    chunk.push(row);
-    bytes += row.bytes.length;
-    if (bytes < MESSAGE_BYTES_MAX && chunk.length < MESSAGE_ROWS_MAX) continue;
-    yield chunk;
-    chunk = [];
-    bytes = 0;
-  }
-  if (chunk.length > 0) yield chunk;
 }
