@@ -19,15 +19,8 @@ import { binaryText, JsonWriter, jsonString } from '../json/writer.ts';
 import { frameAround } from './frame-around.ts';
 import { commonHeaders, headerLine, JSON_TYPE, send, sendFailure } from './send.ts';
 
-export interface KeyData {
-  readonly key: string;
-  readonly context: string;
-  readonly version?: number | undefined;
-  readonly values: readonly SeenValue[];
-}
-
 /** Writes an envelope without its opening brace, so that a batch can write a status first. `values` must not be empty. */
-export function writeEnvelope(json: JsonWriter, data: KeyData, withValues = true): void {
+export function writeEnvelope(json: JsonWriter, data: ListItem, withValues = true): void {
   const winner = data.values[0] as SeenValue;
   const conflict = data.values.length > 1;
   json.ascii('"key":');

@@ -1,17 +1,12 @@
 import { compareKeys, type RecordKey } from '@meridian/core/base/ids';
-
-/** The keys with `from <= key < to`. */
-export interface Span {
-  readonly from: RecordKey;
-  readonly to: RecordKey;
-}
+import type { KeySpan } from '../../../ports/store.ts';
 
 /*
  * A listing goes through a span in pages, in the order of keys or in reverse. Pages meet at edges. An edge lies between two keys, and is
  * named by the first key that can follow it in the order of keys, whichever way the listing goes.
  */
 
-export function firstEdge({ from, to }: Span, isReverse: boolean): RecordKey {
+export function firstEdge({ from, to }: KeySpan, isReverse: boolean): RecordKey {
   return isReverse ? to : from;
 }
 
@@ -24,7 +19,7 @@ export function edgeBeyond(key: RecordKey, isReverse: boolean): RecordKey {
 }
 
 /** The keys of a span that a listing has yet to read when it has reached `edge`. */
-export function restOf({ from, to }: Span, edge: RecordKey, isReverse: boolean): Span {
+export function restOf({ from, to }: KeySpan, edge: RecordKey, isReverse: boolean): KeySpan {
   return isReverse ? { from, to: edge } : { from: edge, to };
 }
 

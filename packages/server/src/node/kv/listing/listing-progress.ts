@@ -1,16 +1,17 @@
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
+import type { KeySpan } from '../../../ports/store.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import type { Hop, ListItem, SeenValue } from '../../service/key-values.ts';
-import { restOf, type Span } from './direction.ts';
+import { restOf } from './direction.ts';
 import type { PageRequest } from './listing-pages.ts';
 
 /** The state of one listing request, which is updated as its pages are read. */
 export interface ListingProgress {
   readonly namespace: Namespace;
-  readonly span: Span;
+  readonly span: KeySpan;
   readonly isReverse: boolean;
   /** Where the first page begins. */
   readonly start: RecordKey;

@@ -17,6 +17,7 @@ import type { Request } from '@meridian/core/protocol/messages';
 import { vectorEntries } from '@meridian/core/protocol/vector-entries';
 import { join } from '@meridian/core/record/causality/version-vector';
 import type { Proven } from '@meridian/core/replication/quorums/listing-proof';
+import type { KeySpan } from '../../../ports/store.ts';
 import type { Namespaces } from '../../namespaces/namespaces.ts';
 import { isFreshEnough, refuseBoundOnMajority, tooStale } from '../../routing/freshness.ts';
 import { begin, type Deadline, type RunningRequest } from '../../runtime/deadline.ts';
@@ -39,7 +40,7 @@ import type { KeyValues } from '../key-values.ts';
 import { codeOf, type OperationRecords } from '../operation-records.ts';
 import { levelIn } from '../strong-key-values.ts';
 import type { Tokens } from '../tokens.ts';
-import { edgeBeyond, firstEdge, restOf, type Span } from './direction.ts';
+import { edgeBeyond, firstEdge, restOf } from './direction.ts';
 import { type ListedItem, ListedItems, type Proofs, READS_AT_ONCE } from './listed-items.ts';
 import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
@@ -392,7 +393,7 @@ const utf8 = new TextEncoder();
 /** Decodes the key in a cursor. A leading U+FEFF (BOM) is kept, because it belongs to the key. */
 const fromUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
-function spanOf({ id }: Namespace, { prefix, start = prefix, end }: KeyRange): Span {
+function spanOf({ id }: Namespace, { prefix, start = prefix, end }: KeyRange): KeySpan {
   const ofPrefix = endOfPrefix(prefix);
   const ends = [end, ofPrefix].filter((one) => one !== undefined).sort(compareKeys);
   return {

@@ -8,7 +8,13 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { addSeen } from '@meridian/core/record/codec/record-codec';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
-import { type MayLeaveOut, type ScanLimits, type StoredRow, StoreFailedError } from '../../../ports/store.ts';
+import {
+  type KeySpan,
+  type MayLeaveOut,
+  type ScanLimits,
+  type StoredRow,
+  StoreFailedError,
+} from '../../../ports/store.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
 import { notReady, storeTooSlow } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
@@ -17,7 +23,7 @@ import type { NodeContext } from '../../store/context.ts';
 import { isCounted, type Readiness, untilReady } from '../../store/readiness.ts';
 import { stalenessMs } from '../../store/staleness.ts';
 import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
-import { edgeBeyond, type Span } from './direction.ts';
+import { edgeBeyond } from './direction.ts';
 import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
 
 type Dependencies = Readiness & Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'coverage'>;
@@ -46,7 +52,7 @@ export type PageKind =
   | 'for comparison';
 
 /** The range of keys for a page, with its limits on rows and bytes. */
-export interface PageRange extends Span, ScanLimits {}
+export interface PageRange extends KeySpan, ScanLimits {}
 
 /** The maximum number of rows in a page that is read for a peer. */
 const CALL_ROWS_MAX = 10_000;

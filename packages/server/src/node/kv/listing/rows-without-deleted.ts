@@ -4,9 +4,9 @@ import {
   isIdempotencyRecordKey,
 } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { Clock } from '../../../ports/clock.ts';
-import type { MayLeaveOut, ScanLimits, Store, StoredRow } from '../../../ports/store.ts';
+import type { KeySpan, MayLeaveOut, ScanLimits, Store, StoredRow } from '../../../ports/store.ts';
 import { yieldToOthers } from '../../runtime/timing.ts';
-import { edgeBeyond, restOf, type Span } from './direction.ts';
+import { edgeBeyond, restOf } from './direction.ts';
 
 /** The maximum number of rows in one scan. An embedded store reads them in about 1 ms, and other requests can run after each scan. */
 const STEP_ROWS_MAX = 4_096;
@@ -26,7 +26,7 @@ export interface ScannedRows {
 export async function rowsWithout(
   isLeftOut: MayLeaveOut,
   { store, clock }: { readonly store: Store; readonly clock: Clock },
-  span: Span,
+  span: KeySpan,
   { rowsMax, bytesMax, isReverse = false }: ScanLimits,
 ): Promise<ScannedRows> {
   const rows: StoredRow[] = [];
