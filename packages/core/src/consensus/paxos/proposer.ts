@@ -28,7 +28,7 @@ import { addFailure, addReply, isQuorum } from './tally.ts';
 
 /** Starts a linearizable read of a register. */
 export function startRead(proposer: Proposer, attempt: Attempt): Transition {
-  return begin(proposer, [], attempt, undefined);
+  return startChanges(proposer, [], attempt, undefined);
 }
 
 /**
@@ -36,7 +36,7 @@ export function startRead(proposer: Proposer, attempt: Attempt): Transition {
  * proposer responsible for telling the replicas that the value is chosen. The operation returns the value, as a read does.
  */
 export function startIdentity(proposer: Proposer, attempt: Attempt): Transition {
-  const { operation } = begin(proposer, [], attempt, undefined);
+  const { operation } = startChanges(proposer, [], attempt, undefined);
   return startPrepare({ ...operation, rounds: 0, mustPrepare: true, mustPropose: true });
 }
 
@@ -90,15 +90,6 @@ function intentOperationOf(proposer: Proposer, attempt: Attempt, intentOperation
  * must have taken `cached` out of its cache: see `CacheEntry`.
  */
 export function startChanges(
-  proposer: Proposer,
-  changes: readonly ChangeRequest[],
-  attempt: Attempt,
-  cached: CacheEntry | undefined,
-): Transition {
-  return begin(proposer, changes, attempt, cached);
-}
-
-function begin(
   proposer: Proposer,
   changes: readonly ChangeRequest[],
   attempt: Attempt,

@@ -29,8 +29,8 @@ export function statusLines(
   endpoint: string,
   flags: { nodes?: boolean; links?: boolean },
   style: Style,
-  nowMs = Date.now(),
 ): string[] {
+  const nowMs = Date.now();
   const rows = regions.flatMap((region) => [
     regionRow(region, health.region, style),
     ...(flags.nodes || region.nodes.length > 1 ? region.nodes.map((node) => nodeRow(node, health.node, style)) : []),

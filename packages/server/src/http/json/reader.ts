@@ -220,6 +220,6 @@ function simpleValue({ bytes, at, hasEscapes }: Scanner, from: number, shape: Sh
   }
 }
 
-function shortened(text: string): string {
+export function shortened(text: string): string {
   return text.length > 60 ? `${text.slice(0, 60)}...` : text;
 }

@@ -1,5 +1,6 @@
 import { type ErrorCode, invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
+import { shortened } from '../json/reader.ts';
 
 type HttpPart = 'body' | 'querystring' | 'headers' | 'params';
 type Check = (data: unknown) => true | { error: MeridianError };
@@ -166,9 +167,11 @@ function notWhole(data: unknown, numbers: readonly WholeNumber[]): string | unde
 function errorOf(part: HttpPart, validate: ValidateFunction): MeridianError {
   const error = validate.errors?.[0];
   if (!error) return new MeridianError(CODES[part], 'The request does not match the schema.');
-  const unknown = error.keyword === 'additionalProperties' ? short(String(error.params.additionalProperty)) : undefined;
+  const unknown =
+    error.keyword === 'additionalProperties' ? shortened(String(error.params.additionalProperty)) : undefined;
   if (part !== 'body') return parameterError(part, error, unknown);
-  const at = error.instancePath === '' ? 'The body' : `"${short(error.instancePath.slice(1).replaceAll('/', '.'))}"`;
+  const at =
+    error.instancePath === '' ? 'The body' : `"${shortened(error.instancePath.slice(1).replaceAll('/', '.'))}"`;
   if (unknown !== undefined)
     return invalidBody(`${at} has the unknown field "${unknown}". ${adviceFor(unknown)}`, {
       field: unknown,
@@ -190,7 +193,7 @@ const PARAMETER_MESSAGES: ReadonlyMap<string | undefined, string> = new Map([
 ]);
 
 function parameterError(part: HttpPart, error: ErrorObject, unknown: string | undefined): MeridianError {
-  if (unknown === short(UNDECODABLE))
+  if (unknown === shortened(UNDECODABLE))
     return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
   if (unknown !== undefined)
     return new MeridianError('INVALID_PARAMETER', `This call has no parameter "${unknown}". ${adviceFor(unknown)}`, {
@@ -200,7 +203,7 @@ function parameterError(part: HttpPart, error: ErrorObject, unknown: string | un
     const missing = String(error.params.missingProperty);
     return new MeridianError(CODES[part], `The parameter "${missing}" is missing.`, { parameter: missing });
   }
-  const name = short(error.instancePath.slice(1));
+  const name = shortened(error.instancePath.slice(1));
   const detail = PARAMETER_MESSAGES.get(error.message) ?? messageOf(error);
   return new MeridianError(CODES[part], `"${name}" ${detail}.`, { parameter: name });
 }
@@ -223,10 +226,6 @@ function messageOf(error: ErrorObject): string {
   if (error.keyword === 'discriminator')
     return 'must have an "op" of get, put, delete, increment, touch or merge, or in a transaction of check';
   return (error.message ?? 'does not match the schema').replaceAll('NOT', 'not');
-}
-
-function short(text: string): string {
-  return text.length > 60 ? `${text.slice(0, 60)}...` : text;
 }
 
 /**
