@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
@@ -162,16 +163,10 @@ class TcpNode implements TcpTransport {
     this.#server = server;
     tls?.port.start({ onSecure: accept, onPlain: accept });
     const { host, port } = this.#options.listen;
-    await new Promise<void>((done, fail) => {
-      server.once('error', fail);
-      server.listen(port, host, () => {
-        server.off('error', fail);
-        server.on('error', ({ code, name }: NodeJS.ErrnoException) =>
-          this.#options.log.error({ code: code ?? name }, 'the server for other nodes has failed'),
-        );
-        done();
-      });
-    });
+    await once(server.listen(port, host), 'listening');
+    server.on('error', ({ code, name }: NodeJS.ErrnoException) =>
+      this.#options.log.error({ code: code ?? name }, 'the server for other nodes has failed'),
+    );
     this.#isListening = true;
     this.#otherWays.start();
     for (const dialer of this.#dialers.values()) this.#begin(dialer);
