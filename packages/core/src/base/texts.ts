@@ -24,7 +24,7 @@ export function utf8BytesOf(text: string): Uint8Array {
   return asciiBytesOf(text);
 }
 
-/** Bytes that are not UTF-8 become U+FFFD. */
+/** Bytes that are not UTF-8 become U+FFFD. A leading U+FEFF (BOM) is kept, because it may belong to a key. */
 export function textOfUtf8(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }

@@ -1,3 +1,4 @@
+import { textOfUtf8 } from '@meridian/core/base/texts';
 import type { RequestOptions } from './request.ts';
 import type { Right, Rights, Wanted } from './rights.ts';
 import type { Reidentify } from './watch.ts';
@@ -81,12 +82,11 @@ export interface ChannelSink {
 }
 
 const BEYOND_ASCII = /[\u0080-\uffff]/;
-const UTF8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Converts a binary name to text for the check of rights. The name is cut off at its first byte that is not valid UTF-8. */
 function keyOf(name: string): string {
   if (!BEYOND_ASCII.test(name)) return name;
-  return UTF8.decode(Uint8Array.from(name, (byte) => byte.charCodeAt(0))).split('\ufffd', 1)[0] as string;
+  return textOfUtf8(Uint8Array.from(name, (byte) => byte.charCodeAt(0))).split('\ufffd', 1)[0] as string;
 }
 
 /** The rights that a subscription needs for as long as it lasts. A pattern also needs `list`, because it reveals channel names. */

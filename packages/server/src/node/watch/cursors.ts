@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
+import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
 import type { Place } from '@meridian/core/replication/watch/place';
 import type { Position } from '@meridian/core/replication/watch/position';
 import type { Scope } from '@meridian/core/replication/watch/scope';
@@ -11,7 +12,6 @@ import type { Seal } from '../../ports/seal.ts';
 const PURPOSE = 'watch 1';
 const CURSOR = /^([\w-]+)\.([0-9a-z]{1,7})$/;
 const writer = new ByteWriter();
-const [encoder, decoder] = [new TextEncoder(), new TextDecoder('utf-8', { ignoreBOM: true })];
 
 /**
  * A cursor is a signed position, a dot, and a hash of the watched keys. All watchers of a feed share the first part, so it is made once for
@@ -67,7 +67,7 @@ function encoded({ namespace, isLww, file, epoch, assignment, ids, places, cut, 
     if (!place) continue;
     for (const number of [place.timeMs, place.expiredUpTo, (place.untraced ?? -1) + 1, Number(place.walkFrom !== null)])
       writer.varint(number);
-    if (place.walkFrom !== null) writer.blob(encoder.encode(place.walkFrom));
+    if (place.walkFrom !== null) writer.blob(utf8BytesOf(place.walkFrom));
   }
   // Release 0.4.0 reads no further than this, so both accept each other's cursors.
   if (partsUntilMs !== undefined) writer.varint(Math.ceil(partsUntilMs));
@@ -96,7 +96,7 @@ function decoded(reader: ByteReader): Position {
     if (inCut !== null) sequences.set(id, inCut);
     if (sequence === null) continue;
     const place = { sequence, timeMs: reader.varint(), expiredUpTo: reader.varint() as Sequence, untraced: optional() };
-    places.set(id, { ...place, walkFrom: reader.varint() === 1 ? decoder.decode(reader.blob()) : null });
+    places.set(id, { ...place, walkFrom: reader.varint() === 1 ? textOfUtf8(reader.blob()) : null });
   }
   const cut = cutEpoch === null ? undefined : { sequences, epoch: cutEpoch };
   return { ...basis, ids, places, cut, partsUntilMs: reader.isAtEnd ? undefined : reader.varint() };

@@ -8,6 +8,7 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
+import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
@@ -133,7 +134,7 @@ export class Listing implements ListingService {
         return this.#run(progress, stores);
       });
       const { items, isComplete, edge, seen } = progress;
-      const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8.encode(plainKeyOf(edge))) };
+      const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8BytesOf(plainKeyOf(edge))) };
       const receipt = { ...this.#receiptOf(progress, stores.length), level };
       if (!isFreshEnough(receipt.stalenessMs, asked)) throw tooStale(receipt.stalenessMs, asked);
       return {
@@ -223,7 +224,7 @@ export class Listing implements ListingService {
         'INVALID_CURSOR',
         'This cluster did not issue the cursor for this listing. Use the cursor of the page before, with the same range.',
       );
-    return recordKey(namespace.id, fromUtf8.decode(payload));
+    return recordKey(namespace.id, textOfUtf8(payload));
   }
 
   #receiptOf(progress: ListingProgress, replicasAsked: number): Receipt {
@@ -388,10 +389,6 @@ function add(progress: ListingProgress, key: RecordKey, { context, version, valu
   progress.items.push({ key: plainKeyOf(key), context, version, values: kept });
   return isFull(progress);
 }
-
-const utf8 = new TextEncoder();
-/** Decodes the key in a cursor. A leading U+FEFF (BOM) is kept, because it belongs to the key. */
-const fromUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
 function spanOf({ id }: Namespace, { prefix, start = prefix, end }: KeyRange): KeySpan {
   const ofPrefix = endOfPrefix(prefix);
