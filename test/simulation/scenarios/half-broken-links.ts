@@ -1,7 +1,13 @@
-// Links that carry small messages, stand still at a large one, and are then connected anew.
+// Links that are late, or carry small messages, stand still at a large one, and are then connected anew.
 
-import { ok } from 'node:assert';
+import { equal, ok } from 'node:assert';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  isAccept,
+  isAnswer,
+  isChosenNotice,
+  isPrepare,
+} from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
   add,
   inBank,
@@ -81,5 +87,62 @@ export function countsAreDecidedAwayFromBadLink(): Promise<void> {
     await cluster.time.sleep(PHASE_MS);
     const ms = await msOf(cluster, () => Promise.all([decider, ...others].map(count)));
     ok(ms < 200, `the increments have taken ${ms} ms`);
+  });
+}
+
+function strongIncrement(cluster: TestCluster, node: string) {
+  const options = optionsOf({ level: 'strong', timeoutMs: 4_000 });
+  return cluster.node(node).service.keyValues.edit('bank', 'counter', { kind: 'increment', by: 1 }, options);
+}
+
+/** Plays once a strong counter is busy, us-1 is its meeting node, and us-3 has noticed that all its links are late. */
+function besideLateNode(play: (cluster: TestCluster) => Promise<void>): Promise<void> {
+  const staged = async (cluster: TestCluster): Promise<void> => {
+    const { simulated, time } = cluster;
+    simulated.network.heldUntil = (from, to) => (from === 'us-3' || to === 'us-3' ? time.sleep(100) : undefined);
+    for (const endMs = time.nowMs + 5_000; time.nowMs < endMs; )
+      await Promise.all(['us-1', 'us-2', 'us-3'].map((node) => strongIncrement(cluster, node)));
+    await play(cluster);
+  };
+  return inBank(staged, { placement: { us: 3 } }, undefined, { us: 3 });
+}
+
+/** If it made the write itself, its proposals would interrupt those of the meeting node. */
+export function badlyLinkedNodeWaitsForMeetingNode(): Promise<void> {
+  return besideLateNode(async (cluster) => {
+    cluster.split('us-1', 'us-3');
+    cluster.simulated.network.breakConnection(cluster.member('us-1').name, cluster.member('us-3').name);
+    void cluster.time.sleep(500).then(() => cluster.heal());
+    await cluster.time.sleep(100);
+    equal((await strongIncrement(cluster, 'us-3')).head.receipt.node, 'us-1');
+  });
+}
+
+/** It cannot tell that the meeting node is dead, and must not spend all of a write's time waiting for it. */
+export function badlyLinkedNodeOutlivesMeetingNode(): Promise<void> {
+  return besideLateNode(async (cluster) => {
+    cluster.crash('us-1');
+    await cluster.time.sleep(100);
+    await strongIncrement(cluster, 'us-3');
+  });
+}
+
+/** It has accepted a proposal, and then gets no more values. It must not try to finish that proposal until the others stop writing. */
+export function badlyLinkedNodePutsOffUnfinishedProposal(): Promise<void> {
+  return besideLateNode(async (cluster) => {
+    const { time } = cluster;
+    let [accepts, prepares] = [0, 0];
+    cluster.passes = (from, to, message) => {
+      if (from === 'us-3' && isPrepare(message)) prepares += 1;
+      if (to !== 'us-3') return true;
+      return isAccept(message) ? ++accepts === 1 : !isChosenNotice(message) && !isAnswer(message);
+    };
+    for (const endMs = time.nowMs + PHASE_MS; time.nowMs < endMs; await time.sleep(400))
+      await Promise.all(['us-1', 'us-2'].map((node) => strongIncrement(cluster, node)));
+    equal(prepares, 0, 'us-3 has interrupted the meeting node');
+    equal(cluster.node('us-3').metrics().unsettled, 1);
+    cluster.passes = (_from, to, message) => to !== 'us-3' || !isChosenNotice(message);
+    await time.sleep(PHASE_MS);
+    equal(cluster.node('us-3').metrics().unsettled, 0);
   });
 }

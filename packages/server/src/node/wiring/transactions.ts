@@ -24,6 +24,7 @@ export function connectTransactions(
   const intentResolver = new IntentResolver(context, parts, statusNotices, hotKeys);
   const traceSweep = new TraceSweep(context, parts, intentResolver, () => parts.unfinished.scanAgain());
   parts.unfinished.onScanned = (rows) => traceSweep.onRows(rows);
+  parts.unfinished.isLeftToOthers = (key) => hotKeys.isLeftToOthers(key);
   const snapshots = new Snapshots(parts);
   const coordinator = new Coordinator(context, { ...parts, snapshots, intentResolver, hotKeys, random });
   return {

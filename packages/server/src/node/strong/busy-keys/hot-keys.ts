@@ -133,6 +133,12 @@ export class HotKeys {
     return best;
   }
 
+  /** Whether to put off the clean-up of a key. A node that answers late has an old view of a hot one, and would interrupt its writers. */
+  isLeftToOthers(key: RecordKey): boolean {
+    if (this.#context.peers.own.links === WELL || !this.isHot(key)) return false;
+    return this.meetingPeer(namespaceIdOf(key), key)?.told.links === WELL;
+  }
+
   /** Two meeting nodes compete, which is worse than one that is a little slow. So this leaves out most of what only this node sees. */
   #gradeOf(peer: Peer): Grade {
     const { peers } = this.#context;

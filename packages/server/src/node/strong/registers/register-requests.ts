@@ -37,6 +37,9 @@ type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'metrics' 
 const TURN_SHARE = 0.9;
 /** The time for the way to the meeting node and back, for a waiter of a lock. */
 const TRAVEL_MS = 1_000;
+/** A write waits for a lost meeting node for this share of its time. The rest is for making it here, because that node may be dead. */
+const RECONNECT_SHARE = 0.5;
+const RECONNECT_POLL_MS = 100;
 const TURN_NAME_LENGTH = 64;
 
 export interface ReadAnswer {
@@ -158,6 +161,9 @@ export class RegisterRequests {
     if (isHere && !meeting && !isConditional(proposed)) return this.#changeUntilHot(call, proposed);
     // A large value would cross to the meeting node whole. From here, only what has changed in it is sent.
     if (meeting && isLarge(valueIn(proposed.mutation)?.body)) return this.#changeBesideTurn(call, proposed);
+    // Only a node that blames its own links keeps a meeting node that it has lost. Its proposals would interrupt the writes of all others.
+    if (meeting && !meeting.isUp && mayWaitForReconnect(call.deadline))
+      return sleep(this.#context.clock, RECONNECT_POLL_MS).then(() => this.#change(call, proposed));
     return this.#refuseOrRoute(call, proposed, isHere, meeting);
   }
 
@@ -278,6 +284,10 @@ export class RegisterRequests {
     const { self, store } = this.#context;
     return { node: self.node, region: self.region, store: store.id, asked, answered, hops, rounds, isByLease };
   }
+}
+
+function mayWaitForReconnect({ spentMs, timeoutMs }: Deadline): boolean {
+  return spentMs + RECONNECT_POLL_MS <= RECONNECT_SHARE * timeoutMs;
 }
 
 function turnExtras({ turn, isTurnOnly }: Routed, meeting: Peer | undefined, waitMs: number | null): Extras {

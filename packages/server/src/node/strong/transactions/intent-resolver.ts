@@ -10,7 +10,6 @@ import {
   STATUSES,
 } from '@meridian/core/consensus/transactions/traces';
 import { RESOLVE, type ResolveCall, resolveResult } from '@meridian/core/protocol/calls';
-import { WELL } from '../../cluster/grade.ts';
 import { forwardWrite } from '../../routing/forward.ts';
 import { Deadline } from '../../runtime/deadline.ts';
 import { noReplicaHere } from '../../runtime/errors.ts';
@@ -91,12 +90,8 @@ export class IntentResolver {
     }
   }
 
-  /** A node that answers late has an old view of a hot key, and its proposals would only interrupt the meeting node's. */
   #leavesToOthers(namespace: NamespaceId, { keys }: TransactionAttempt): boolean {
-    if (this.#context.peers.own.links === WELL) return false;
-    return keys
-      .map((key) => recordKey(namespace, key))
-      .some((key) => this.#hotKeys.isHot(key) && this.#hotKeys.meetingPeer(namespace, key)?.told.links === WELL);
+    return keys.some((key) => this.#hotKeys.isLeftToOthers(recordKey(namespace, key)));
   }
 
   async #pause(ms: number): Promise<void> {

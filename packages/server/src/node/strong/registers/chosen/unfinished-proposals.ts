@@ -71,6 +71,8 @@ export class UnfinishedProposals {
   #isStopped = false;
   /** Called with each page of a scan, so that others need no scan of their own. */
   onScanned: (rows: readonly StoredRow[]) => void = () => {};
+  /** See `HotKeys.isLeftToOthers`. */
+  isLeftToOthers: (key: RecordKey) => boolean = () => false;
 
   constructor(context: Dependencies, registers: Registers, random: Random, flags: () => ChosenFlags) {
     this.#flags = flags;
@@ -233,6 +235,12 @@ export class UnfinishedProposals {
       // This store is not a replica of the key, so it cannot resolve the proposal. But a layout change may be about to make it one, if it
       // already receives the key's rows. In that case, keep tracking a value that it may have missed.
       if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
+      return;
+    }
+    if (!isHandedOver && !isMissed && this.isLeftToOthers(key)) {
+      // This counts as a failed attempt, because watchers and reads with a bound on staleness rely on `isOverdue`.
+      this.note(key, ballot);
+      this.#lateAtMs = clock.monotonicMs();
       return;
     }
     this.#running.set(key, unsettled);
