@@ -147,7 +147,7 @@ function emptyPartitions(): ReplicasByPartition {
   return new Array<readonly Replica[] | undefined>(PARTITIONS).fill(undefined);
 }
 
-function replicasIn(placement: Placement, region: RegionName): number {
+export function replicasIn(placement: Placement, region: RegionName): number {
   if (placement === 'all') return 1;
   return Object.hasOwn(placement, region) ? (placement[region] ?? 0) : 0;
 }
