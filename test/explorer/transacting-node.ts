@@ -11,7 +11,6 @@ import { request as someChange } from '@meridian/core/consensus/paxos/register.t
 import { isReadOnly, type Transaction } from '@meridian/core/consensus/transactions/transaction';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
-import { Standing } from '@meridian/server/node/cluster/standing';
 import { Deadline } from '@meridian/server/node/runtime/deadline';
 import { Decisions } from '@meridian/server/node/strong/registers/intents/decisions';
 import { IntentProposer } from '@meridian/server/node/strong/registers/intents/intent-proposer';
@@ -146,7 +145,6 @@ function newNode(rank: number, leavesTraces: boolean, ports: NodePorts) {
     clusterClock: { wallMs: () => 0 },
     store: { note: nothing },
     lifecycle: {},
-    peers: { own: new Standing() },
     shedding: { isOn: false },
     losses: { refuse: nothing },
     log: { debug: nothing, error: ({ reason }: { reason: string }) => ports.onBroken(reason) },
@@ -173,7 +171,7 @@ function newNode(rank: number, leavesTraces: boolean, ports: NodePorts) {
   const notices = {
     tell: (_key: RecordKey, id: string, status: 'committed') => statusCache.learn(id, status),
   } as never;
-  const hotKeys = { mark: nothing, meetingPeer: nothing } as never;
+  const hotKeys = { mark: nothing, meetingPeer: nothing, isLeftToOthers: () => false } as never;
   const coordinator = new Coordinator(hasty, {
     ...parts,
     snapshots: new Snapshots(parts),
