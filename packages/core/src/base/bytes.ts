@@ -311,3 +311,7 @@ function internText(bytes: Uint8Array, from: number, length: number): string {
   known.text = String.fromCharCode.apply(null, codes);
   return known.text;
 }
+
+export function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, length);
+}

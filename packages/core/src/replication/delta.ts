@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedBytes } from '../base/bytes.ts';
+import { ByteReader, ByteWriter, MalformedBytes, viewOf } from '../base/bytes.ts';
 
 /**
  * A delta describes bytes by their difference from a *base* that the receiver probably has. It knows nothing of what the bytes mean.
@@ -132,8 +132,4 @@ function keyAt(bytes: Uint8Array, at: number): number {
   let key = 0;
   for (let end = at + MATCH_BYTES_MIN; at < end; at++) key = (Math.imul(key, 31) + (bytes[at] as number)) | 0;
   return key >> 2;
-}
-
-function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }

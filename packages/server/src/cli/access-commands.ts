@@ -1,7 +1,7 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import type { Dependencies } from './dependencies.ts';
 import { parseGrant } from './grants.ts';
-import { lifetimeOf } from './lifetime.ts';
+import { seconds } from './lifetime.ts';
 import { addClientOptions, examples } from './options.ts';
 
 export function addTokenCommands(root: Command, dependencies: Dependencies): void {
@@ -94,10 +94,4 @@ A grant is written VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX. It allows the verb
     .argument('<NAME>')
     .addHelpText('after', examples('meridian role delete carts'))
     .action(async (name: string, flags) => (await import('./commands/role.ts')).remove(name, flags, dependencies));
-}
-
-function seconds(text: string): number {
-  const count = lifetimeOf(text);
-  if (typeof count !== 'number') throw new InvalidArgumentError('Expected a time such as 12h or 90d.');
-  return count;
 }

@@ -1,3 +1,4 @@
+import { InvalidArgumentError } from 'commander';
 import { SettingError } from '../config/setting-error.ts';
 
 const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
@@ -18,4 +19,11 @@ export function ttlOf({ ttl }: { readonly ttl?: string }): { ttlSeconds?: number
   const ttlSeconds = lifetimeOf(ttl);
   if (ttlSeconds === undefined) throw new SettingError('--ttl', `expected ${LIFETIMES}, found '${ttl}'`);
   return { ttlSeconds };
+}
+
+/** Parses the value of a flag that cannot be `null`. */
+export function seconds(text: string): number {
+  const count = lifetimeOf(text);
+  if (typeof count !== 'number') throw new InvalidArgumentError('Expected seconds, or a time such as 5m, 12h or 7d.');
+  return count;
 }

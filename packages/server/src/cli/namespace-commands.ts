@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { bytes } from '../config/setting-kinds.ts';
 import type { Dependencies } from './dependencies.ts';
-import { lifetimeOf } from './lifetime.ts';
+import { seconds } from './lifetime.ts';
 import { addClientOptions, examples } from './options.ts';
 import { placementOf } from './placement.ts';
 
@@ -124,12 +124,6 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     .action(async (name: string, flags) =>
       (await import('./commands/namespace.ts')).restore(name, flags, dependencies),
     );
-}
-
-function seconds(text: string): number {
-  const count = lifetimeOf(text);
-  if (typeof count !== 'number') throw new InvalidArgumentError('Expected seconds, or a time such as 5m, 12h or 7d.');
-  return count;
 }
 
 /** `null` stays a string, because commander treats a parsed `null` as a missing value. */

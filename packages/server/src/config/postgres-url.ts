@@ -1,4 +1,5 @@
 import { type CertificateFiles, decodedPart, UrlParameters } from './database-url.ts';
+import { isLoopback } from './loopback.ts';
 import { choice, integer, matching } from './setting-kinds.ts';
 
 /** The settings in the URL of a PostgreSQL database. Files are only named here, not read. */
@@ -104,8 +105,4 @@ function tlsOf(parameters: UrlParameters, host: string): PostgresUrl['tls'] {
   }
   if (mode === 'verify-ca' && rootCertificate === undefined) throw new Error('sslmode=verify-ca needs sslrootcert');
   return { mode, rootCertificate, certificate, key };
-}
-
-function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
 }

@@ -1,3 +1,4 @@
+import { scrambled } from '@meridian/core/record/values/digests';
 import type { Random } from '../ports/random.ts';
 
 export type Draws = Pick<Random, 'uint32'>;
@@ -25,10 +26,3 @@ export class SeededRandom {
 
 /** 2^32 divided by the golden ratio, so that the inputs of neighbouring seeds do not overlap. */
 const ODD_STRIDE = 0x9e3779b9;
-
-/** The finalizer of MurmurHash3: each bit of the input changes about half of the bits of the result. */
-function scrambled(input: number): number {
-  const once = Math.imul(input ^ (input >>> 16), 0x85ebca6b);
-  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
-  return (twice ^ (twice >>> 16)) >>> 0;
-}

@@ -46,3 +46,7 @@ export function quorumOf(count: number): number {
 export function shareRegion(replicas: readonly Replica[]): boolean {
   return replicas.some(({ region }, at) => replicas.findIndex((other) => other.region === region) < at);
 }
+
+export function regionsOf<Region>(members: readonly { readonly region: Region }[]): Region[] {
+  return [...new Set(members.map(({ region }) => region))];
+}

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import { ByteReader, ByteWriter, MalformedBytes, viewOf } from '../../base/bytes.ts';
 
 /**
  * The internal content type of a compressed value. No client can send it. A large value is compressed once, at the
@@ -79,10 +79,6 @@ export function checkCompressed({ body, contentType }: MaybeValue): void {
   if (contentType !== COMPRESSED) return;
   const view = body && body.length > CHECKSUM_BYTES ? viewOf(body) : undefined;
   if (!view || view.getUint32(0) !== checksumOf(view)) throw new MalformedBytes('a packed value is damaged');
-}
-
-function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
-  return new DataView(buffer, byteOffset, length);
 }
 
 /**

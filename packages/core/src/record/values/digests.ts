@@ -42,7 +42,7 @@ class Digest {
 }
 
 /** Makes each bit of the result depend on all bits of the number. The shifts and factors are those of MurmurHash3's last step. */
-function scrambled(number: number): number {
+export function scrambled(number: number): number {
   const first = Math.imul(number ^ (number >>> 16), 0x85ebca6b);
   const second = Math.imul(first ^ (first >>> 13), 0xc2b2ae35);
   return (second ^ (second >>> 16)) >>> 0;

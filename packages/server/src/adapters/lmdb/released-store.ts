@@ -10,6 +10,7 @@ import { readSequence, SEQUENCE_BYTES } from '../leveldb/key-codec.ts';
 import type { LogEntry } from '../leveldb/log-entry.ts';
 import { messageOf } from '../leveldb/message-of.ts';
 import { birthOf, syncDirectories } from '../leveldb/store-directory.ts';
+import { parse } from '../leveldb/stored-form.ts';
 import { checkDataFile, DATA_FILE, LOCK_FILE } from './data-file.ts';
 
 /** History: 2, with a log before the trees; 3, as 2, for programs that speak version 10 of the protocol. */
@@ -198,8 +199,4 @@ function stateOf(root: Root, { id, sequence }: Head): StoreState {
 function* named(root: Root, prefix: string): Generator<readonly [name: string, value: Buffer]> {
   const range = { start: Buffer.from(prefix), end: Buffer.from(`${prefix}\u{10ffff}`) };
   for (const { key, value } of root.getRange(range)) yield [key.toString('utf8').slice(prefix.length), value];
-}
-
-function parse(bytes: Buffer): unknown {
-  return JSON.parse(bytes.toString('utf8'));
 }

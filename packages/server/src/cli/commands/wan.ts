@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { WanChange, WanStatus } from '@meridian/client/types';
+import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { hint } from '../../config/nearest.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -178,10 +179,6 @@ async function nodesOf(flags: WanFlags, dependencies: Dependencies): Promise<rea
       ? await clientOf(flags, dependencies).regions()
       : readClusterFile(resolve(dependencies.folder, flags.cluster)).regions;
   return regions.flatMap((region) => region.nodes.map(({ name, http }) => ({ name, region: region.name, http })));
-}
-
-function regionsOf(nodes: readonly KnownNode[]): string[] {
-  return [...new Set(nodes.map((node) => node.region))];
 }
 
 function checkLink(one: string, other: string | undefined, known: readonly string[]): void {

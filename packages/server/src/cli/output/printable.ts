@@ -10,5 +10,5 @@ export function shownKey(key: string): string {
 
 /** The text as one word of a shell command, with quotes only if it needs them. */
 export function shellWord(text: string): string {
-  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  return /^[\w./:@%+,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,4 +1,5 @@
 import { namesText } from '@meridian/client/reports/figures';
+import { shellWord } from '../output/printable.ts';
 
 /** Which columns of a table, or fields of JSON objects, hold the parts of a row. */
 export interface Columns {
@@ -58,8 +59,4 @@ const NAMES_SHOWN_MAX = 8;
 export function quoted(names: readonly string[]): string {
   const texts = names.map((name) => JSON.stringify(name));
   return namesText(texts, NAMES_SHOWN_MAX);
-}
-
-export function shellWord(text: string): string {
-  return /^[\w./:@%+,-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,4 +1,4 @@
-import { shellWord } from './columns.ts';
+import { shellWord } from '../output/printable.ts';
 
 /** Ends advice that converts a file and imports the result. `withFlags` adds the user's flags to it. */
 export const INTO_IMPORT = '| meridian import';

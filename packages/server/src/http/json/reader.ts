@@ -220,6 +220,6 @@ function simpleValue({ bytes, at, hasEscapes }: Scanner, from: number, shape: Sh
   }
 }
 
-export function shortened(text: string): string {
-  return text.length > 60 ? `${text.slice(0, 60)}...` : text;
+export function shortened(text: string, lengthMax = 60): string {
+  return text.length > lengthMax ? `${text.slice(0, lengthMax).toWellFormed()}...` : text;
 }

@@ -1,7 +1,7 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
-import { PartError, readJson, type Shape } from '../json/reader.ts';
+import { PartError, readJson, type Shape, shortened } from '../json/reader.ts';
 
 /** Far more than the longest step that the service takes. It keeps a number of a million digits from being parsed. */
 const STEP_LENGTH_MAX = 100;
@@ -54,10 +54,12 @@ export function* checkSteps(json: Buffer): Generator<void, void> {
 function checkMembers(steps: object, path: string): void {
   const members = Object.entries(steps);
   if (members.length === 0)
-    throw invalidBody(`"${shortened(path)}" is an empty object. Name the fields to count in, as in ${EXAMPLE}.`);
+    throw invalidBody(
+      `"${shortened(path, NAME_LENGTH_SHOWN)}" is an empty object. Name the fields to count in, as in ${EXAMPLE}.`,
+    );
   for (const [name, step] of members) {
     if (typeof step === 'number') continue;
-    const field = shortened(`${path}.${name}`);
+    const field = shortened(`${path}.${name}`, NAME_LENGTH_SHOWN);
     if (typeof step !== 'object' || step === null || Array.isArray(step))
       throw invalidBody(`"${field}" must be a number, not ${kindOf(step)}. To set or remove a field, use a "merge".`);
     checkMembers(step, field);
@@ -67,8 +69,4 @@ function checkMembers(steps: object, path: string): void {
 function kindOf(value: unknown): string {
   if (typeof value === 'string') return 'a text';
   return Array.isArray(value) ? 'an array' : String(value);
-}
-
-function shortened(path: string): string {
-  return path.length > NAME_LENGTH_SHOWN ? `${path.slice(0, NAME_LENGTH_SHOWN).toWellFormed()}...` : path;
 }

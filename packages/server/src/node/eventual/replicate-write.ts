@@ -1,6 +1,6 @@
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
-import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import { isEnough, type Quorum } from '@meridian/core/cluster/placement/quorum';
 import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import {
@@ -17,7 +17,7 @@ import type { Peer } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
 import type { Served } from '../routing/outcomes.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
-import { outcomeUnknown, quorumUnavailable, regionsOf, requiredBeyond, whyMissing } from '../runtime/errors.ts';
+import { outcomeUnknown, quorumUnavailable, requiredBeyond, whyMissing } from '../runtime/errors.ts';
 import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';

@@ -1,6 +1,5 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
-import type { RegionName } from '@meridian/core/base/ids';
-import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import type { Quorum } from '@meridian/core/cluster/placement/quorum';
 import type { Store } from '../../ports/store.ts';
 
@@ -89,10 +88,6 @@ export function noneInTime(): MeridianError {
 
 export function storeTooSlow(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'The store of this node did not answer in time. Try again later.');
-}
-
-export function regionsOf(replicas: readonly Replica[]): readonly RegionName[] {
-  return [...new Set(replicas.map(({ region }) => region))];
 }
 
 /** For work that only this node's store can do, while its database does not answer. */

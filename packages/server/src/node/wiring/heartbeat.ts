@@ -24,28 +24,11 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity.ts';
 import { layoutProgress } from '../store/layout-notes.ts';
-import { type ProblemSources, problemsOf } from '../store/problems.ts';
+import { problemsOf } from '../store/problems.ts';
 import { notedPromise } from '../store/promise-note.ts';
 import { lacksFormerData, stepsAside } from '../store/readiness.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 import { gradesFor } from '../store/slow-parts.ts';
-
-type Dependencies = ProblemSources &
-  Pick<
-    NodeContext,
-    | 'alertNews'
-    | 'calls'
-    | 'catalog'
-    | 'clock'
-    | 'coverage'
-    | 'layoutFingerprint'
-    | 'log'
-    | 'quotas'
-    | 'requestLimits'
-    | 'storeChunks'
-    | 'unstreamed'
-    | 'upgrade'
-  >;
 
 /** How many unanswered pings are remembered for each peer: those of ten seconds. */
 const PINGS_UNANSWERED_MAX = 20;
@@ -62,7 +45,7 @@ export interface HeartbeatEvents {
  * replication progress, prove that it is alive, and measure round trips.
  */
 export class Heartbeat {
-  readonly #context: Dependencies;
+  readonly #context: NodeContext;
   readonly #identity: StoreIdentity;
   readonly #brake: WriterBrake;
   readonly #events: HeartbeatEvents;
@@ -78,7 +61,7 @@ export class Heartbeat {
   /** For each peer, the wall time in the ping that announced this node's shutdown. It identifies the pong to wait for. */
   readonly #farewells = new Map<Peer, number>();
 
-  constructor(context: Dependencies, identity: StoreIdentity, brake: WriterBrake, events: HeartbeatEvents) {
+  constructor(context: NodeContext, identity: StoreIdentity, brake: WriterBrake, events: HeartbeatEvents) {
     this.#context = context;
     this.#identity = identity;
     this.#brake = brake;

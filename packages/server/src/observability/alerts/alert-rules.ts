@@ -1,3 +1,4 @@
+import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import type { FiguresSeen } from './figure-memory.ts';
 
 /**
@@ -255,10 +256,6 @@ export const ALERT_RULES: readonly AlertRule[] = [
     find: ofNode(({ hasRisen }) => hasRisen('internalErrors', 15 * MINUTE)),
   },
 ];
-
-function regionsOf(peers: readonly { readonly region: string }[]): readonly string[] {
-  return [...new Set(peers.map(({ region }) => region))];
-}
 
 function regionsAway({ node: { peers }, self }: FiguresSeen): readonly string[] {
   const regions = Map.groupBy(peers, ({ region }) => region);

@@ -1,3 +1,5 @@
+import { orUndefined } from '@meridian/core/base/or-undefined';
+
 /** The exponent needs a sign, as programs write it. `12E5` may be an article number. */
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]\d+)?$/;
 /** JavaScript and spreadsheets lose further digits. Longer numbers identify cards, accounts or orders. */
@@ -5,7 +7,7 @@ const DIGITS_MAX = 15;
 
 /** The cell's text if it is a JSON object or array, else `undefined`. */
 export function structureIn(cell: string): string | undefined {
-  return /^\s*[[{]/.test(cell) && isJson(cell) ? cell.trim() : undefined;
+  return /^\s*[[{]/.test(cell) && orUndefined(() => JSON.parse(cell)) ? cell.trim() : undefined;
 }
 
 export function booleanIn(cell: string): string | undefined {
@@ -15,13 +17,4 @@ export function booleanIn(cell: string): string | undefined {
 /** Whether the cell is a number that loses nothing as one. `007`, `1,5`, `+49`, dates and long numbers are not. */
 export function isNumber(cell: string): boolean {
   return NUMBER.test(cell) && cell.replaceAll(/\D/g, '').length <= DIGITS_MAX;
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -1,5 +1,5 @@
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
-import { shellWord } from '../columns.ts';
+import { shellWord } from '../../output/printable.ts';
 import { INTO_IMPORT } from '../import-command.ts';
 import { UNREADABLE } from './text-encoding.ts';
 

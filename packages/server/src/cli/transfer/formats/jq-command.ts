@@ -1,4 +1,4 @@
-import { shellWord } from '../columns.ts';
+import { shellWord } from '../../output/printable.ts';
 import { INTO_IMPORT } from '../import-command.ts';
 
 /** A file that was read, as commands about it need it. */

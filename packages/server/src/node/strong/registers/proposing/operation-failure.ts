@@ -1,7 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreName } from '@meridian/core/base/ids';
+import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
-import { outcomeUnknown, quorumUnavailable, regionsOf } from '../../../runtime/errors.ts';
+import { outcomeUnknown, quorumUnavailable } from '../../../runtime/errors.ts';
 import type { ReplicaSet } from './replica-set.ts';
 
 /** An operation that ended without a result. */
