@@ -81,6 +81,8 @@ export const HELP = `Compares Meridian with a bare Fastify route, with Garage an
   npm run bench -- --rounds 9      run more rounds (choose an odd number)
   npm run bench -- --only growth --keys 10000000
                                    load more keys, in the parts growth, backup and ycsb
+  npm run bench -- --only size --gibibytes 5
+                                   compare stores of 5 GiB and a tenth of that, instead of 20
   npm run bench -- --json          print the figures as JSON
 
 docs/reference/benchmarks.md explains how each figure is measured.`;
@@ -139,6 +141,7 @@ export function readOptions(args: readonly string[]): Options | undefined {
       only: { type: 'string', multiple: true, default: [] },
       rounds: { type: 'string' },
       keys: { type: 'string' },
+      gibibytes: { type: 'string' },
       json: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
     },
@@ -149,7 +152,10 @@ export function readOptions(args: readonly string[]): Options | undefined {
   if (!Number.isInteger(rounds) || rounds < 1 || rounds > ROUNDS_MAX) {
     throw new Error(`--rounds: expected a whole number from 1 to ${ROUNDS_MAX}`);
   }
-  return { ...size, ...sizesOf(values.keys), rounds, parts: partsOf(values.only), isJson: values.json };
+  const largeGiB = Number(values.gibibytes ?? size.sizesGiB[1]);
+  if (!(largeGiB >= 1)) throw new Error('--gibibytes: expected a number from 1');
+  const sizesGiB = [largeGiB / 10, largeGiB] as const;
+  return { ...size, ...sizesOf(values.keys), sizesGiB, rounds, parts: partsOf(values.only), isJson: values.json };
 }
 
 function partsOf(names: readonly string[]): readonly PartName[] {
