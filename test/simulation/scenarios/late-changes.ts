@@ -1,6 +1,6 @@
 // Where the last writer wins, a client reads a key in eu, and then overwrites and deletes it in us, which is cut off.
 
-import { deepStrictEqual, ok } from 'node:assert';
+import { deepStrictEqual, ok, rejects } from 'node:assert';
 import { onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { createNamespace, deleteKey, isolate } from './staging.testing.ts';
 
@@ -79,13 +79,16 @@ export function putsThatLostToOneMergeStayInLedger(): Promise<void> {
     await cluster.settle();
     const early = (await list()).find(({ value }) => value.region === 'us');
     ok(early);
+    await merge(cluster, 'us-1', 'key', { b: 1 });
     isolate(cluster, 'ap-1');
     for (const node of ['us-1', 'eu-1', 'ap-1']) await cluster.put(node, 'key', '{}', LAST);
     cluster.heal();
     await cluster.settle();
     const listed = (await list()).map(({ value }) => Buffer.from(value.body).toString());
-    deepStrictEqual(listed.filter((text) => text !== '{}').sort(), ['{"a":"eu-1"}', '{"a":"us-1"}']);
+    deepStrictEqual(listed.filter((text) => text !== '{}').sort(), ['{"a":"eu-1"}', '{"a":"us-1","b":1}']);
+    for (const id of [`x${early.id}`, early.id.slice(0, -1)])
+      await rejects(ledger.restore(LAST.in, 'key', id, optionsOf()), { code: 'LEDGER_ENTRY_NOT_FOUND' });
     await ledger.restore(LAST.in, 'key', early.id, optionsOf());
-    deepStrictEqual(await cluster.get('us-1', 'key', LAST), ['{"a":"us-1"}']);
+    deepStrictEqual(await cluster.get('us-1', 'key', LAST), ['{"a":"us-1","b":1}']);
   });
 }

@@ -1,11 +1,10 @@
 import { sameBytes } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
-import { recordKey } from '@meridian/core/base/ids';
+import { recordKey, type StoreId } from '@meridian/core/base/ids';
 import { dotText } from '@meridian/core/record/causality/dot';
-import { join } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { isLive, lastTimeOf } from '@meridian/core/record/entries/record';
 import { PUT_PARTY } from '@meridian/core/record/objects/shown-object';
-import { digestOfValue } from '@meridian/core/record/view/contexts';
 import { hiddenValues, needsNewDot } from '@meridian/core/record/view/hidden-values';
 import { ShownKey } from '@meridian/core/record/view/shown-key';
 import type { WholeValue } from '@meridian/core/record/view/whole-values';
@@ -24,18 +23,17 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface Entry {
-  /** The dot of the value. If the next write will give it another one, a digest of its content follows, which finds it then. */
+  /** The dot of the value. If the next write will give it another one, its time follows, which finds it then. */
   readonly id: string;
   readonly sibling: WholeValue;
   readonly hiddenAtMs: number;
 }
 
-const BEFORE_DIGEST = '~';
-
 interface FoundLedger {
   readonly entries: readonly Entry[];
   /** A session token that covers the ledger entries that were found. */
   readonly token: SessionToken;
+  readonly vector?: VersionVector;
 }
 
 /**
@@ -70,8 +68,8 @@ export class Ledger implements LedgerService {
   }
 
   async restore(namespaceName: string, key: string, id: string, options: RequestOptions): Promise<WriteAnswer> {
-    const { entries, token } = await this.#find(namespaceName, key, options);
-    const entry = this.#entryWith(id, entries);
+    const { entries, token, vector } = await this.#find(namespaceName, key, options);
+    const entry = entries.find((one) => one.id === id) ?? movedEntry(id, entries, vector);
     if (!entry)
       throw new MeridianError(
         'LEDGER_ENTRY_NOT_FOUND',
@@ -87,25 +85,6 @@ export class Ledger implements LedgerService {
       ...options,
       session: this.#tokens.session(token),
     });
-  }
-
-  #idOf(key: ShownKey, value: WholeValue): string {
-    const { dot, version } = value;
-    if (!needsNewDot(key, value)) return dotText(dot);
-    return dotText(version?.loser === PUT_PARTY ? version.of : dot) + BEFORE_DIGEST + this.#digestOf(value);
-  }
-
-  #entryWith(id: string, entries: readonly Entry[]): Entry | undefined {
-    const [dot, digest] = id.split(BEFORE_DIGEST);
-    if (digest === undefined) return entries.find((entry) => entry.id === id);
-    return (
-      entries.find((entry) => entry.id.startsWith(dot + BEFORE_DIGEST)) ??
-      entries.find(({ sibling }) => this.#digestOf(sibling) === digest)
-    );
-  }
-
-  #digestOf(value: WholeValue): string {
-    return digestOfValue(value, this.#context.valueCompressor.atOnce.decompress).toString(36);
   }
 
   /**
@@ -126,7 +105,7 @@ export class Ledger implements LedgerService {
       .map(({ sibling, hiddenAtMs }) => ({ id: dotText(sibling.dot), sibling: sibling as WholeValue, hiddenAtMs }));
     const hiddenAtMs = record.changes ? lastTimeOf(record) : shown.parts.siblings[0]?.timeMs;
     const hiddenNow = hiddenValues(shown).map((sibling) => ({
-      id: this.#idOf(shown, sibling),
+      id: idOf(shown, sibling),
       sibling,
       hiddenAtMs: hiddenAtMs ?? sibling.timeMs,
     }));
@@ -135,7 +114,7 @@ export class Ledger implements LedgerService {
     const isKept = ({ id }: Entry): boolean => kept.some((entry) => entry.id === id);
     const entries = [...hiddenNow.filter((entry) => !isKept(entry)), ...kept];
     const after = kept.reduce((seen, { sibling }) => join(seen, sibling.session), tokenAfterRead(token, record));
-    return { entries, token: after };
+    return { entries, token: after, vector: record.vector };
   }
 
   /**
@@ -145,6 +124,21 @@ export class Ledger implements LedgerService {
   #secondsLeft(atMs: number | null): number | null {
     return atMs === null ? null : Math.max(1, atMs - this.#context.clusterClock.wallMs()) / 1000;
   }
+}
+
+function idOf(key: ShownKey, value: WholeValue): string {
+  const { dot, version, timeMs } = value;
+  return needsNewDot(key, value)
+    ? `${dotText(version?.loser === PUT_PARTY ? version.of : dot)}~${timeMs}`
+    : dotText(dot);
+}
+
+/** The value that had this id before a write moved it, if the record has seen it, and no other value has its time. */
+function movedEntry(id: string, entries: readonly Entry[], vector = EMPTY_VECTOR): Entry | undefined {
+  const [, store, sequence, timeMs] = /^(.+):(\d+)~(\d+)$/.exec(id) ?? [];
+  const [first, ...others] = entries.filter(({ sibling }) => sibling.timeMs === Number(timeMs));
+  if (!first || sequenceIn(vector, store as StoreId) < Number(sequence)) return undefined;
+  return others.every(({ sibling }) => isSameValue(sibling, first.sibling)) ? first : undefined;
 }
 
 function isSameValue(one: WholeValue, other: WholeValue): boolean {
