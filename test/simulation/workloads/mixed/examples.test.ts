@@ -22,3 +22,35 @@ it('expects a conflict if a store lacks the value that a put replaces, and so ca
       await client.read('us-1');
     },
   }));
+
+it('expects a conflict inside an object that has lost as a whole', () =>
+  playExample({
+    async steps(client) {
+      await client.put('us-1', { a: 0 });
+      await client.heal();
+      const { all } = await client.read('us-1');
+      client.split();
+      await client.merge('us-1', { a: { x: 1 } });
+      await client.merge('eu-1', { a: { x: 2 } });
+      await client.heal();
+      await client.put('us-1', { a: 3 }, all);
+      await client.read('us-1');
+    },
+  }));
+
+it('expects two versions of a store that has lost a field with a value, and with a member of an object', () =>
+  playExample({
+    async steps(client) {
+      await client.put('us-1', { a: 0 });
+      await client.heal();
+      client.split();
+      await client.merge('us-1', { a: { x: 1 } });
+      await client.merge('eu-1', { a: 2 });
+      const { all } = await client.read('us-1');
+      await client.heal();
+      await client.merge('eu-1', { a: { x: 3 } });
+      await client.heal();
+      await client.put('us-1', { a: 4 }, all);
+      await client.read('us-1');
+    },
+  }));

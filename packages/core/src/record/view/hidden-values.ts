@@ -3,13 +3,14 @@
 import { sameBytes } from '../../base/bytes.ts';
 import { sameDot } from '../causality/dot.ts';
 import { nextTimeMs } from '../causality/hybrid-clock.ts';
-import { isLive } from '../entries/record.ts';
-import { PUT_PARTY } from '../objects/shown-object.ts';
-import { digestOfJson } from '../values/digests.ts';
+import { isLive, type LedgerEntry } from '../entries/record.ts';
+import { digestOfJson, NO_DIGEST } from '../values/digests.ts';
 import { pathOf } from '../values/paths.ts';
 import { storedAt } from '../values/stored-fields.ts';
 import type { ShownKey, ShownValue, StoredValue } from './shown-key.ts';
 import { ownVersionOf, type WholeValue, wholeValuesOf, winnerOf } from './whole-values.ts';
+
+type Fields = readonly (readonly string[])[];
 
 /** The live values that readers do not get where the last writer wins, apart from those that are in the record's ledger already. */
 export function hiddenValues(key: ShownKey): readonly WholeValue[] {
@@ -42,35 +43,38 @@ export function losersOf(key: ShownKey, all = wholeValuesOf(key)): readonly Whol
 }
 
 /**
- * The ledger keeps one value for each dot, and of the versions of an object only that of an edit has a dot of its own. Releases up to 0.5.0
- * may have stored a put under that one too.
+ * The ledger keeps one value for each dot. The dot of a version stands for its content only if that write has made what it has lost.
+ * Releases up to 0.5.0 may also have stored a put under that dot.
  */
 export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: WholeValue): boolean {
   if (!version) return false;
-  if (version.loser === undefined || version.loser === PUT_PARTY) return true;
+  if (version.loser !== dot.store || version.hasLostObject) return true;
   return record.ledger.some(({ sibling }) => sameDot(sibling.dot, dot) && sibling.timeMs !== timeMs);
 }
 
-/** Whether a live entry has the time of this version, and all the fields that it has lost. */
 function isInLedger(key: ShownKey, loser: WholeValue, all: readonly WholeValue[]): boolean {
-  const { record, showing } = key;
-  const entries = record.ledger.filter(
-    ({ sibling, keepUntilMs }) =>
-      sibling.timeMs === loser.timeMs &&
-      isLive(sibling, showing.nowMs) &&
-      keepUntilMs > nextTimeMs(showing.nowMs, record),
-  );
   const winner = all.find(({ version }) => version && loser.version && sameDot(version.of, loser.version.of));
-  if (entries.length === 0 || !winner?.conflicts || winner === loser) return false;
-  const { conflicts } = winner;
-  const [won, lost] = [digestsAt(key, winner, conflicts), digestsAt(key, loser, conflicts)];
-  return entries.some(({ sibling }) => {
-    const kept = digestsAt(key, sibling as StoredValue, conflicts);
-    return lost.length > 0 && lost.every((digest, at) => digest === won[at] || digest === kept[at]);
-  });
+  if (!winner?.conflicts || winner === loser || entriesBeside(key, loser).length === 0) return false;
+  return !hasOnlyCopy(key, loser, winner, winner.conflicts);
 }
 
-function digestsAt(key: ShownKey, value: StoredValue, fields: readonly (readonly string[])[]): readonly number[] {
+/** Whether a loser has something in these fields that neither the winner has, nor one of its earlier forms in the ledger. */
+export function hasOnlyCopy(key: ShownKey, loser: WholeValue, winner: WholeValue, fields: Fields): boolean {
+  const [won, lost] = [digestsAt(key, winner, fields), digestsAt(key, loser, fields)];
+  const forms = [
+    won,
+    ...entriesBeside(key, loser).map(({ sibling }) => digestsAt(key, sibling as StoredValue, fields)),
+  ];
+  return !forms.some((kept) => lost.every((digest, at) => [NO_DIGEST, won[at], kept[at]].includes(digest)));
+}
+
+/** The entries of the ledger that have the time of a value, and outlast the next write. */
+function entriesBeside({ record, showing: { nowMs } }: ShownKey, { timeMs }: WholeValue): readonly LedgerEntry[] {
+  const kept = record.ledger.filter(({ keepUntilMs }) => keepUntilMs > nextTimeMs(nowMs, record));
+  return kept.filter(({ sibling }) => sibling.timeMs === timeMs && isLive(sibling, nowMs));
+}
+
+function digestsAt(key: ShownKey, value: StoredValue, fields: Fields): readonly number[] {
   const object = key.objectOf({ ...value, writer: value.dot.store, sources: [value] });
   if (typeof object !== 'object') return [];
   const paths = fields.map((names) => pathOf(object.type, names));
@@ -78,11 +82,12 @@ function digestsAt(key: ShownKey, value: StoredValue, fields: readonly (readonly
   return paths.map((path) => digestOfJson(found.get(path)));
 }
 
-/** Those of `hiddenValues` that are stored as siblings of the winner, each with the changes applied. */
+/** Those of `hiddenValues` that are stored as siblings of the winner, each with the changes applied, and the time of its put. */
 export function hiddenSiblings(key: ShownKey): readonly WholeValue[] {
   if (key.parts.siblings.length < 2) return [];
   const shown = key.values.flatMap(({ sources }) => sources);
   const isHidden = ({ sources: [source] }: ShownValue): boolean =>
     source !== undefined && !shown.some(({ dot }) => sameDot(dot, source.dot));
-  return key.withLosers().values.filter(isHidden).map(ownVersionOf);
+  const hidden = key.withLosers().values.filter(isHidden);
+  return hidden.map((one) => ({ ...ownVersionOf(one), timeMs: (one.sources[0] as StoredValue).timeMs }));
 }

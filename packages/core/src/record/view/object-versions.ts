@@ -24,6 +24,7 @@ export interface ObjectVersions {
     readonly timeMs: number;
     readonly writer: StoreId;
     readonly party: string;
+    readonly hasLostObject: boolean;
     readonly digest: number;
   }[];
 }
@@ -69,47 +70,70 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const lostRemovals: Removal[] = [];
   const chooseWinner: Choose = (path, [first, ...others]) => {
     if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
-    for (const loser of others) losses.add(path, loser);
+    // A store can lose a field twice: with a value, and with the object that its change of a member makes.
+    const isSecond = (loser: Rival) =>
+      isNode(loser) && others.some((one) => one !== loser && one.party === loser.party);
+    for (const loser of others) losses.add(path, loser, isSecond(loser) ? path : undefined);
+    const lostObject = isNode(first) ? undefined : others.find((one) => one.party !== PUT_PARTY && isNode(one));
+    object.jsonOf(lostObject?.value, (inner, rivals) => {
+      for (const loser of rivals.slice(1)) losses.add(inner, loser, path);
+      return rivals[0] as Rival;
+    });
     return first as Rival;
   };
   const { body: winner, digest } = versionOf(object, chooseWinner, lostRemovals);
   const losers = [...losses.latest]
-    .sort(([, one], [, other]) => other.timeMs - one.timeMs)
+    .sort(
+      ([party, one], [next, other]) => other.timeMs - one.timeMs || party.split(' ').length - next.split(' ').length,
+    )
     .map(([party, { dot, timeMs, writer }]) => {
-      const choose: Choose = (path, rivals) =>
-        rivals.findLast((rival) => losses.partyOf(path, rival) === party) ?? (rivals[0] as Rival);
       // A put and a merge can each lose a field to the other. Their versions must still have different dots.
       const isTaken = party === PUT_PARTY && dot.sequence === losses.latest.get(dot.store)?.dot.sequence;
-      return { ...versionOf(object, choose), dot: isTaken && put ? put : dot, timeMs, writer, party };
+      const [version, hasLostObject] = [versionOf(object, losses.choiceOf(party)), losses.withObject.has(party)];
+      return { ...version, dot: isTaken && put ? put : dot, timeMs, writer, party, hasLostObject };
     });
   return { winner, conflicts: [...paths].sort().map(namesIn), lostRemovals, digest, losers };
 }
 
 /**
  * The rivals that have lost, by the version that shows them. A store has one version, unless it has lost a field and also one inside the
- * object that has won there. One version cannot show both, so the inner loser counts as another party.
+ * object that has won there. One version cannot show both, so the inner loser counts as another party. So does a loser inside an object that
+ * has lost as a whole.
  */
 class Losses {
   /** The latest loser of each party. */
   readonly latest = new Map<string, Rival>();
+  readonly withObject = new Set<string>();
   /** For each store, the paths of its losses from the root down to its last one. */
   readonly #outer = new Map<string, readonly Path[]>();
   readonly #innerParties = new Map<string, string>();
+  /** The parties that have lost inside an object that has lost too, each with the path of that object. */
+  readonly #lostObjects = new Set<string>();
 
-  /** Call it for a field before the fields inside it. */
-  add(path: Path, loser: Rival): void {
-    if (loser.party !== PUT_PARTY) {
-      const outer = this.#outer.get(loser.party)?.filter((one) => one !== path && path.startsWith(one)) ?? [];
-      this.#outer.set(loser.party, [...outer, path]);
-      if (outer.length > 0) this.#innerParties.set(`${loser.party} ${path}`, `${loser.party} ${outer.length}`);
+  /** Call it for a field before the fields inside it. `within` is the path of an object around it that has lost. */
+  add(path: Path, loser: Rival, within?: Path): void {
+    let party = within ? `${loser.party} within` : loser.party;
+    if (party !== PUT_PARTY) {
+      const outer = this.#outer.get(party)?.filter((one) => one !== path && path.startsWith(one)) ?? [];
+      this.#outer.set(party, [...outer, path]);
+      if (outer.length > 0) party += ` ${outer.length}`;
     }
-    const party = this.partyOf(path, loser);
+    if (party !== loser.party && within !== path) this.#innerParties.set(`${loser.party} ${path}`, party);
+    if (isNode(loser)) this.withObject.add(party);
+    if (within) this.#lostObjects.add(`${party} ${within}`);
     if (loser.timeMs >= (this.latest.get(party)?.timeMs ?? 0)) this.latest.set(party, loser);
   }
 
-  partyOf(path: Path, { party }: Rival): string {
-    return (this.#innerParties.size > 0 && this.#innerParties.get(`${party} ${path}`)) || party;
+  choiceOf(party: string): Choose {
+    return (path, rivals) =>
+      rivals.findLast((one) => (this.#innerParties.get(`${one.party} ${path}`) ?? one.party) === party) ??
+      rivals.find((one) => isNode(one) && this.#lostObjects.has(`${party} ${path}`)) ??
+      (rivals[0] as Rival);
   }
+}
+
+function isNode(rival: Rival | undefined): boolean {
+  return rival?.value !== undefined && !(rival.value instanceof Uint8Array);
 }
 
 function versionOf(

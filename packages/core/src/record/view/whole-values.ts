@@ -16,6 +16,8 @@ export interface Version {
   readonly of: Dot;
   /** The party that has lost fields (`Rival.party`). The winning version has none. */
   readonly loser?: string | undefined;
+  /** Whether one of those fields is an object, whose members may come from other writes. */
+  readonly hasLostObject?: boolean;
   /** The digest of the fields that are in conflict, and of what this version has in them. Changes of other fields leave it as it is. */
   readonly digest: number;
 }
@@ -75,10 +77,10 @@ export function versionsOf(value: ShownValue): readonly WholeValue[] {
   if (losers.length === 0) return [withWinner(value, versions)];
   return [
     { ...withWinner(value, versions), conflicts, version: { of: value.dot, digest } },
-    ...losers.map(({ body, party, digest, ...write }) => ({
+    ...losers.map(({ body, party, digest, hasLostObject, ...write }) => ({
       ...withBody(value, body),
       ...write,
-      version: { of: value.dot, loser: party, digest },
+      version: { of: value.dot, loser: party, digest, hasLostObject },
     })),
   ];
 }

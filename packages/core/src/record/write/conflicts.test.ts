@@ -192,3 +192,40 @@ describe('a put that has lost fields to a merge, where the last writer wins', ()
     expect(replicas.hidden()).toContainEqual(US);
   });
 });
+
+describe('a field that some writes make an object', () => {
+  function apart(isLww: boolean, ...steps: readonly (readonly [at: number, act: Act])[]): Replicas {
+    const replicas = new Replicas(isLww);
+    replicas.write(0, put({ a: 0 }));
+    replicas.heal();
+    for (const [at, act] of steps) replicas.write(at, act);
+    replicas.heal();
+    return replicas;
+  }
+
+  it('has both losers in the ledger if one merge has lost it, and a field inside it', () => {
+    const replicas = apart(
+      true,
+      [0, merge({ a: { x: 1 } })],
+      [2, put({ a: { x: 2, y: 2 } })],
+      [2, merge({ a: { x: 3 } })],
+    );
+    const listed = replicas.hidden();
+    replicas.write(0, put({}));
+    expect(listed).toHaveLength(2);
+    expect(replicas.hidden()).toEqual(expect.arrayContaining(listed));
+  });
+
+  it('has a losing put in the ledger, once, after merges have overwritten its members', () => {
+    const replicas = apart(true, [0, put({ a: { x: 1, y: 1 } })], [1, merge({ a: { x: 2 } })]);
+    for (const a of [{ x: 3 }, { z: 4 }, { z: 5 }, { y: 6 }, { x: 7 }]) replicas.write(0, merge({ a }));
+    expect(replicas.hidden()).toEqual([{ a: { x: 1, y: 1 } }]);
+  });
+
+  it.each([false, true])('shows a conflict inside the object if that has lost as a whole (lww: %s)', (isLww) => {
+    const replicas = apart(isLww, [0, merge({ a: { x: 1 } })], [1, merge({ a: { x: 2 } })], [2, put({ a: 3 })]);
+    if (isLww) replicas.write(0, put({ a: 3 }));
+    const all = [...replicas.values(), ...(isLww ? replicas.hidden() : [])];
+    expect(all).toEqual([{ a: 3 }, { a: { x: 2 } }, { a: { x: 1 } }]);
+  });
+});

@@ -11,10 +11,10 @@ import { plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
 import { digestOfJson, NO_DIGEST, UNKNOWN_DIGEST } from '../values/digests.ts';
 import { EMPTY_OBJECT } from '../values/json-members.ts';
 import { type ObjectType, releasedCollectionOf } from '../values/object-types.ts';
-import { nameBelow, type Path, pathOf, rootOf } from '../values/paths.ts';
+import { nameBelow, namesIn, type Path, pathOf, rootOf } from '../values/paths.ts';
 import { blanked, storedAt } from '../values/stored-fields.ts';
 import { CONTEXT_TALLIES_MAX } from '../view/contexts.ts';
-import { losersOf } from '../view/hidden-values.ts';
+import { hasOnlyCopy, losersOf } from '../view/hidden-values.ts';
 import { plainBytesIn } from '../view/key-parts.ts';
 import type { ShownKey, StoredValue } from '../view/shown-key.ts';
 import { type WholeValue, wholeValuesOf } from '../view/whole-values.ts';
@@ -155,14 +155,16 @@ function placeAmong(changes: readonly CrdtEntry[]): number | undefined {
   return places.length > 0 ? Math.min(...places) : undefined;
 }
 
-/** The versions that go to the ledger, because these steps end one of their conflicts. */
+/** The versions that go to the ledger, because these steps end one of their conflicts, or overwrite a member of what has lost. */
 export function losersEndedBy(key: ShownKey, type: ObjectType, steps: readonly FieldStep[]): readonly WholeValue[] {
   if (!key.showing.isLww || key.parts.stamps.length === 0) return [];
   const sets = steps.filter(({ kind }) => kind === 'set');
   if (sets.length === 0 || plainBytesIn({ ...key.record, ledger: [] }) > LEDGER_RECORD_BYTES_MAX) return [];
   const values = wholeValuesOf(key);
   const paths = (values[0]?.conflicts ?? []).map((names) => pathOf(type, names));
-  return paths.some((path) => sets.some((set) => path.startsWith(set.path))) ? losersOf(key, values) : [];
+  if (paths.some((path) => sets.some((set) => path.startsWith(set.path)))) return losersOf(key, values);
+  const inside = sets.filter((set) => paths.some((path) => set.path.startsWith(path))).map(({ path }) => namesIn(path));
+  return values.slice(1).filter((one) => inside.length > 0 && hasOnlyCopy(key, one, values[0] as WholeValue, inside));
 }
 
 /** Drops the oldest spare removals. One that hides a field of a value that has arrived since stays, or that field would come back. */

@@ -128,9 +128,9 @@ export class Ledger implements LedgerService {
 
 function idOf(key: ShownKey, value: WholeValue): string {
   const { dot, version, timeMs } = value;
-  return needsNewDot(key, value)
-    ? `${dotText(version?.loser === PUT_PARTY ? version.of : dot)}~${timeMs}`
-    : dotText(dot);
+  if (!needsNewDot(key, value)) return dotText(dot);
+  const innerParty = version?.loser?.split(' ').slice(1) ?? [];
+  return [dotText(version?.loser === PUT_PARTY ? version.of : dot), timeMs, ...innerParty].join('~');
 }
 
 /** The value that had this id before a write moved it, if the record has seen it, and no other value has its time. */

@@ -31,6 +31,7 @@ interface Rival {
   readonly to: Json | undefined;
   /** An object with the changes that win inside it. */
   readonly withInner?: Json | undefined;
+  readonly decideInner?: (pick: Pick) => unknown;
 }
 
 /** Picks one of the rivals for a field. They have different values, and the winner comes first. */
@@ -75,16 +76,30 @@ export function decideObject(
     return fields;
   };
   const conflicts = new Set<string>();
-  const losers: (Rival & { readonly path: Path })[] = [];
+  const losers: (Rival & { readonly path: Path; readonly within?: Path })[] = [];
   const wonByPut: string[] = [];
   const winner = version(([first, ...others], path) => {
     conflicts.add(path.join('.'));
     if (first.party === PUT) wonByPut.push(path.join('.'));
-    losers.push(...others.map((one) => ({ ...one, path })));
+    // A store that has lost the field with a value and with an object has a version for each.
+    for (const one of others) {
+      const isSecond = isObject(one.to) && others.some((other) => other !== one && other.party === one.party);
+      losers.push({ ...one, path, ...(isSecond && { party: `${one.party} within`, within: path }) });
+    }
+    // The conflicts inside an object that has lost to something else have versions of their own.
+    const lostObject = others.find(({ to, party }) => isObject(to) && party !== PUT && !isObject(first.to));
+    lostObject?.decideInner?.(([best, ...rest], inner) => {
+      losers.push(...rest.map((one) => ({ ...one, party: `${one.party} within`, path: inner, within: path })));
+      return best;
+    });
     return first;
   });
   // What a store has lost inside a field that it has lost as a whole is in a further version.
-  const partyOf = ({ party }: Rival, path: Path): string => {
+  const partyOf = (rival: Rival, path: Path): string => {
+    const { party } =
+      losers.find(
+        (one) => one.party === `${rival.party} within` && one.within !== one.path && one.path.join() === path.join(),
+      ) ?? rival;
     const own = losers.filter((one) => one.party === party && party !== PUT && isWithin(path, one.path));
     const outer = new Set(own.map((one) => one.path.length));
     return outer.has(path.length) && outer.size > 1 ? `${party} ${outer.size - 1}` : party;
@@ -95,8 +110,15 @@ export function decideObject(
       .sort((one, other) => other.step - one.step || one.party.localeCompare(other.party))
       .map(({ party }) => party),
   );
+  const hasLostWithin = (party: string, path: Path) =>
+    losers.some((one) => one.within?.join() === path.join() && partyOf(one, one.path) === party);
   const lost = [...parties].map((party) =>
-    version((rivals, path) => rivals.findLast((one) => partyOf(one, path) === party) ?? rivals[0]),
+    version(
+      (rivals, path) =>
+        rivals.findLast((one) => partyOf(one, path) === party) ??
+        rivals.find(({ to }) => isObject(to) && hasLostWithin(party, path)) ??
+        rivals[0],
+    ),
   );
   const paths = [...conflicts].sort();
   return {
@@ -153,7 +175,11 @@ class ChangedObject {
       (rival) => rival === all.find((one) => one === rival || isSame(written(one), written(rival))),
     );
     const [first, second] = rivals as [Rival, ...Rival[]];
-    const named = (rival: Rival) => ({ ...rival, withInner: whole(rival.to, WINNER) });
+    const named = (rival: Rival) => ({
+      ...rival,
+      withInner: whole(rival.to, WINNER),
+      decideInner: (how: Pick) => whole(rival.to, how),
+    });
     const value = whole((second ? pick([named(first), ...rivals.slice(1).map(named)], path) : first).to, pick);
 
     const counts = ofKind(here, 'count');
