@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { MeridianClient } from '@meridian/client/client';
 import type { Written } from '@meridian/client/types';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../client.ts';
 import { type ConditionFlags, conditionsOf } from '../condition-flags.ts';
@@ -98,13 +99,8 @@ async function readBytes(path: string, shown: string): Promise<Uint8Array> {
 
 /** The JSON text exactly as it was written, or `undefined` if the bytes are not JSON. */
 function jsonText(bytes: Uint8Array): string | undefined {
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-    JSON.parse(text);
-    return text.trim();
-  } catch {
-    return undefined;
-  }
+  const text = new TextDecoder().decode(bytes);
+  return isUtf8(bytes) && orUndefined(() => JSON.parse(text)) !== undefined ? text.trim() : undefined;
 }
 
 function isText(bytes: Uint8Array): boolean {

@@ -1,4 +1,5 @@
 import { type ErrorCode, invalidBody, MeridianError } from '@meridian/core/base/errors';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
 import { shortened } from '../json/reader.ts';
 
@@ -263,11 +264,7 @@ function parsed(text: string): Record<string, string | string[]> {
 
 function decode(text: string): string | undefined {
   if (BEYOND_ASCII.test(text)) return undefined;
-  try {
-    return decodeURIComponent(text.includes('+') ? text.replaceAll('+', ' ') : text);
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => decodeURIComponent(text.includes('+') ? text.replaceAll('+', ' ') : text));
 }
 
 /** What to do with a field or parameter that a call does not have. */

@@ -2,6 +2,7 @@ import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { KeyMap } from '@meridian/core/base/key-map';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { lifeEntries, lifeOfEntries } from '@meridian/core/protocol/vector-entries';
 import { BY_DOT, type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
@@ -200,11 +201,7 @@ export class Tokens implements SessionService {
   #open<Carried>(purpose: string, text: string, read: (reader: ByteReader) => Carried): Carried | undefined {
     const payload = this.#seal.open(purpose, text);
     if (!payload) return undefined;
-    try {
-      return read(new ByteReader(payload));
-    } catch {
-      return undefined;
-    }
+    return orUndefined(() => read(new ByteReader(payload)));
   }
 }
 

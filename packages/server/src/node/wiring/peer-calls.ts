@@ -34,7 +34,7 @@ import type { StreamSender } from '../replication/sender.ts';
 import { Deadline, type WritePermit } from '../runtime/deadline.ts';
 import { givenUp } from '../runtime/errors.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
-import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
+import type { NodeContext } from '../store/context.ts';
 import { answerLatest } from '../store/shared-store-nodes.ts';
 import type { DurableAcceptor } from '../strong/registers/durable-acceptor.ts';
 import type { TracedReads } from '../strong/registers/intents/traced-reads.ts';
@@ -43,13 +43,6 @@ import type { RegisterRequests } from '../strong/registers/register-requests.ts'
 import type { IntentResolver } from '../strong/transactions/intent-resolver.ts';
 import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
 import type { Watches } from '../watch/watches.ts';
-
-type Dependencies = ClusterView &
-  Clocks &
-  Pick<
-    NodeContext,
-    'calls' | 'coverage' | 'hashes' | 'lifecycle' | 'links' | 'localStore' | 'lostKeys' | 'placement' | 'storeChunks'
-  >;
 
 export interface CallTargets {
   readonly recordReads: RecordReads;
@@ -90,10 +83,10 @@ function dependsOnLayout(call: asked.Call): boolean {
  * retired store, from an incompatible layout, or too late. A failure is returned to the caller with its error code.
  */
 export class PeerCalls {
-  readonly #context: Dependencies;
+  readonly #context: NodeContext;
   readonly #targets: CallTargets;
 
-  constructor(context: Dependencies, targets: CallTargets) {
+  constructor(context: NodeContext, targets: CallTargets) {
     this.#context = context;
     this.#targets = targets;
   }

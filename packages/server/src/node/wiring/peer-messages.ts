@@ -17,11 +17,6 @@ import type { ChosenNotices } from '../strong/registers/chosen/chosen-notices.ts
 import type { StatusNotices } from '../strong/transactions/status-notices.ts';
 import type { Heartbeat } from './heartbeat.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'calls' | 'clock' | 'coverage' | 'lifecycle' | 'links' | 'log' | 'peers' | 'refusals' | 'store'
->;
-
 const LEARN_MS = 2_000;
 
 export interface MessageTargets {
@@ -37,12 +32,12 @@ export interface MessageTargets {
 
 /** Passes each message of a peer to the part that handles it. An error there is logged, and never reaches the transport. */
 export class PeerMessages implements TransportHandler {
-  readonly #context: Dependencies;
+  readonly #context: NodeContext;
   readonly #targets: MessageTargets;
   /** Connected nodes that are in no layout that this node knows, with the versions of their protocols. */
   readonly #strangers = new Map<NodeName, number>();
 
-  constructor(context: Dependencies, targets: MessageTargets) {
+  constructor(context: NodeContext, targets: MessageTargets) {
     this.#context = context;
     this.#targets = targets;
   }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { inAtomicBatch, type OnCopies } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
@@ -103,11 +104,7 @@ function countOfKeys(sent: string, words: number): number {
 
 /** Libraries pass other things than keys in `KEYS` too. Such a word is refused only if a command uses it as a key. */
 function validKey(word: string): readonly string[] {
-  try {
-    return [keyOf(word)];
-  } catch {
-    return [];
-  }
+  return orUndefined(() => [keyOf(word)]) ?? [];
 }
 
 /** Any client can name any namespace when it logs in. @throws FORBIDDEN unless it has a right there */
