@@ -71,7 +71,7 @@ describe('docs/operations', () => {
   });
 
   it('tells of each parameter of a cache, with its default', () => {
-    const page = read('docs/operations/redis.md');
+    const page = read('docs/operations/redis-cache.md');
     const rows = [...page.matchAll(/^\| `([a-z_]+)` \| `(\S+)` \|/gm)].map(([, name = '', fallback = '']) => [
       name,
       fallback,

@@ -28,7 +28,7 @@ import { type CommittedUpdate, cacheWritesOf, VALUES_SENT_MAX } from './write-th
 const CLOCK_AHEAD_MS_MAX = 1_000;
 /**
  * A node that is further behind the commits of the other nodes does not use the cache. Normally the store and each
- * other node report commits at least twice a second. docs/operations/redis.md promises this time.
+ * other node report commits at least twice a second. docs/operations/redis-cache.md promises this time.
  */
 export const BEHIND_MS_MAX = 2_000;
 /**
