@@ -19,7 +19,7 @@ import { checkSubcommand, NO_MODULES, refuse, whyUnsupported } from './unsupport
 export const GROUPS: Readonly<Record<string, Commands>> = {
   strings: STRINGS,
   counters: COUNTERS,
-  lifetimes: LIFETIMES,
+  TTLs: LIFETIMES,
   keys: { ...KEYS, ...LISTINGS },
   hashes: HASHES,
   sets: SETS,

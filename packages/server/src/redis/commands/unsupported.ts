@@ -15,7 +15,7 @@ export const UNSUPPORTED: Readonly<Record<string, string>> = {
   'Meridian has no bitmaps, HyperLogLogs or places':
     'bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfmerge geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore',
   'each database is a namespace, and no command uses two of them': 'move swapdb',
-  'only whole keys have a lifetime':
+  'only whole keys have a TTL':
     'hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl',
   'Meridian runs scripts, but keeps no functions': 'fcall fcall_ro',
   'a write is on disk when it is answered, and a strong namespace waits for other regions too': 'wait waitaof',
