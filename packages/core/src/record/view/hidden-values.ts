@@ -37,14 +37,14 @@ function changedWinner({ values: [winner], parts }: ShownKey, withLate: readonly
   return [{ ...changed, dot: change.dot, timeMs: change.timeMs, writer: change.dot.store }];
 }
 
-/** All values of a key but the winner. The ledger recognizes those with a dot of their own, and the others are left out if it has them. */
+/** All values of a key but the winner. One that needs a new dot is left out if the ledger has it, or each write would add it again. */
 export function losersOf(key: ShownKey, all = wholeValuesOf(key)): readonly WholeValue[] {
   return all.slice(1).filter((loser) => !needsNewDot(key, loser) || !isInLedger(key, loser, all));
 }
 
 /**
- * The ledger keeps one value for each dot. The dot of a version stands for its content only if that write has made what it has lost.
- * Releases up to 0.5.0 may also have stored a put under that dot.
+ * The ledger keeps one value for each dot. So a version needs a new one if other content can have its dot: a put borrows that of its
+ * rival, and a lost object has members from several writes. Releases up to 0.5.0 may also have stored a put under the dot of a merge.
  */
 export function needsNewDot({ record }: ShownKey, { version, dot, timeMs }: WholeValue): boolean {
   if (!version) return false;

@@ -70,7 +70,7 @@ function versionsOf(object: ShownObject, put: Dot | undefined): ObjectVersions {
   const lostRemovals: Removal[] = [];
   const chooseWinner: Choose = (path, [first, ...others]) => {
     if (paths.size < CONFLICTS_NAMED_MAX) paths.add(path);
-    // A store can lose a field twice: with a value, and with the object that its change of a member makes.
+    // A store can lose a field twice: if it has set `a` to a number and then set `a.x`, both the number and the object can lose.
     const isSecond = (loser: Rival) =>
       isNode(loser) && others.some((one) => one !== loser && one.party === loser.party);
     for (const loser of others) losses.add(path, loser, isSecond(loser) ? path : undefined);

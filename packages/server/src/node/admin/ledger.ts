@@ -23,7 +23,7 @@ import type { NodeContext } from '../store/context.ts';
 type Dependencies = ValueReader & Pick<NodeContext, 'clock'>;
 
 interface Entry {
-  /** The dot of the value. If the next write will give it another one, its time follows, which finds it then. */
+  /** The dot of the value. If it will get a new dot when it is moved to the ledger, the id also has its time, for `movedEntry`. */
   readonly id: string;
   readonly sibling: WholeValue;
   readonly hiddenAtMs: number;
@@ -133,7 +133,7 @@ function idOf(key: ShownKey, value: WholeValue): string {
   return [dotText(version?.loser === PUT_PARTY ? version.of : dot), timeMs, ...innerParty].join('~');
 }
 
-/** The value that had this id before a write moved it, if the record has seen it, and no other value has its time. */
+/** Finds a moved value by the time in its old id. Finds none if this replica lacks that write, or if different values have that time. */
 function movedEntry(id: string, entries: readonly Entry[], vector = EMPTY_VECTOR): Entry | undefined {
   const [, store, sequence, timeMs] = /^(.+):(\d+)~(\d+)$/.exec(id) ?? [];
   const [first, ...others] = entries.filter(({ sibling }) => sibling.timeMs === Number(timeMs));
