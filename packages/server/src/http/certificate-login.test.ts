@@ -100,7 +100,7 @@ describe('a client with a certificate', () => {
 
   it('whose name is not in the rules may do nothing', async () => {
     // A comma within a name must not make it two names.
-    const evil = issued('DNS:stock.example', { names: '@names\n[names]\nURI.1=spiffe://a, DNS:stock.example' });
+    const evil = issued('DNS:stock.example', { names: 'URI:spiffe://a, DNS:stock.example' });
     await client(evil).send(GET).until(problem(401, 'UNAUTHENTICATED'));
     await client(issued('CART', { names: 'DNS:cart' }))
       .send(GET)

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { createPrivateKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -85,11 +85,11 @@ describe('certificate files', () => {
   it('are refused with a key that belongs to another certificate, has a passphrase, or is no key', () => {
     const { key } = contents(authority.issue('other'));
     expect(() => check(contents(own, { key }))).toThrow('the key does not belong to the certificate of CN=us-1');
-    const args = ['pkey', '-in', own.key, '-aes256', '-passout', 'pass:moon'];
-    const encrypted = execFileSync('openssl', args);
-    expect(() => check(contents(own, { key: encrypted }))).toThrow('the key needs a passphrase');
-    const older = execFileSync('openssl', ['ec', ...args.slice(1)], { stdio: 'pipe' });
-    expect(() => check(contents(own, { key: older }))).toThrow('the key needs a passphrase');
+    for (const type of ['pkcs8', 'sec1'] as const) {
+      const encoding = { type, format: 'pem', cipher: 'aes-256-cbc', passphrase: 'moon' } as const;
+      const encrypted = Buffer.from(createPrivateKey(readFileSync(own.key)).export(encoding));
+      expect(() => check(contents(own, { key: encrypted }))).toThrow('the key needs a passphrase');
+    }
     expect(() => check(contents(own, { key: Buffer.from('moon') }))).toThrow('it contains no private key');
   });
 
@@ -109,14 +109,10 @@ describe('certificate files', () => {
   it('between nodes must come from the CA file, and be good for servers and clients', () => {
     const foreign = readFileSync(new Authority(folder, 'foreign').rootCertificate);
     expect(() => check(contents(own, { ca: foreign }), true)).toThrow('Its issuer is CN=authority of a test');
-    const forServers = contents(authority.issue('server', 'DNS:a', { extensions: 'extendedKeyUsage=serverAuth' }), {
-      ca,
-    });
+    const forServers = contents(authority.issue('server', 'DNS:a', { usage: 'serverAuth' }), { ca });
     expect(check(forServers).expiries).toHaveLength(2);
     expect(() => check(forServers, true)).toThrow('lacks "clientAuth", which --peer-tls needs');
-    const forClients = contents(authority.issue('client', 'DNS:a', { extensions: 'extendedKeyUsage=clientAuth' }), {
-      ca,
-    });
+    const forClients = contents(authority.issue('client', 'DNS:a', { usage: 'clientAuth' }), { ca });
     expect(() => check(forClients)).toThrow('lacks "serverAuth"');
   });
 });
