@@ -6,6 +6,8 @@ import { NOTHING_SEEN } from '../causality/context.ts';
 import { encodeRecord } from '../codec/record-codec.ts';
 import type { VersionedRecord } from '../entries/record.ts';
 import { mergeRecords } from '../merge/merge.ts';
+import { showingAt } from '../view/showing.testing.ts';
+import { shownValues } from '../view/whole-values.ts';
 import { type Act, add, merge, put, Replicas, remove } from './replicas.testing.ts';
 
 /** All replicas have `before`. Then each step is taken at its replica without the others, and they meet again. */
@@ -228,4 +230,14 @@ describe('a field that some writes make an object', () => {
     const all = [...replicas.values(), ...(isLww ? replicas.hidden() : [])];
     expect(all).toEqual([{ a: 3 }, { a: { x: 2 } }, { a: { x: 1 } }]);
   });
+});
+
+it('shows the conflicts of a large object also after only its winner was read', () => {
+  const padding = 'x'.repeat(2_000);
+  const replicas = after([put({ padding })], [0, merge({ a: 1 })], [1, merge({ a: 2 })]);
+  expect(shownValues(replicas.record(), showingAt('lww', replicas.nowMs))).toHaveLength(1);
+  expect(replicas.values()).toEqual([
+    { padding, a: 2 },
+    { padding, a: 1 },
+  ]);
 });
