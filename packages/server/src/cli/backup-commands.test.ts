@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -272,6 +272,7 @@ describe('meridian backup', () => {
     const { out } = await backup('key', 'backup.key');
     expect(out).toMatch(/^age1[0-9a-z]{58}\n$/);
     expect(readFileSync(join(folder, 'backup.key'), 'utf8')).toMatch(/\nAGE-SECRET-KEY-1[0-9A-Z]+\n$/);
+    expect(statSync(join(folder, 'backup.key')).mode & 0o777).toBe(0o600);
     expect(await backup('key', 'backup.key')).toMatchObject({ code: 1, err: expect.stringContaining('it exists') });
   });
 });

@@ -187,3 +187,35 @@ it('says why the storage refuses, without secrets', async () => {
     expect(error.message).not.toMatch(/sEcReT|tOkEn/);
   }
 });
+
+it.each([
+  [429, ''],
+  [400, 'BadDigest'],
+])('repeats a write after %i %s, and accepts that the object is there by then', async (status, code) => {
+  const digests: unknown[] = [];
+  const target = await answering((request, response) => {
+    digests.push(request.headers['content-md5']);
+    request.resume().on('end', () => response.writeHead(digests.length === 1 ? status : 412).end(failure(code)));
+  });
+  await target.write('b', Buffer.from('abc'));
+  expect(digests).toEqual(['kAFQmDzST7DWlj99KOF/cg==', 'kAFQmDzST7DWlj99KOF/cg==']);
+});
+
+it('tells an object that is missing from one that it may not see or remove', async () => {
+  const target = await answering(({ url }, response) => {
+    const status = Number(url?.slice(-3));
+    response.writeHead(status).end(failure(status === 404 ? 'NoSuchKey' : ''));
+  });
+  expect([await target.has('200'), await target.has('404'), await target.remove('404')]).toEqual([
+    true,
+    false,
+    undefined,
+  ]);
+  await expect(target.has('403')).rejects.toMatchObject({ problem: 'DENIED' });
+  await expect(target.remove('403')).rejects.toMatchObject({ problem: 'DENIED' });
+});
+
+it.each(['read', 'has', 'write', 'remove'] as const)('%s refuses a name that leads out of the prefix', async (call) => {
+  const target = await answering((_, response) => response.end());
+  await expect(target[call]('../b', new Uint8Array())).rejects.toMatchObject({ problem: 'INVALID' });
+});

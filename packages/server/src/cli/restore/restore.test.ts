@@ -187,3 +187,13 @@ describe('a restore whose node fails', () => {
     expect(scene.nowMs).toBe(0);
   });
 });
+
+it('warns once of each region that is away, also if it has gone during the restore', async () => {
+  const scene = new Scene();
+  scene.cluster.condition = async () => ({
+    away: scene.steps.includes('confirm') ? ['eu', 'ap'] : ['eu'],
+    earlierNodes: [],
+  });
+  await scene.run(WHOLE);
+  expect(scene.warnings).toMatchObject([{ away: ['eu'] }, { away: ['ap'] }]);
+});

@@ -1,0 +1,33 @@
+import { Readable } from 'node:stream';
+import { dot, sibling, vector } from '@meridian/core/record/entries/record.testing';
+import { expect, it } from 'vitest';
+import type { BackupKey } from './merged-rows.ts';
+import { sendKeys } from './send-keys.ts';
+
+async function send(keys: readonly BackupKey[]) {
+  const chunks: (readonly object[])[] = [];
+  const write = async (records: readonly object[]) => {
+    chunks.push(records);
+    return { written: 1, kept: 2, expired: 3, postponed: 4 };
+  };
+  return { chunks, counts: await sendKeys(Readable.from(keys), write, () => {}) };
+}
+
+it.each([
+  [501, 1, [500, 1]],
+  [4, 512 * 1024, [2, 2]],
+])('sends %i values of %i bytes in chunks of %j, and adds up the answers', async (length, bytes, sizes) => {
+  const values = [sibling(dot('us.a', 1), 1, { body: new Uint8Array(bytes) })];
+  const { chunks, counts } = await send(Array.from({ length }, (_none, at) => ({ key: `${at}`, values })));
+  expect(chunks.map((chunk) => chunk.length)).toEqual(sizes);
+  expect(counts).toEqual({ written: 2, kept: 4, expired: 6, postponed: 8 });
+});
+
+it('sends a value with its type, its expiry and the writes that it includes', async () => {
+  const { chunks } = await send([
+    { key: 'a', values: [sibling(dot('us.a', 1), 1, { expiresAtMs: 9 })], includes: vector({ 'us.a': 3 }) },
+  ]);
+  expect(chunks).toEqual([
+    [{ key: 'a', values: [{ body: 'AQ==', contentType: 'text/plain', expiresAtMs: 9 }], includes: { 'us.a': 3 } }],
+  ]);
+});

@@ -1,0 +1,31 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { expect, it } from 'vitest';
+import { leadCut } from './lead-cut.ts';
+
+/** Leads a cut of two nodes. The calls in `lost` get no answer, once for each time that they are listed. */
+async function cut(lost: string[], lastCuts: Record<string, string> = {}) {
+  const calls: string[] = [];
+  const members = await leadCut(['a', 'b'] as NodeName[], async (node, step) => {
+    calls.push(`${step} ${node}`);
+    if (lost[0] !== calls.at(-1)) return [true, lastCuts[node] ?? null];
+    lost.shift();
+    return undefined;
+  });
+  return [members.join(' '), calls.slice(2).join(', ')];
+}
+
+it.each([
+  [[], 'a b', 'hold a, hold b, copy a, copy b, release a, release b'],
+  [['prepare b'], 'a', 'hold a, copy a, release a'],
+  [['hold b'], 'a', 'hold a, hold b, copy a, release a, abandon b'],
+  [['copy b'], 'a', 'hold a, hold b, copy a, copy b, release a, abandon b'],
+  [['release b'], 'a b', 'hold a, hold b, copy a, copy b, release a, release b, release b'],
+  [['release b', 'release b'], 'a', 'hold a, hold b, copy a, copy b, release a, release b, release b'],
+])('a cut that loses the calls %j has the stores %s, and ends every hold', async (lost, members, calls) => {
+  expect(await cut([...lost])).toEqual([members, calls]);
+});
+
+it('holds no writes only if all stores are unchanged since the same cut', async () => {
+  expect(await cut([], { a: '1', b: '1' })).toEqual(['a b', '']);
+  expect(await cut([], { a: '1', b: '2' })).toEqual(['a b', expect.stringContaining('hold a')]);
+});
