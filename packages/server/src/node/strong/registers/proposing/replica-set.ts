@@ -4,7 +4,7 @@ import { isEnough, type Quorum } from '@meridian/core/cluster/placement/quorum';
 import type { Floor } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Attempt, Proposer } from '@meridian/core/consensus/paxos/operation';
-import { AWAY } from '../../../cluster/grade.ts';
+import { AWAY, WELL } from '../../../cluster/grade.ts';
 import { quorumUnavailable, whyMissing } from '../../../runtime/errors.ts';
 import { roundMs } from '../../../runtime/timing.ts';
 import type { Hop } from '../../../service/key-values.ts';
@@ -199,6 +199,12 @@ export class ReplicaSet {
   isEnoughWithout(missing: readonly Replica[]): boolean {
     const isMissing = (store: StoreName): boolean => missing.some((replica) => replica.store === store);
     return isEnough(this.quorum, { size: this.size - missing.length, has: (store) => !isMissing(store) });
+  }
+
+  /** Whether a replica is another store that is slow, or may have stopped. */
+  isDoubted(name: StoreName): boolean {
+    const { peers, self } = this.#context;
+    return name !== self.store && peers.gradeOfStore(name) !== WELL;
   }
 
   /** The replicas that cannot be reached, or that have not answered according to `hasAnswered`. */

@@ -6,6 +6,7 @@ import { startChanges, startRead } from '@meridian/core/consensus/paxos/proposer
 import { REGISTERS_MAX } from '@meridian/core/protocol/calls';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../ports/clock.ts';
+import { SLOW, WELL } from '../../../cluster/grade.ts';
 import { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { StatusCache } from '../intents/status-cache.ts';
@@ -84,6 +85,8 @@ class Bench {
   readonly silent = new Set<string>();
   /** Replicas that cannot be asked. */
   readonly away = new Set<string>();
+  /** Replicas that are graded as slow. */
+  readonly slow = new Set<string>();
   live = 3;
   readonly clock = new TurnClock();
   readonly #context: RunContext;
@@ -101,6 +104,7 @@ class Bench {
       store: {},
       peers: {
         isStoreServing: isLive,
+        gradeOfStore: (name: StoreName) => (this.slow.has(name) ? SLOW : WELL),
         ofStore: (name: StoreName) => ({ node: name as string as NodeName, region: 'eu' }),
       },
     };
@@ -307,6 +311,24 @@ describe('changes that begin in one turn of the event loop', () => {
     expect(outcomes.map(({ done }) => done.result.kind)).toEqual(['change', 'change']);
     expect(bench.asked).toHaveLength(3);
   });
+
+  const refusedOnceBy =
+    (refuser: string): Answers =>
+    (name, _key, question) =>
+      name === refuser && (question as Accept).ballot.round === 4
+        ? { kind: 'refused', ballot: ballot(4), promised: ballot(50) }
+        : acceptance(question);
+
+  it.each(['us-1', 'eu-1'])(
+    'try a higher ballot where %s refuses, and only a slow replica has yet to answer',
+    async (name) => {
+      const bench = new Bench(refusedOnceBy(name));
+      bench.slow.add('ap-1');
+      bench.silent.add('ap-1');
+      expect((await bench.change('a')).done.result.kind).toBe('change');
+      expect(bench.clock.monotonicMs()).toBeLessThan(50);
+    },
+  );
 
   it('are divided into calls by the bytes of their values', async () => {
     const bench = new Bench((_name, _key, question) => acceptance(question));

@@ -280,12 +280,29 @@ class Round {
     for (let at = 0; at < this.#entries.length; at++) {
       const { participant, outgoing } = this.#entries[at] as Entry;
       if (participant.isOver) continue;
+      const isRefused = this.#answers.some(({ replies }) => replies?.[at]?.kind === 'refused');
+      const told = isRefused ? [...answers, ...this.#notWorthWaitingFor(at)] : answers;
       participant.onAnswers(
         outgoing,
         this.#asked,
-        answers.map(({ member, replies, ms }) => ({ member, reply: replies?.[at], sentAtMs, ms })),
+        told.map(({ member, replies, ms }) => ({ member, reply: replies?.[at], sentAtMs, ms })),
       );
     }
+  }
+
+  /**
+   * Failures in place of the missing answers about one key, if only slow replicas owe them, and the others are a quorum. After a refusal a
+   * slow replica may have the deciding vote, but a higher ballot at the others is quicker. A reply that comes after all still counts.
+   */
+  #notWorthWaitingFor(at: number): readonly GroupAnswer[] {
+    const replicas = this.#replicas;
+    const answerOf = (name: StoreName) => this.#answers.find(({ member }) => member.name === name);
+    const open = this.#asked.filter(({ name }) => !answerOf(name));
+    if (!open.every(({ name }) => replicas.isDoubted(name))) return [];
+    const mayVote = (store: StoreName): boolean =>
+      answerOf(store)?.replies?.[at] !== undefined || !this.#asked.some(({ name }) => name === store);
+    if (!replicas.isEnoughWithout(replicas.missing(mayVote))) return [];
+    return open.map((member) => ({ member, replies: undefined, ms: 0 }));
   }
 
   #tellHeldByAll(): void {
