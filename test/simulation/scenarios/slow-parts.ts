@@ -1,6 +1,7 @@
 // Slow disks and starved processes, in orders of events that the twin runs of `../slow-parts` do not have.
 
 import { deepStrictEqual, ok } from 'node:assert';
+import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
   add,
@@ -8,8 +9,10 @@ import {
   transact,
   withDemoDelays,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import { dropMessagesOver, PASSING_BYTES_MAX } from '../slow-parts/troubles.ts';
 import { STRONG } from './busy-clients.testing.ts';
-import { createNamespace } from './staging.testing.ts';
+import { createNamespace, until } from './staging.testing.ts';
 
 /** One region is down, another sends 90 requests a second, and for ten seconds the disks are slow. */
 function recoversFromHiccup(send: (cluster: TestCluster) => Promise<unknown>): Promise<void> {
@@ -72,6 +75,44 @@ export function slowReplicaCompletesMajority(): Promise<void> {
     for (let key = 0; key < 10; key++)
       deepStrictEqual(await codeOf(cluster.put('us-1', `key-${key}`, 'value', STRONG)), 'no error');
   });
+}
+
+/** So many even out the random pauses before retries. */
+const TIES = 10;
+
+/** Two regions change a key at the same moment, so each refuses the other. Only the third replica could break the tie. */
+async function tieIsNotLeftToSlowReplica(
+  send: (cluster: TestCluster, node: string, key: string) => Promise<unknown>,
+): Promise<void> {
+  const msBeside = async (trouble: (cluster: TestCluster) => unknown): Promise<number> => {
+    let ms = 0;
+    const play = async (cluster: TestCluster): Promise<void> => {
+      await trouble(cluster);
+      await cluster.time.sleep(5_000);
+      const atMs = cluster.time.nowMs;
+      for (let tie = 0; tie < TIES; tie++)
+        await Promise.all(['eu-1', 'ap-1'].map((node) => send(cluster, node, `key-${tie}`)));
+      ms = (cluster.time.nowMs - atMs) / TIES;
+    };
+    await inBank(play, {}, withDemoDelays);
+    return ms;
+  };
+  const deadMs = await msBeside((cluster) => cluster.crash('us-1'));
+  const slowMs = await msBeside((cluster) => {
+    cluster.disk('us-1').slowness = 900;
+    return cluster.put('us-1', 'first', 'value');
+  });
+  ok(slowMs < deadMs + 300, `it takes ${slowMs} ms beside a slow replica, and ${deadMs} ms beside a dead one`);
+}
+
+export function refusedWriteWaitsForNoSlowReplica(): Promise<void> {
+  return tieIsNotLeftToSlowReplica((cluster, node, key) => cluster.put(node, key, node, STRONG));
+}
+
+export function refusedTransactionWaitsForNoSlowReplica(): Promise<void> {
+  return tieIsNotLeftToSlowReplica((cluster, node, key) =>
+    transact(cluster, node, [add(`a-${key}`, 1), add(`b-${key}`, 1)]),
+  );
 }
 
 /** The decider is starved, and later has a slow disk. So its role leaves it and comes back twice. */
@@ -137,5 +178,20 @@ export function throttledNodeIsNamed(): Promise<void> {
       await time.sleep(100);
     }
     deepStrictEqual(cluster.node('us-1').metrics().slow, { disk: false, node: true, links: [] });
+  });
+}
+
+/** A large value crosses in fragments. The twin runs demand a report, so even their mildest link must drop those. */
+export function linkThatDropsOnlyFullFragmentsIsNamed(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const [node, peer] = [cluster.member('us-1').name, cluster.member('eu-1').name];
+    dropMessagesOver(PASSING_BYTES_MAX)(cluster, { node, links: [[node, peer]] });
+    const value = { body: new SeededRandom(1).bytes(10_000), contentType: 'application/octet-stream' };
+    await cluster.node(node).service.keyValues.put('default', 'key', value, undefined, optionsOf());
+    await until(cluster, 'the link is named', () => cluster.node(node).metrics().slow.links.includes(peer));
+  };
+  return onCluster({ us: 1, eu: 1, ap: 1 }, play, (cluster) => {
+    withDemoDelays(cluster);
+    cluster.simulated.streamLimits = STREAM_LIMITS;
   });
 }

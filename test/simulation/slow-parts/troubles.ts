@@ -162,8 +162,11 @@ export function dropMessagesOver(bytes: number): (cluster: TestCluster, part: Pa
     });
 }
 
+/** Large values cross between regions in fragments of 8 KiB at first. A link that lets those pass would drop nothing. */
+export const PASSING_BYTES_MAX = 8_000;
+
 function droppedLargeMessages(random: SeededRandom): Trouble {
-  const bytes = between(random, 600, 9_000);
+  const bytes = between(random, 600, PASSING_BYTES_MAX);
   return {
     about: `links that drop messages over ${bytes} bytes`,
     isOfLinks: true,
