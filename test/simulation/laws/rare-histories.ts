@@ -183,4 +183,24 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `inner: put b=v0 at 1; heal; read at 1; save a=v3 at 2; merge b=v9 at 0; clear at 2; heal; merge a=v21 at 1;
       save b=v22 at 2`,
   ],
+  [
+    'a put of one sibling, at a store that lacks the other one, which has taken over an increment',
+    `versions: put a=v0 at 0; read at 0; add at 0; send at 0 to 2; save b=v11 at 0; merge b=v12 at 0;
+    update b=v13 at 2; send at 0 to 2; read at 2 valueContext rank 2; save b=v17 at 0`,
+  ],
+  [
+    'the same, if it has taken over a merge',
+    `versions: put a=v0 at 0; read at 0; merge a=v1 at 0; send at 0 to 2; save b=v2 at 0; merge b=v3 at 0;
+    update b=v4 at 2; send at 0 to 2; read at 2 valueContext rank 2; save b=v5 at 0`,
+  ],
+  [
+    'the same, if it has taken over the start of a count',
+    `versions: put a=v0 at 0; read at 0; add at 0; send at 0 to 2; save b=v1 at 0; add at 0; update b=v2 at 2;
+    send at 0 to 2; read at 2 valueContext rank 1; save b=v3 at 0`,
+  ],
+  [
+    'the same, if it has taken over the middle of a count',
+    `versions: put a=v0 at 0; add at 0; read at 0; add at 0; send at 0 to 2; save b=v1 at 0; add at 0;
+    update b=v2 at 2; send at 0 to 2; read at 2 valueContext rank 1; save b=v3 at 0`,
+  ],
 ];

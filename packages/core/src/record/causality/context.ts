@@ -28,7 +28,8 @@ export interface Context {
   readonly version?: number | undefined;
   /**
    * What the writers of the values had seen, if `vector` lacks some of it. A write notes that (`Notes.seen`), but
-   * neither waits for it nor replaces it.
+   * neither waits for it nor replaces it. Beside `BY_DOT` it is also set if they had seen more than the writer of the client's value, which
+   * may then lack changes that they have replaced.
    */
   readonly inherited?: VersionVector | undefined;
   /** The life of the key that the client read, if the record had notes. A store that lacks the record goes on with that life. */

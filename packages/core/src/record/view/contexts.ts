@@ -97,7 +97,7 @@ function contextNaming(record: VersionedRecord, value: WholeValue, decompress: D
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
   if (stamp) {
-    const own = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot))?.dot;
+    const { dot: own, notes } = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot)) ?? {};
     const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp.type);
     // A value in a form of release 0.3.0 can be named only by its digest.
     if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
@@ -112,7 +112,7 @@ function contextNaming(record: VersionedRecord, value: WholeValue, decompress: D
         fieldTotals,
         shownAs: BY_DOT,
         version: value.version?.digest,
-        inherited: inheritedIn(record),
+        inherited: inheritedIn(record, meet(record.vector, notes?.seen ?? EMPTY_VECTOR)),
       };
     return {
       vector: EMPTY_VECTOR,

@@ -5,8 +5,8 @@ import { sameBytes } from '../../base/bytes.ts';
 import { BY_DOT, type Context } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
-import { standingCounts } from '../entries/counts.ts';
-import { byPath, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
+import { lastMarkOf, standingCounts } from '../entries/counts.ts';
+import { byPath, type Count, type CrdtEntry, type FieldEntry } from '../entries/crdt-entry.ts';
 import { changesIn } from '../entries/crdt-table.ts';
 import { type Sibling, withChanges } from '../entries/record.ts';
 import { isPlain } from '../legacy/sibling-kinds.ts';
@@ -68,7 +68,7 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
     context.own ? sameDot(dot, context.own) : object && sources.length === 0,
   );
   const found = matching.length === 1 ? matching[0] : undefined;
-  const versions = found && otherVersions(present, key, found, context);
+  const versions = found && !mayShowMore(key, found, context) ? otherVersions(present, key, found, context) : undefined;
   const named = versions && found;
 
   const replaced = changesIn(key.record.changes?.pages ?? []).filter(
@@ -138,6 +138,26 @@ function rootOfChanges(key: ShownKey, value: ShownValue): Path | undefined {
 function foldedOf(value: ShownValue): Folded {
   const sibling = value.sources[0] as Sibling;
   return { sibling, shown: ownVersionOf(value), hasChanges: value.object !== undefined || value.body !== sibling.body };
+}
+
+/**
+ * Whether `value` may show changes here that it did not show where the client read. There, a put that this store lacks had taken them into
+ * a sibling. Replacing them with the client's value would leave them nowhere until that put arrives.
+ */
+function mayShowMore({ record, parts }: ShownKey, { object }: ShownValue, { vector, inherited }: Context): boolean {
+  if (!object || !inherited || descends(record.vector, vector)) return false;
+  const isTaken = (dot: Dot): boolean => covers(inherited, dot) && covers(vector, dot);
+  const isPartlyTaken = ({ dot: { store }, start }: Count, group: readonly CrdtEntry[]): boolean => {
+    const markedUpTo = lastMarkOf(store, group)?.upTo ?? 0;
+    if (markedUpTo < start) return isTaken({ store, sequence: start });
+    const seenHere = record.siblings.map(({ notes }) => notes?.seen.get(store) ?? 0);
+    return (inherited.get(store) ?? 0) > Math.max(markedUpTo, ...seenHere);
+  };
+  return [...byPath(parts.table.below(object.root.path))].some(
+    (group) =>
+      group.some(({ kind, dot }) => kind === 'field' && isTaken(dot)) ||
+      standingCounts(group).some((count) => isTaken(count.dot) || isPartlyTaken(count, group)),
+  );
 }
 
 /**

@@ -75,7 +75,10 @@ export function othersBesideOne(
     ) &&
     versionsIn(all, nowMs).find(isNamed)?.length === 1 &&
     !ofKind(all, 'fold').some(({ of }) => of === seen.own);
-  const named = seen.version === undefined || own || isSettled ? found : undefined;
+  const mayShowMore =
+    isBehind &&
+    ofKind(found?.[0].changes ?? [], 'field', 'count').some((one) => isSeen(one) && seen.inherited?.has(one));
+  const named = !mayShowMore && (seen.version === undefined || own || isSettled) ? found : undefined;
   const stays = ({ loser }: Whole) =>
     own && loser !== own.loser && (own.loser !== undefined || asRead?.some((one) => one.loser === loser));
   const staying = named?.filter(stays) ?? [];
