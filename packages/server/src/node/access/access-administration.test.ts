@@ -1,12 +1,20 @@
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import {
+  type AccessDefinition,
+  NO_ACCESS_DEFINITION,
+  type StoredToken,
+} from '@meridian/core/cluster/definitions/access-definition';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
+import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import { sha256 } from '../../adapters/system/sha256.ts';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { ROLES_MAX, TOKENS_MAX } from '../runtime/limits.ts';
 import type { Identity, Service } from '../service/service.ts';
 import { isAccept, isAnswer } from '../strong/registers/register-messages.testing.ts';
+import { AccessAdministration } from './access-administration.ts';
 
 const RULES: AccessRules = {
   mode: 'enforce',
@@ -272,4 +280,58 @@ describe('tokens cannot be created', () => {
       { us: 1 },
       { ...RULES, mode: 'log' },
     ));
+});
+
+describe('the stored tokens and roles', () => {
+  const tokenOf = (id: string, more = {}): StoredToken => ({
+    id,
+    name: id,
+    sha256: id,
+    roles: [],
+    expiresAtMs: null,
+    ...more,
+  });
+  const roleOf = (name: string) => ({ name, grants: [] });
+
+  /** The administration of a cluster that has these, without nodes. The time is 100. */
+  function storing(access: AccessDefinition): AccessAdministration {
+    const catalog = { access };
+    const change = async (_name: string, _options: unknown, next: (found: AccessDefinition) => AccessDefinition) => {
+      catalog.access = next(catalog.access);
+    };
+    const context = { catalog, clusterClock: { wallMs: () => 100 } };
+    return new AccessAdministration(context as never, { change } as never, {
+      accessRules: RULES,
+      random: new SeededRandom(1),
+      sha256,
+    });
+  }
+
+  it('are limited in number, and expired tokens make room', async () => {
+    const access = storing({
+      tokens: Array.from({ length: TOKENS_MAX }, (_none, at) => tokenOf(`${at}`, { expiresAtMs: 100 + at })),
+      roles: Array.from({ length: ROLES_MAX - 1 }, (_none, at) => roleOf(`${at}`)),
+    });
+    for (const [name, code] of [
+      ['last', 'no error'],
+      ['more', 'ACCESS_CONFLICT'],
+    ] as const) {
+      expect(await codeOf(access.createToken(name, [], null, optionsOf()))).toBe(code);
+      expect(await codeOf(access.putRole(name, [], optionsOf()))).toBe(code);
+    }
+  });
+
+  it('get from a backup only what is missing and has not expired', async () => {
+    const access = storing({ tokens: [tokenOf('kept')], roles: [roleOf('kept')] });
+    const known = [tokenOf('kept', { sha256: 'other' }), tokenOf('renamed', { sha256: 'kept' })];
+    const tokens = [...known, tokenOf('over', { expiresAtMs: 100 }), tokenOf('new'), tokenOf('new')];
+    const roles = ['kept', 'admin', 'of-file', 'new', 'new'].map(roleOf);
+    expect(await access.restore({ tokens, roles }, optionsOf())).toEqual({ roles: 1, tokens: 1 });
+    expect(access.tokens().map(({ id }) => id)).toEqual(['admin', 'kept', 'new']);
+  });
+
+  it('get no token from a backup without its role', async () => {
+    const backup = { tokens: [tokenOf('new', { roles: ['missing'] })], roles: [] };
+    expect(await codeOf(storing(NO_ACCESS_DEFINITION).restore(backup, optionsOf()))).toBe('INVALID_BODY');
+  });
 });
