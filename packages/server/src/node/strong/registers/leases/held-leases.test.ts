@@ -1,0 +1,88 @@
+import { type NamespaceId, recordKey } from '@meridian/core/base/ids';
+import { expect, it } from 'vitest';
+import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
+import { SLOW, WELL } from '../../../cluster/grade.ts';
+import { LEASE_HELD_MS, PING_MS } from '../../../runtime/limits.ts';
+import { onStore, type StoreAlone } from '../../../store/store.testing.ts';
+import { HeldLeases } from './held-leases.ts';
+
+const SHOP = 'shop.1' as NamespaceId;
+const ANSWER_MS = 100;
+
+/** The store us-1, which eu-1 grants each lease that it asks for. The namespace has no replica in ap. */
+function readerOn({ clock, store, time }: StoreAlone) {
+  const facts = { view: 'first', number: 'a' as string | null, localReads: ['us'], isStalled: false, grade: WELL };
+  const context = {
+    clock,
+    store,
+    self: { region: 'us' },
+    localStore: facts,
+    catalog: { all: () => [{ id: SHOP, placement: { us: 1, eu: 1 }, localReads: facts.localReads }] },
+    peers: {
+      own: { disk: facts },
+      sharesStore: () => false,
+      all: () => ['eu', 'ap'].map((region) => ({ region, storeName: `${region}-1` })),
+    },
+    calls: { call: () => time.sleep(ANSWER_MS).then(() => [facts.number]) },
+  };
+  const held = new HeldLeases(context as never, { fingerprint: () => facts.view } as never, new SeededRandom(1));
+  const afterTick = async () => {
+    held.onTick();
+    await time.sleep(PING_MS);
+    return held.in(SHOP);
+  };
+  return { facts, held, afterTick };
+}
+
+it('counts a lease from when it has asked, and not from the answer', () =>
+  onStore(async (alone) => {
+    const { held, afterTick } = readerOn(alone);
+    await afterTick();
+    await alone.time.sleep(LEASE_HELD_MS - PING_MS - 1);
+    expect(held.in(SHOP)).toMatchObject([{ grantor: 'eu-1' }]);
+    await alone.time.sleep(1);
+    expect(held.in(SHOP)).toEqual([]);
+  }));
+
+it('tells a renewed lease from one that was granted after a gap', () =>
+  onStore(async (alone) => {
+    const { facts, afterTick } = readerOn(alone);
+    const [first] = await afterTick();
+    expect((await afterTick())[0]).toBe(first);
+    facts.number = 'b';
+    expect((await afterTick())[0]).not.toBe(first);
+  }));
+
+it.each([
+  ['the layout or a disk changes', { view: 'second', number: null }],
+  ['its region is to read locally no longer', { localReads: ['eu'] }],
+  ['its disk fails', { failure: new Error('full') }],
+  ['its disk stalls', { isStalled: true }],
+  ['its disk is slow', { grade: SLOW }],
+])('gives up its leases when %s', (_when, changes) =>
+  onStore(async (alone) => {
+    const { facts, afterTick } = readerOn(alone);
+    await afterTick();
+    Object.assign(facts, changes);
+    expect(await afterTick()).toEqual([]);
+  }),
+);
+
+it('has no lease once it has stopped', () =>
+  onStore(async (alone) => {
+    const { held, afterTick } = readerOn(alone);
+    await afterTick();
+    held.stop();
+    expect(held.in(SHOP)).toEqual([]);
+    expect(await afterTick()).toEqual([]);
+  }));
+
+it('asks for none after an hour without reads, until the next read', () =>
+  onStore(async (alone) => {
+    const { held, afterTick } = readerOn(alone);
+    await afterTick();
+    await alone.time.sleep(3_600_000);
+    expect(await afterTick()).toEqual([]);
+    held.onRead(recordKey(SHOP, 'key'));
+    expect(await afterTick()).toHaveLength(1);
+  }));
