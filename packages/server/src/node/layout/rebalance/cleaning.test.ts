@@ -1,9 +1,15 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
-import { expect, it } from 'vitest';
+import { SCAN } from '@meridian/core/protocol/calls';
+import { describe, expect, it } from 'vitest';
+import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import type { Decide, UpdateView } from '../../../ports/store.ts';
+import { layoutOf } from '../../cluster.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
+import { fingerprintOf } from '../../store/fingerprint.ts';
+import { onStore } from '../../store/store.testing.ts';
 import { cleanUp } from './cleaning.ts';
 import { LeftoverBytes } from './leftover-bytes.ts';
 
@@ -66,4 +72,58 @@ it('also deletes a register that changes just before it is deleted', async () =>
   } as unknown as NodeContext;
   await cleanUp(context, new LeftoverBytes(context));
   expect([...records]).toEqual([]);
+});
+
+describe('a record that has moved from us-1 to eu-1', () => {
+  const key = 'shop.1\0key' as RecordKey;
+  const record = Uint8Array.of(0, 1);
+  const USUAL = {
+    isLive: true,
+    isFilled: true,
+    isRetired: false,
+    isFull: false,
+    copy: record,
+    placement: { us: 1, eu: 1 },
+  };
+
+  it.each([
+    ['is deleted if eu-1 has the same', {}, ['deleted']],
+    ['is sent first if eu-1 has another', { copy: Uint8Array.of(0, 2) }, ['sent', 'deleted']],
+    ['is erased from the files if its namespace has left the region', { placement: { eu: 1 } }, ['erased', 'deleted']],
+    ['stays if eu-1 cannot take it', { copy: Uint8Array.of(0, 2), isFull: true }, ['STORE_FULL']],
+    ['stays if eu-1 is down', { isLive: false }, ['REPLICA_UNAVAILABLE']],
+    ['stays if eu-1 is being bootstrapped', { isFilled: false }, ['REPLICA_UNAVAILABLE']],
+    ['stays if eu-1 is retired', { isRetired: true }, ['REPLICA_UNAVAILABLE']],
+  ])('%s', (_title, changes, expected) =>
+    onStore(async ({ store, clock }) => {
+      const { isLive, isFilled, isRetired, isFull, copy, placement } = { ...USUAL, ...changes };
+      const events: string[] = [];
+      const call = async (_node: string, _id: string, _timeout: unknown, [kind]: readonly unknown[]) => {
+        if (kind === SCAN) return ['eu-1.a', [[key, fingerprintOf(copy, xxh3Hashes)]], true];
+        if (isFull) throw new MeridianError('STORE_FULL', 'The disk is full.');
+        events.push('sent');
+        return ['eu-1.a', 1, 0];
+      };
+      const context = {
+        self: { region: 'us', store: 'us-1' },
+        catalog: {
+          held: () => [{ id: 'shop.1', placement }],
+          replicas: () => [{ store: 'eu-1' }],
+          isHeldHere: () => false,
+          isHeldBy: () => true,
+          layout: { isWithout: () => isRetired, latest: { running: { after: layoutOf({ us: 2, eu: 1 }).regions } } },
+        },
+        peers: { ofStore: () => ({ storeName: 'eu-1', region: 'eu', isFilled }), isLive: () => isLive },
+        store: Object.assign(store, { eraseRemoved: async () => events.push('erased') }),
+        storeChunks: { onRemoved: () => {} },
+        calls: { call },
+        clock,
+        hashes: xxh3Hashes,
+      } as unknown as NodeContext;
+      await store.update([key], () => ({ writes: [{ key, record }], result: undefined }));
+      await cleanUp(context, new LeftoverBytes(context)).catch(({ code }: MeridianError) => events.push(code));
+      if (!(await store.get(key))) events.push('deleted');
+      expect(events).toEqual(expected);
+    }),
+  );
 });

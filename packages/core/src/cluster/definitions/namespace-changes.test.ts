@@ -1,0 +1,84 @@
+import { describe, expect, it } from 'vitest';
+import type { NamespaceId } from '../../base/ids.ts';
+import {
+  dropped,
+  type Former,
+  recreated,
+  restored,
+  versionByClock,
+  withFilling,
+  withoutExpired,
+  withVersionsAbove,
+} from './namespace-changes.ts';
+import { DEFAULT_DEFINITION, type Definition, type KeptDrop } from './namespace-definition.ts';
+
+const SETTINGS = {
+  mode: 'strong',
+  conflict: 'lww',
+  partitionBy: 'tag',
+  placement: { eu: 3 },
+  defaultTtlSeconds: 1,
+  ledgerKeepSeconds: 2,
+  quotaBytes: 3,
+  localReads: ['eu'],
+  keepDeletedSeconds: 4,
+  atomicOnly: true,
+} as const;
+const SHOP: Definition = { ...DEFAULT_DEFINITION, ...SETTINGS, versionBase: 7, formerIds: ['old.1' as NamespaceId] };
+/** A version from a clock that was ahead. */
+const AHEAD = versionByClock(1e12);
+const oldestIn = ({ kept = [] }: Definition) => kept[0] as KeptDrop;
+
+describe('a dropped namespace', () => {
+  const gone = dropped(SHOP, 100, 50);
+
+  it('comes back with its placement and all other settings', () => {
+    expect(restored(gone, oldestIn(gone), 120)).toEqual({ ...SHOP, kept: [], lastGeneration: 1 });
+  });
+
+  it('is kept exactly until its retention ends', () => {
+    expect(withoutExpired(gone, 149)).toBeUndefined();
+    expect(withoutExpired(gone, 150)?.kept).toEqual([]);
+  });
+
+  it('makes way after 50 later ones of its name', () => {
+    let definition = gone;
+    for (let drops = 0; drops < 50; drops++) definition = dropped(recreated(definition), 100, 50);
+    expect(oldestIn(definition).generation).toBe(2);
+  });
+
+  it('comes back above the versions of its successor, whose id is not given out again', () => {
+    const both = dropped({ ...recreated(gone), versionBase: AHEAD }, 110, 50);
+    const back = restored(both, oldestIn(both), 120);
+    expect(back.versionBase).toBeGreaterThan(AHEAD);
+    expect(recreated(dropped(back, 130, 0)).generation).toBe(3);
+  });
+
+  it('comes back above the versions that were lost meanwhile', () => {
+    const accepted = withVersionsAbove(gone, AHEAD, 110);
+    expect(restored(accepted, oldestIn(accepted), 120).versionBase).toBeGreaterThan(AHEAD);
+  });
+});
+
+describe('a namespace that is filled from a backup', () => {
+  const filling = (present: Definition | undefined, settings = {}, inBackup: Former = { generation: 1 }) =>
+    oldestIn(withFilling(present, settings, inBackup, 100, 50));
+
+  it('has the given settings, and otherwise those of the namespace that it replaces', () => {
+    expect(filling(undefined, SETTINGS)).toMatchObject({ ...SETTINGS, isFilling: true, keptUntilMs: 150 });
+    expect(filling(SHOP)).toMatchObject(SETTINGS);
+    expect(filling(SHOP, { quotaBytes: null, localReads: 'none' })).toMatchObject({
+      quotaBytes: undefined,
+      localReads: undefined,
+    });
+    expect(filling(SHOP, { mode: 'eventual' }).localReads).toBeUndefined();
+  });
+
+  it('has a higher generation and higher versions than both the cluster and the backup', () => {
+    const far = { generation: 9, versionBase: AHEAD };
+    for (const { generation, versionBase } of [filling(SHOP, {}, far), filling({ ...SHOP, ...far })]) {
+      expect(generation).toBe(10);
+      expect(versionBase).toBeGreaterThan(AHEAD);
+    }
+  });
+});

@@ -1,0 +1,39 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import {
+  definitionOf,
+  LAYOUT_NAME,
+  type LayoutDefinition,
+  withOnly,
+} from '@meridian/core/cluster/definitions/layout-definition';
+import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { ballot, value } from '@meridian/core/consensus/paxos/register.testing';
+import { decodeStored } from '@meridian/core/replication/stored-record';
+import { expect, it } from 'vitest';
+import { layoutOf, THREE_REGIONS } from '../cluster.testing.ts';
+import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { onStore } from '../store/store.testing.ts';
+import { definitionBody, definitionIn } from '../store/stored-definition.ts';
+import { leaveFormerCluster } from './former-cluster.ts';
+
+const KEY = definitionKey(LAYOUT_NAME);
+const NODE = 'us-1' as NodeName;
+const FORMER = layoutOf(THREE_REGIONS);
+const ALONE = { ...layoutOf({ us: 1 }), cluster: 'copy' };
+
+it.each([
+  ['leaves its cluster if it starts alone under another name', [FORMER, ALONE], true],
+  ['stays if the name is the same', [FORMER, { ...ALONE, cluster: FORMER.cluster }], false],
+  ['stays if the whole cluster was renamed', [FORMER, { ...FORMER, cluster: 'renamed' }], false],
+  ['stays if it has never noted a name, and shows no sign of being a copy', [ALONE], false],
+])('a store %s', (_title, files, leaves) =>
+  onStore(async ({ store }) => {
+    const { id } = store;
+    const body = definitionBody(withOnly(definitionOf(FORMER, undefined), FORMER.regions));
+    const record = chosenRow(KEY, ballot(1), value(1, { body })).bytes;
+    await store.update([KEY], () => ({ writes: [{ key: KEY, record }], result: undefined }));
+    for (const file of files) await leaveFormerCluster(store, NODE, file);
+    const stored = definitionIn<LayoutDefinition>(decodeStored((await store.get(KEY)) as Uint8Array));
+    expect(stored?.running?.after).toEqual((leaves ? ALONE : FORMER).regions);
+    expect(store.id !== id).toBe(leaves);
+  }),
+);

@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest';
+import { recordedLog } from '../../recorded-log.testing.ts';
+import { PING_MS } from '../../runtime/limits.ts';
+import { layoutProgress, notedEpoch, noteEpoch } from '../../store/layout-notes.ts';
+import { onStore } from '../../store/store.testing.ts';
+import { StoreSteps } from './store-steps.ts';
+
+const USUAL = { savedEpoch: 2, notedBefore: 1, isBlocked: false, isOwner: true, canFinish: true, epochAfterWork: 2 };
+
+it.each([
+  ['notes the phase, works once, and reports that it is done', {}, ['work in 2', 'done']],
+  ['is not done while its work cannot finish', { canFinish: false }, ['work in 2']],
+  ['is not done if the phase has changed meanwhile', { epochAfterWork: 3 }, ['work in 2']],
+  ['first saves a layout that it has only heard of', { savedEpoch: 1 }, ['save', 'save']],
+  ['waits while its disk may be an old copy', { isBlocked: true }, []],
+  ['leaves the work to the node that owns it', { isOwner: false }, []],
+  ['does not go back behind another of its nodes', { notedBefore: 3 }, []],
+])('a store %s', (_title, changes, expected) =>
+  onStore(async ({ store, time }) => {
+    const { savedEpoch, notedBefore, isBlocked, isOwner, canFinish, epochAfterWork } = { ...USUAL, ...changes };
+    const events: string[] = [];
+    const layout = { epoch: 2, savedRunning: { epoch: savedEpoch, phase: 'copying', since: 1 } };
+    const copying = async () => {
+      events.push(`work in ${notedEpoch(store)}`);
+      layout.epoch = epochAfterWork;
+      return canFinish;
+    };
+    const steps = new StoreSteps(
+      {
+        store,
+        log: recordedLog(),
+        catalog: { layout },
+        bootstrap: { noteRunning() {} },
+        writesBlocked: () => isBlocked,
+      } as never,
+      { works: { copying }, linkOwner: { isDoneHere: () => isOwner }, saveChosen: () => events.push('save') } as never,
+    );
+    await noteEpoch(store, notedBefore);
+    steps.onTick();
+    steps.onTick();
+    await time.sleep(PING_MS);
+    if (layoutProgress(store, 2).isDone) events.push('done');
+    expect(events).toEqual(expected);
+  }),
+);
