@@ -1,0 +1,48 @@
+import { expect, it } from 'vitest';
+import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
+import { blank } from '../transactions/traces.ts';
+import { isOutdated, REQUEST_KEEP_MS, REQUESTS_MAX } from './applied-requests.ts';
+import { applied, value } from './register.testing.ts';
+import type { AppliedRequest } from './register.ts';
+import { pastOf, restoredBase, withRestored } from './restored-requests.ts';
+
+const NOW_MS = 100 * REQUEST_KEEP_MS;
+const pastWith = (...requests: AppliedRequest[]) => value(9, { requests });
+const idsOf = (requests: readonly AppliedRequest[] = []) => requests.map(({ id }) => id);
+
+it('takes from a backup only the idempotency keys that were still in force', () => {
+  const stored = pastWith(
+    applied('old', 1),
+    applied('own', 2, { timeMs: NOW_MS, hasIdempotencyKey: false }),
+    applied('new', 3, { timeMs: NOW_MS }),
+  );
+  expect(pastOf(stored, NOW_MS)).toMatchObject({ version: 9, body: null, requests: [{ id: 'new' }] });
+  expect(pastOf(blank(1), NOW_MS)).toBeUndefined();
+});
+
+it('adds each missing request once, under a version of its own, and remembers it however old the backup is', () => {
+  const requests = withRestored([applied('a', 2)], pastWith(applied('a', 1), applied('b', 2)), NOW_MS);
+  expect(requests).toMatchObject([
+    { id: 'a', version: 2 },
+    { id: 'b', version: 3 },
+  ]);
+  expect(isOutdated(requests[1] as AppliedRequest, NOW_MS + REQUEST_KEEP_MS - 1)).toBe(false);
+});
+
+it('adds the newest requests if there is no room for all', () => {
+  const kept = Array.from({ length: REQUESTS_MAX - 1 }, (_none, at) => applied(`${at}`, 10 + at));
+  expect(idsOf(withRestored(kept, pastWith(applied('a', 1), applied('b', 2)), NOW_MS))).toEqual(['b', ...idsOf(kept)]);
+});
+
+it('adds nothing to the idempotency record of a transaction', () => {
+  const kept = [applied('a', 1, { answer: Uint8Array.of(1) })];
+  expect(withRestored(kept, pastWith(applied('b', 2)), NOW_MS)).toEqual(kept);
+});
+
+it.each([
+  [9, NOW_MS, 9],
+  [8, NOW_MS, versionByClock(NOW_MS)],
+  [8, 0, 9],
+])('restores version 9 over version %i, at the time %i, above %i', (reached, wallMs, base) => {
+  expect(restoredBase(reached, pastWith(), wallMs)).toBe(base);
+});

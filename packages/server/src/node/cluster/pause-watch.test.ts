@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { PING_MS } from '../runtime/limits.ts';
+import { onStore } from '../store/store.testing.ts';
+import { Grading, WELL } from './grade.ts';
+import { LATE_MS } from './link-watch.ts';
+import { PauseWatch } from './pause-watch.ts';
+
+it.each([
+  ['runs all the time', [0, 0, 0, 0, 0, 0], false],
+  ['has paused for a second', [1_500], false],
+  ['has paused for two seconds', [2_500], true],
+  ['runs only just in time for each tick', Array<number>(8).fill(PING_MS - 1), true],
+])('judges a process that %s', (_what, pausesMs, isDoubted) =>
+  onStore(async ({ clock, time }) => {
+    const grading = new Grading(LATE_MS);
+    const watch = new PauseWatch(clock, grading);
+    watch.onTick();
+    for (const ms of pausesMs) {
+      clock.pause();
+      await time.sleep(ms);
+      clock.resume();
+      await time.sleep(PING_MS - ms);
+      watch.onTick();
+    }
+    expect(grading.grade !== WELL).toBe(isDoubted);
+  }),
+);

@@ -1,0 +1,29 @@
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
+import { expect, it, vi } from 'vitest';
+import { optionsOf } from '../cluster.testing.ts';
+import { LARGE_STEP_KEYS_MAX, NotAtomic, STEP_BYTES_MAX, STEP_KEYS_MAX } from '../service/several-keys.ts';
+import { countingReads, ensureAtomic } from './atomic-batch-limits.ts';
+
+const keysOf = (count: number) => Array<string>(count).fill('k');
+
+it.each([
+  ['keys in a strong namespace', 'strong', keysOf(TRANSACTION_KEYS_MAX), true],
+  ['bytes of keys in a strong namespace', 'strong', ['é'.repeat(TRANSACTION_NAME_BYTES_MAX / 2)], false],
+  ['keys in an eventual namespace', 'eventual', keysOf(STEP_KEYS_MAX), false],
+  ['keys in a large step', 'eventual', keysOf(LARGE_STEP_KEYS_MAX), true],
+])('allows the most %s, and not one more', (_what, mode, most, isLargeStep) => {
+  const context = { catalog: { isAloneWith: () => true } };
+  const using = (keys: string[]) => () =>
+    ensureAtomic(context as never, { mode } as Namespace, keys, optionsOf({ isLargeStep }));
+  expect(using(most)).not.toThrow();
+  expect(using([...most, 'k'])).toThrow(NotAtomic);
+});
+
+it('tells the caller what a step has read, and ends one that reads too much', () => {
+  const onDecompress = vi.fn();
+  const onRead = countingReads(optionsOf({ onDecompress }));
+  onRead(STEP_BYTES_MAX);
+  expect(() => onRead(STEP_BYTES_MAX + 1)).toThrow(NotAtomic);
+  expect(onDecompress.mock.calls).toEqual([[STEP_BYTES_MAX]]);
+});

@@ -1,0 +1,83 @@
+import { type NamespaceId, type NodeName, recordKey } from '@meridian/core/base/ids';
+import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { expect, it, vi } from 'vitest';
+import { AWAY, WELL } from '../../cluster/grade.ts';
+import type { Peer } from '../../cluster/peer.ts';
+import { Standing } from '../../cluster/standing.ts';
+import { HotKeys } from './hot-keys.ts';
+
+const SHOP = 'shop.1' as NamespaceId;
+const KEY = recordKey(SHOP, 'key');
+const USUAL = {
+  placedIn: ['us', 'eu', 'ap'],
+  replicas: ['us', 'eu', 'ap'],
+  distancesMs: { us: 200, eu: 100, ap: 300 } as Record<string, number>,
+  away: '',
+  isStalled: false,
+};
+
+/** The hot keys at us. Each region has one node and one store, which have its name. */
+function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
+  const { placedIn, replicas, distancesMs, away, isStalled } = { ...USUAL, ...changes };
+  const now = { ms: 0 };
+  const context = {
+    self: { node: 'us', region: 'us' },
+    clock: { monotonicMs: () => now.ms },
+    localStore: { isStalled },
+    catalog: {
+      isPlacedIn: (_id: string, region: string) => placedIn.includes(region),
+      replicas: () => replicas.map((store) => ({ store })),
+    },
+    peers: {
+      own: new Standing(),
+      all: () => ['eu', 'ap'].map((name) => ({ node: name, region: name, storeName: name })),
+      gradeOf: ({ node }: Peer) => (node === away ? AWAY : WELL),
+    },
+  };
+  const notices = {
+    distanceMs: (_id: string, node: string) => distancesMs[node],
+    tellDistance: vi.fn(),
+    tellHot: vi.fn(),
+  };
+  return { hotKeys: new HotKeys(context as never, notices), notices, now };
+}
+
+it.each([
+  ['is the nearest to all replicas', {}, 'eu'],
+  ['is the first by name of those that are about as near', { distancesMs: { us: 100, eu: 105, ap: 119 } }, 'ap'],
+  ['is no peer outside the regions of the namespace', { placedIn: ['us', 'ap'] }, 'us'],
+  ['is not this node if that is outside them', { placedIn: ['ap'] }, 'ap'],
+  ['is a replica of the key', { replicas: ['us', 'ap'] }, 'us'],
+  ['is neither away nor has a stalled disk', { away: 'eu', isStalled: true }, 'ap'],
+])('the meeting node %s', (_title, changes, node) => {
+  expect(hotKeysWith(changes).hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
+});
+
+it('tells the others of a hot key once a second, and at once when it begins to change', () => {
+  const { hotKeys, notices, now } = hotKeysWith();
+  hotKeys.mark(definitionKey('shop'));
+  for (now.ms of [0, 999, 1_000]) hotKeys.mark(KEY);
+  hotKeys.mark(KEY, true);
+  expect(notices.tellHot.mock.calls).toEqual([
+    [KEY, false],
+    [KEY, false],
+    [KEY, true],
+  ]);
+});
+
+it('lets a key cool down that only one node goes on using', () => {
+  const { hotKeys, now } = hotKeysWith();
+  for (now.ms of [0, 4_999]) hotKeys.onAsked(KEY, 'eu' as NodeName, true);
+  expect(hotKeys.isHot(KEY)).toBe(true);
+  now.ms = 5_000;
+  expect(hotKeys.isHot(KEY)).toBe(false);
+});
+
+it.each([
+  ['us', 1],
+  ['eu', 0],
+])('offers itself as the meeting node of a namespace in %s %i times', (region, times) => {
+  const { hotKeys, notices } = hotKeysWith({ placedIn: [region] });
+  hotKeys.onTold(KEY, true);
+  expect(notices.tellDistance).toHaveBeenCalledTimes(times);
+});
