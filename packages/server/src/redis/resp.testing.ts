@@ -9,12 +9,12 @@ import { systemRandom } from '../adapters/system/system-random.ts';
 import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
 import { RequestLimits } from '../node/rate-limits/request-limits.ts';
 import type { Service } from '../node/service/service.ts';
-import { SimulatedNode } from '../node/simulated-node.testing.ts';
+import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
 import type { ScriptEngine } from '../ports/scripts.ts';
 import type { RespLimits } from './limits.ts';
 import { RespServer } from './server.ts';
 
-interface Opening {
+export interface Opening {
   readonly limits?: Partial<RespLimits>;
   /** Default: every client may do everything. */
   readonly rules?: AccessRules;
@@ -22,6 +22,8 @@ interface Opening {
   /** Default: one without threads, which cannot end a script. */
   readonly lua?: ScriptEngine;
   readonly isCutOff?: () => boolean;
+  /** Default: the one node `us-east-1`. */
+  readonly regions?: NodeSetup['regions'];
 }
 
 const SETTINGS = {
@@ -33,8 +35,8 @@ const SETTINGS = {
 };
 
 /** Starts a Redis port in front of a simulated node, until the test ends. */
-export async function openResp({ limits, rules, rateLimits, isCutOff, lua = inThreadLua }: Opening = {}) {
-  const node = await SimulatedNode.start({ accessRules: rules });
+export async function openResp({ limits, rules, rateLimits, isCutOff, regions, lua = inThreadLua }: Opening = {}) {
+  const node = await SimulatedNode.start({ accessRules: rules, regions });
   const { service } = node;
   const logged: string[] = [];
   const write = (fields: object, event: string) => void logged.push(`${event} ${JSON.stringify(fields)}`);
@@ -45,7 +47,7 @@ export async function openResp({ limits, rules, rateLimits, isCutOff, lua = inTh
   const server = new RespServer({
     access,
     requestLimits,
-    clock: systemClock,
+    clock: { wallMs: () => node.nowMs },
     random: systemRandom,
     lua,
     isCutOff,

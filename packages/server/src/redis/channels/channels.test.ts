@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { sha256 } from '../../adapters/system/sha256.ts';
 import type { ClosedAccess } from '../../node/access/closed-access.ts';
 import { openResp } from '../resp.testing.ts';
+import { expectReplies } from '../transcript.testing.ts';
 
 /** Deliveries and watches need the simulated node's time, which otherwise passes only while a call waits. */
 async function open(opening?: Parameters<typeof openResp>[0]) {
@@ -183,6 +184,21 @@ describe('events of keys', () => {
       await writer.send(command);
       expect(await inTime(subscriber.replies(expected.length))).toEqual(expected);
     }
+  });
+
+  it('have a limit on subscriptions, in which each counts once and until it ends', async () => {
+    const { connect, inTime } = await open({ limits: { keySubscriptionsMax: 1 } });
+    const transcript = `
+      UNSUBSCRIBE => ["unsubscribe" null 0]
+      SUBSCRIBE __keyevent@16__:set => -ERR DB index is out of range
+      SUBSCRIBE __keyevent@0__:set => ["subscribe" "__keyevent@0__:set" 1]
+      SUBSCRIBE __keyevent@0__:set => ["subscribe" "__keyevent@0__:set" 1]
+      SUBSCRIBE __keyevent@0__:del => -VALUE_TOO_LARGE...
+      UNSUBSCRIBE => ["unsubscribe" "__keyevent@0__:set" 0]
+      SUBSCRIBE __keyevent@0__:del => ["subscribe" "__keyevent@0__:del" 1]
+      PING => ["pong" ""]
+    `;
+    await inTime(expectReplies(connect(), transcript));
   });
 
   it('end the connection if the watch is reset', async () => {
