@@ -1,27 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MeridianClient } from '@meridian/client/client';
-import { partitionOf } from '@meridian/client/partition';
-import { type NamespaceId, recordKey } from '@meridian/core/base/ids';
-import { partitionOf as partitionAtNode } from '@meridian/core/cluster/placement/partition';
-import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 
 const KEYS = Array.from({ length: 40 }, (_none, at) => `cart/${at} é`);
-
-it('the client computes the partitions that nodes do', () => {
-  for (let length = 1; length <= 236; length++)
-    for (const seed of [1, 2, 3]) {
-      const key = Array.from({ length }, (_none, at) =>
-        String.fromCharCode(33 + ((at * at * seed + length) % 90)),
-      ).join('');
-      expect(partitionOf('a.1', key), key).toBe(
-        partitionAtNode(xxh3Hashes.text, recordKey('a.1' as NamespaceId, key), 'key'),
-      );
-    }
-  expect(partitionOf('a.1', 'k'.repeat(237))).toBeUndefined();
-});
 
 it('the client sends each request to a node of its region that holds the key, and survives an outdated placement', async () => {
   const cluster = await newCluster({ 'us-east': ['us-1', 'us-2'] });

@@ -180,3 +180,68 @@ it.each([
   await vi.runAllTimersAsync();
   expect([stored ? 1 : 0, warnings.length]).toEqual([left, left]);
 });
+
+describe('a lock', () => {
+  it('is renewed for as long as its work takes, and released even if that throws', async () => {
+    const call = locking({ ttlSeconds: 3 }, async ({ fence, signal }) => {
+      await after(10_000);
+      throw new Error(`fence ${fence}, lost ${signal.aborted}`);
+    });
+    await vi.advanceTimersByTimeAsync(10_000);
+    expect([call.outcome, stored]).toEqual([new Error('fence 1, lost false'), undefined]);
+  });
+
+  it('is given up before its lifetime ends if no renewal is answered', async () => {
+    links.PATCH = () => new Promise(() => {});
+    const call = locking({ ttlSeconds: 15 }, untilLost);
+    await vi.advanceTimersByTimeAsync(12_999);
+    expect(call.outcome).toBeUndefined();
+    await vi.advanceTimersByTimeAsync(2);
+    expect(call.outcome).toMatchObject({ code: 'LOCK_LOST' });
+  });
+
+  it('is lost if the machine has slept through its lifetime', async () => {
+    const call = locking({}, () => vi.setSystemTime(Date.now() + 15_000));
+    await vi.advanceTimersByTimeAsync(0);
+    expect(call.outcome).toMatchObject({ code: 'LOCK_LOST' });
+  });
+
+  it('of another holder is neither renewed, nor released, nor taken', async () => {
+    const others = { value: { holder: 'other' }, etag: '"v9.1"' };
+    const first = locking({}, untilLost);
+    await vi.advanceTimersByTimeAsync(0);
+    stored = others;
+    const second = locking({ waitMs: 0 });
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect([first.outcome, second.outcome, stored]).toMatchObject([
+      { code: 'LOCK_LOST' },
+      { code: 'LOCK_BUSY' },
+      others,
+    ]);
+  });
+
+  it.each(['PUT', 'PATCH'])('is held although the answer to a %s is lost', async (method) => {
+    links[method] = (apply) => {
+      links = {};
+      apply();
+      return broken();
+    };
+    const call = locking({ waitMs: 1_000 }, () => after(20_000).then(() => 'done'));
+    await vi.advanceTimersByTimeAsync(21_000);
+    expect([call.outcome, stored]).toEqual(['done', undefined]);
+  });
+
+  it('lets no work begin if its requests take longer than it lasts', async () => {
+    links.PUT = links.PATCH = (apply) => after(700).then(apply);
+    const call = locking({ ttlSeconds: 1 });
+    await vi.advanceTimersByTimeAsync(2_000);
+    expect(String(call.outcome)).toContain('Give it a longer lifetime');
+    expect(sent).toEqual(['PUT', 'PATCH', 'DELETE']);
+  });
+
+  it.each([{ ttlSeconds: 0 }, { ttlSeconds: 1.5 }, { waitMs: -1 }])('is not asked for with %j', async (options) => {
+    const call = locking(options);
+    await vi.advanceTimersByTimeAsync(0);
+    expect([call.outcome, sent]).toMatchObject([{ code: 'INVALID_PARAMETER' }, []]);
+  });
+});

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { EventOrder } from './event-order.ts';
+import { tokenOf } from './watched-node.testing.ts';
 
 describe('a key that a reset does not name', () => {
   let nowMs: number;
@@ -61,4 +62,41 @@ describe('a key that a reset does not name', () => {
     expect(take('progress', { stalenessMs: null })).toEqual(['progress']);
     expect(take('ready', { stalenessMs: 0 })).toEqual(['delete flag', 'ready']);
   });
+});
+
+describe('an event of a key', () => {
+  const at = (...writes: Parameters<typeof tokenOf>) => ({ context: tokenOf(...writes) });
+  const isPassedOn = (order: EventOrder, type: string, data: object) =>
+    order.take({ type, data: JSON.stringify({ key: 'k', ...data }), id: undefined }).length > 0;
+
+  it.each([
+    ['a repetition', false, at({ us: 2 }), at({ us: 2 })],
+    ['an older write', false, at({ us: 2, eu: 1 }), at({ us: 2 })],
+    ['a newer write', true, at({ us: 2 }), at({ us: 3 })],
+    ['a concurrent write', true, at({ us: 2 }), at({ eu: 1 })],
+    ['a write that its context names apart', true, at({ us: 2 }), at({ us: 1 }, { us: 3 })],
+    ['what is left after a sibling has expired', true, at({ us: 2 }), { ...at({ us: 2 }), value: 'rest' }],
+    ['the same strong version', false, { ...at({ us: 2 }), version: 2 }, { ...at({ us: 2 }), version: 2 }],
+    ['an older strong version', false, { ...at({ us: 2 }), version: 2 }, { ...at({ eu: 1 }), version: 1 }],
+    ['a newer strong version', true, { ...at({ us: 2 }), version: 2 }, { ...at({ eu: 3 }), version: 3 }],
+  ])('that is %s is passed on: %s', (_what, expected, first, second) => {
+    const order = new EventOrder(JSON.parse);
+    expect([first, second].map((data) => isPassedOn(order, 'put', data))).toEqual([true, expected]);
+  });
+
+  it('does not bring back a value that has expired', () => {
+    const order = new EventOrder(JSON.parse);
+    expect(
+      ['put', 'delete', 'put'].map((type) => isPassedOn(order, type, { ...at({ us: 1 }), expired: type === 'delete' })),
+    ).toEqual([true, true, false]);
+  });
+
+  it.each([undefined, 'stored'])(
+    'that was deleted before a reset matters only if the watch began at a cursor: %s',
+    (cursor) => {
+      const order = new EventOrder(JSON.parse, cursor);
+      order.take({ type: 'reset', data: '{}', id: undefined });
+      expect(isPassedOn(order, 'delete', at({ us: 1 }))).toBe(cursor !== undefined);
+    },
+  );
 });
