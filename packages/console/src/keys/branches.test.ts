@@ -44,3 +44,18 @@ it('has each key once, in order, when all folders are open', async () => {
     { numRuns: 30 },
   );
 });
+
+it.each([
+  ['twenty requests', 1, 20],
+  ['a hundred keys', 50, 100],
+])('ends a page after %s', async (_limit, length, count) => {
+  const items = Array.from({ length }, (_none, at) => ({ key: `k${at}` }));
+  let requests = 0;
+  const page = await branchesPage(async () => (++requests < 99 ? { items, cursor: 'more' } : { items }), '');
+  expect([page.items.length, page.next]).toEqual([count, { cursor: 'more' }]);
+});
+
+it('marks a folder if any of its keys has a conflict', async () => {
+  const { items } = await branchesPage(async () => ({ items: [{ key: 'a/1' }, { key: 'a/2', conflict: true }] }), '');
+  expect(items).toMatchObject([{ path: 'a/', conflict: true }]);
+});

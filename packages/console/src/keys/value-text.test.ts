@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { draftProblem } from './value-text.ts';
+import { draftProblem, fileOf, SHOWN_MAX, shownValue } from './value-text.ts';
 
 const HASH = { contentType: 'application/json;kind=hash' };
 const SET = { contentType: 'application/json;kind=set' };
@@ -16,5 +16,28 @@ describe('a changed text', () => {
     expect(draftProblem('{"a":false}', SET)).toBe('A set is an object whose members are true. Change "a".');
     expect(draftProblem('["a"]', SET)).toBe('A set is an object whose members are true.');
     expect(draftProblem('{}', HASH)).toBe('A hash cannot be empty. Delete the key instead.');
+  });
+});
+
+describe('a value', () => {
+  const WRITE = { region: 'us', time: '' };
+  const bytes = (binary: string) =>
+    ({ ...WRITE, value: btoa(binary), encoding: 'base64', contentType: 'image/png' }) as const;
+
+  it.each([
+    ['json', { ...WRITE, value: ['é'] }, '[\n  "é"\n]', '["é"]', 'application/json'],
+    ['text', { ...WRITE, value: 'é', contentType: 'text/plain' }, 'é', 'é', 'text/plain'],
+    ['bytes', bytes('\n ~\x7f'), `000000  ${'0a 20 7e 7f'.padEnd(48)} · ~·`, '\n ~\x7f', 'image/png'],
+  ])('is shown as %s, and saved as it is stored', async (kind, seen, text, stored, type) => {
+    const file = fileOf(seen);
+    expect(shownValue(seen)).toEqual({ kind, text, bytes: file.size, isWhole: true });
+    expect([await file.text(), file.type]).toEqual([stored, type]);
+  });
+
+  it('that is long is shown in part, or without indentation', () => {
+    const whole = shownValue(bytes('x'.repeat(4_096)));
+    expect(whole.isWhole).toBe(true);
+    expect(shownValue(bytes('x'.repeat(4_097)))).toEqual({ ...whole, bytes: 4_097, isWhole: false });
+    expect(shownValue({ ...WRITE, value: ['x'.repeat(SHOWN_MAX)] }).text.slice(0, 3)).toBe('["x');
   });
 });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { pointOf, viewOf } from './projection.ts';
+import { bendOf, inCircle, middleOf, pointOf, viewOf } from './projection.ts';
 
 const place = fc.record({
   latitude: fc.double({ min: -55, max: 70, noNaN: true }),
@@ -19,4 +19,24 @@ it('shows every place, whatever the size of the drawing', () => {
       }
     }),
   );
+});
+
+it('bends a link to the north, unless another region lies there', () => {
+  const [west, east] = [
+    { x: 0, y: 100 },
+    { x: 200, y: 100 },
+  ];
+  const middleBeside = (x: number, y: number) => middleOf(west, bendOf(west, east, [west, east, { x, y }]), east);
+  expect(middleBeside(50, 90)).toEqual({ x: 100, y: 135 });
+  expect([middleBeside(50, 110).y, middleBeside(250, 90).y]).toEqual([65, 65]);
+});
+
+it('spreads regions without a place evenly', () => {
+  const places = inCircle(Array.from({ length: 4 }, () => ({ latitude: 0, longitude: 0 })));
+  expect(places.map(({ latitude, longitude }) => `${Math.round(latitude)} ${Math.round(longitude)}`)).toEqual([
+    '0 -60',
+    '15 0',
+    '0 60',
+    '-15 0',
+  ]);
 });

@@ -1,7 +1,7 @@
 import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types';
 import { describe, expect, it } from 'vitest';
 import { linksOf, reachOf } from './links.ts';
-import { summaryOf } from './summary.ts';
+import { listText, summaryOf } from './summary.ts';
 
 const HERE = { node: 'us-1', region: 'us' };
 
@@ -90,4 +90,31 @@ it('a node is not taken for cut off because another node serves its store', () =
   const eu = region('eu');
   const killed = { ...eu.nodes[0], name: 'eu-2', reachable: false } as NodeStatus;
   expect(reachOf(killed, [region('us'), { ...eu, nodes: [...eu.nodes, killed] }])).toBe('down');
+});
+
+it('warns of a node that is down in a region that answers', () => {
+  const us = region('us');
+  const nodes = [...us.nodes, ...region('spare', [], AWAY).nodes];
+  expect(summary({ ...us, nodes })).toMatchObject({ tone: 'warn', text: 'spare-1 does not answer.' });
+});
+
+it('a link is full or detoured if either of its ends says so', () => {
+  const eu = region('eu');
+  const troubledLinks = [
+    { to: 'us-1', fullForSeconds: 0, via: 'ap-1' },
+    { to: 'ap-1', fullForSeconds: 1, via: null },
+  ];
+  const links = linksOf(
+    [region('us'), { ...eu, nodes: eu.nodes.map((node) => ({ ...node, troubledLinks })) }, region('ap')],
+    'us',
+  );
+  expect(links.map(({ via }) => via)).toEqual(['ap', undefined, undefined]);
+  expect(links.map(({ isFull }) => isFull)).toEqual([false, false, true]);
+});
+
+it('a list has at most four names', () => {
+  expect(['abcd', 'abcde'].map((names) => listText(names.split('')))).toEqual([
+    'a, b, c and d',
+    'a, b, c, d and 1 more',
+  ]);
 });
