@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../base/ids.ts';
-import { parseSegmentName, type SegmentName, segmentName } from './backup-names.ts';
+import { covers, needlessSince, parseSegmentName, type SegmentName, segmentName } from './backup-names.ts';
 
 const SEGMENT: SegmentName = {
   store: 'us-east-1.abc' as StoreId,
@@ -25,4 +25,43 @@ describe('the name of a segment', () => {
     'is not %j',
     (name) => expect(parseSegmentName(name)).toBeUndefined(),
   );
+});
+
+it('a pack covers only what lies within both its sequences and its times', () => {
+  const pack = { ...SEGMENT, atMs: 20, pack: { fromMs: 10, segments: 2 } };
+  const isCovered = (more: object): boolean => covers(pack, { ...SEGMENT, atMs: 10, ...more });
+  expect([{}, { atMs: 20 }].map(isCovered)).toEqual([true, true]);
+  expect([{ atMs: 9 }, { atMs: 21 }, { after: 40 }, { upTo: 20_001 }].filter(isCovered)).toEqual([]);
+});
+
+describe('to restore any moment since 100', () => {
+  /** Each segment is written as its store, its copy, its time and its kind. */
+  function needlessOf(...texts: readonly string[]): readonly string[] {
+    const segments = texts.map((text) => {
+      const [store, copy, atMs, kind] = text.split(' ');
+      return {
+        ...SEGMENT,
+        text,
+        store: store as StoreId,
+        copy: Number(copy),
+        atMs: Number(atMs),
+        isEnd: kind === 'end',
+      };
+    });
+    return needlessSince(segments, 100).map(({ text }) => text);
+  }
+
+  it('a copy that was replaced by then is needless, from its last segment to its first', () => {
+    expect(needlessOf('us.a 1 10 part', 'us.a 1 20 end', 'us.a 2 100 end')).toEqual([
+      'us.a 1 20 end',
+      'us.a 1 10 part',
+    ]);
+  });
+
+  it.each([
+    ['the next was complete only later', 'us.a 1 20 end', 'us.a 2 101 end'],
+    ['the next is not complete', 'us.a 1 20 end', 'us.a 2 50 part'],
+    ['it still grows', 'us.a 1 101 part', 'us.a 2 50 end'],
+    ['only another store has a newer one', 'us.a 1 20 end', 'eu.a 2 50 end'],
+  ])('a copy is needed if %s', (_why, ...segments) => expect(needlessOf(...segments)).toEqual([]));
 });
