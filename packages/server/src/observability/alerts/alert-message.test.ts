@@ -19,3 +19,26 @@ it('has in common only what the resolved alerts share too', () => {
   expect(same.commonAnnotations).toEqual({});
   expect(messageWith(alertOf('MeridianRegionAway', 'eu')).commonLabels).toEqual({ cluster: 'shop', severity: 'page' });
 });
+
+it('is resolved only once no alert is active', () => {
+  const messageBeside = (...still: Alert[]) =>
+    alertMessage('shop', { begun: [], ended: [alertOf('Later', 'eu')], still }, 1, xxh3Hashes);
+  expect(messageBeside()).toMatchObject({ status: 'resolved', text: 'shop: over: Later eu' });
+  expect(messageBeside(damaged)).toMatchObject({
+    status: 'firing',
+    alerts: [
+      { status: 'resolved', endsAt: '1970-01-01T00:00:00.001Z' },
+      { status: 'firing', endsAt: '0001-01-01T00:00:00Z' },
+    ],
+    text: expect.stringContaining('\nshop: still: us-1 refuses requests'),
+  });
+});
+
+it('has at most a hundred alerts, and counts the others', () => {
+  const { alerts, text, truncatedAlerts } = messageWith(
+    ...Array.from({ length: 100 }, (_none, at) => alertOf('Later', `${at}`)),
+  );
+  expect([alerts.length, text.split('\n').length, truncatedAlerts, messageWith().truncatedAlerts]).toEqual([
+    100, 100, 1, 0,
+  ]);
+});

@@ -50,3 +50,10 @@ it('remembers the first error for a while', async () => {
   const first = await after(30, (minute) => ({ outcomes: { INTERNAL: minute < 20 ? 0 : 1 } }));
   expect([5, 15].map((minutes) => first.hasRisen('internalErrors', minutes * MINUTE))).toEqual([false, true]);
 });
+
+it.each([
+  [4, true],
+  [5, false],
+])('needs no trend to say whether a disk with %i of 100 bytes free is full soon', async (bytesFree, isFull) => {
+  expect((await after(0, () => ({ bytesFree, bytesUsed: 100 - bytesFree }))).isDiskFullSoon).toBe(isFull);
+});

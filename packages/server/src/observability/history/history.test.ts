@@ -115,3 +115,22 @@ describe('the history of a node', () => {
     expect([events.length, events[0]?.atMs]).toEqual([HISTORY_EVENTS_MAX, 3_991_000]);
   });
 });
+
+it.each([
+  ['problem', 'Files of this store are damaged.', { isDamaged: true }],
+  ['problem', 'The clock of this node is wrong.', { clockAheadMs: -2_000 }],
+  [
+    'problem',
+    'The namespace n9 is full.',
+    { quotas: [8, 9].map((bytes) => ({ name: `n${bytes}`, bytes, quotaBytes: 9 })) },
+  ],
+  ['problem', 'The backup to b fails.', { backups: [{ target: 'b', problem: 'refused' }] }],
+  ['change', 'This store is being filled from the others.', { isFilled: false }],
+  ['change', 'The layout is changing.', { layout: { phase: 'copying' } }],
+])('tells of a %s, and of a problem also if the node starts with it: %s', (kind, text, change) => {
+  const [running, starting] = [started(), started()];
+  running.pass(1);
+  for (const { pass } of [running, starting]) pass(1, change);
+  expect(running.history.read().events.slice(0, -1)).toMatchObject([{ kind, text }]);
+  expect(starting.texts().includes(text)).toBe(kind === 'problem');
+});

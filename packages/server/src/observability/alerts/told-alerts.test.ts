@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest';
+import { ToldAlerts } from './told-alerts.ts';
+
+const US = { name: 'MeridianBug', subject: 'us-1', sinceMs: 0 };
+const EU = { ...US, subject: 'eu-1' };
+
+it('keeps the latest message, even if the clock went back or an older one arrives late', () => {
+  const told = new ToldAlerts();
+  told.note([US], false, 100);
+  const older = told.all;
+  expect([told.isKnown(US), told.isKnown(EU)]).toEqual([true, false]);
+  told.note([US], true, 50);
+  told.learn(older, 50);
+  expect(told.isKnown(US)).toBe(false);
+});
+
+it('knows when each alert was last seen, and forgets only those that have been over for ten minutes', () => {
+  const told = new ToldAlerts();
+  told.note([US], false, 1);
+  told.note([EU], true, 1);
+  told.see([US], 600_000);
+  expect(told.all.map(({ seenAtMs }) => seenAtMs)).toEqual([600_000, 1]);
+  told.see([], 600_001);
+  expect(told.all).toMatchObject([US]);
+});
