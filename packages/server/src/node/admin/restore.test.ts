@@ -1,3 +1,4 @@
+import { vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import type { RestoreWay } from '../service/backups.ts';
@@ -123,4 +124,35 @@ it.each(['eventual', 'strong'] as const)('a restore gives no value the default l
 it('a restore refuses a key that is named twice', () =>
   onCluster({ us: 1 }, async (cluster) => {
     expect(await codeOf(restore(cluster, [recordOf('key', 'x'), recordOf('key', 'y')]))).toBe('INVALID_BODY');
+  }));
+
+it.each([{ mode: 'strong' }, { conflict: 'lww' }] as const)(
+  'a restore into %j takes the first live value, and replaces a key only if asked',
+  (settings) =>
+    onCluster({ us: 1 }, async (cluster) => {
+      const { namespaces, backupRestore } = cluster.node('us-1').service;
+      await namespaces.put('shop', settings, optionsOf());
+      await cluster.put('us-1', 'key', 'present', { in: 'shop' });
+      const values = recordOf('', 'expired', 'winner', 'loser').values.map((one, at) =>
+        at === 0 ? { ...one, expiresAtMs: 1 } : one,
+      );
+      for (const replace of [false, true]) {
+        expect(await backupRestore.write('shop', [{ key: 'key', values }], { replace }, optionsOf())).toMatchObject({
+          written: Number(replace),
+        });
+        expect(await cluster.get('us-1', 'key', { in: 'shop' })).toEqual([replace ? 'winner' : 'present']);
+      }
+    }),
+);
+
+it('a restore leaves out a value until the writes that it includes have arrived', () =>
+  onCluster({ us: 1, eu: 1 }, async (cluster) => {
+    cluster.split('us-1', 'eu-1');
+    await cluster.put('eu-1', 'key', '1');
+    const { id, sequence } = cluster.member('eu-1').process!.store;
+    const records = [{ ...recordOf('key', '1'), includes: vector({ [id]: sequence }) }];
+    expect(await restore(cluster, records, { replace: true })).toMatchObject({ written: 0, postponed: 1 });
+    cluster.heal();
+    await cluster.settle();
+    expect(await restore(cluster, records, { replace: true })).toEqual({ written: 1, kept: 0, expired: 0 });
   }));

@@ -4,6 +4,9 @@ import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it, vi } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { SILENT_LOG, stub } from '../store/context.testing.ts';
+import { onStore } from '../store/store.testing.ts';
+import { ExpiryPromises } from './expiry-promises.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -190,4 +193,33 @@ describe('the promise not to prolong expired values', () => {
       await cluster.settle();
       expect(await shown(cluster, 'used')).toEqual([['1'], ['1'], ['1']]);
     }));
+});
+
+describe('a store whose peer has promised more', () => {
+  const WELL = { nowMs: 60_000, isAgreed: true, isFilled: true, isUpToDate: true };
+
+  it.each<[string, Partial<typeof WELL>, number]>([
+    ['promises as much', {}, 9_000],
+    ['promises nothing that a slower clock may still show', { nowMs: 10_000 }, 7_000],
+    ['waits until the time of the cluster is known', { isAgreed: false }, 0],
+    ['waits until it is filled', { isFilled: false }, 0],
+    ['waits until it knows that it has lost no writes', { isUpToDate: false }, 0],
+  ])('%s', (_name, given, pastMs) =>
+    onStore(async ({ store, time }) => {
+      const { nowMs, isAgreed, isFilled, isUpToDate } = { ...WELL, ...given };
+      const promises = new ExpiryPromises(
+        stub({
+          store,
+          log: SILENT_LOG,
+          clusterClock: { isAgreed, wallMs: () => nowMs },
+          bootstrap: { isBootstrapped: () => isFilled },
+          peers: { all: () => [{ promisedPastMs: 9_000 }].values() },
+        }),
+        () => isUpToDate,
+      );
+      promises.onTick();
+      await time.sleep(1_000);
+      expect(promises.pastMs).toBe(pastMs);
+    }),
+  );
 });

@@ -1,6 +1,11 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DELETE } from '@meridian/core/record/mutation';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf } from '../cluster.testing.ts';
+import { Deadline } from '../runtime/deadline.ts';
+import { manualClock, storedKey } from '../store/context.testing.ts';
+import { WriterBrake } from './writer-brake.ts';
 
 const BATCH_KEYS = 600;
 const VALUE = { body: Uint8Array.of(0x31), contentType: 'application/json', ttlSeconds: 1 };
@@ -48,3 +53,38 @@ it('slows only the new keys of a strong namespace whose expired keys pile up, at
     await cluster.time.sleep(5_000);
     for (const node of ['us-1', 'eu-1']) for (let batch = 0; batch < 3; batch++) await write(node, 'flooded');
   }));
+
+describe('the brake on writers', () => {
+  const [BUSY, QUIET] = [namespaceIdFor('busy', 1), namespaceIdFor('quiet', 1)];
+
+  it('holds a namespace that has kept removal busy for ten seconds, until that pauses', () => {
+    const clock = manualClock();
+    const brake = new WriterBrake(clock);
+    brake.onPage([...Array(256).fill(storedKey('a', 'busy')), ...Array(255).fill(storedKey('a', 'quiet'))]);
+    clock.nowMs = 9_999;
+    expect([brake.holds(BUSY), brake.report()]).toEqual([false, undefined]);
+    clock.nowMs = 10_000;
+    expect([brake.holds(BUSY), brake.holds(QUIET), brake.report()]).toEqual([true, false, [[BUSY], 32]]);
+    clock.nowMs = 11_000;
+    expect(brake.report()).toEqual([[BUSY], 100]);
+    brake.release();
+    expect([brake.holds(BUSY), brake.report()]).toEqual([false, undefined]);
+  });
+
+  it('allows as many new keys as a peer that is behind has earned, and all once that is silent', async () => {
+    const clock = manualClock();
+    const brake = new WriterBrake(clock);
+    const take = (keys: number) => codeOf(brake.take(BUSY, keys, new Deadline(clock, 0)));
+    brake.onReport('eu-1' as NodeName, [[BUSY], 2]);
+    expect([await take(2), await take(1), await take(0), brake.holds(QUIET)]).toEqual([
+      'no error',
+      'RATE_LIMITED',
+      'no error',
+      false,
+    ]);
+    brake.giveBack(1);
+    expect(await take(1)).toBe('no error');
+    clock.nowMs = 2_001;
+    expect(await take(1)).toBe('no error');
+  });
+});

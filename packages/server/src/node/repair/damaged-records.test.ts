@@ -1,7 +1,13 @@
 import { plainKeyOf } from '@meridian/core/base/ids';
+import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { ballot, proposal, state } from '@meridian/core/consensus/paxos/register.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
+import { newMetrics } from '../store/context.ts';
+import { onStore } from '../store/store.testing.ts';
 import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
+import { DamagedRecords } from './damaged-records.ts';
 
 /** Damages a record on the disk of eu-1. By default it cuts off the last byte. */
 async function damage(
@@ -90,4 +96,42 @@ describe('a damaged record', () => {
       await clients.put('us-1', 'key', 'next');
       expect(await clients.get('eu-1', 'key')).toBe('next');
     }));
+});
+
+describe('a damaged register', () => {
+  const WHOLE = encodeRegister(state(ballot(1), proposal(1)));
+  const DUE = { row: WHOLE.subarray(0, -1), waitMs: 300_001, isFilled: true, replicas: ['us', 'eu'] };
+
+  it.each<[string, Partial<typeof DUE>, number]>([
+    ['is replaced after five minutes', {}, 1],
+    ['stays before that', { waitMs: 299_000 }, 0],
+    ['stays while another replica is being filled', { isFilled: false }, 0],
+    ['stays if it has no other replica', { replicas: ['us'] }, 0],
+    ['stays if it was written again meanwhile', { row: WHOLE }, 0],
+  ])('%s', (_name, given, recordsReplaced) =>
+    onStore(async ({ store, clock, time }) => {
+      const { row, waitMs, isFilled, replicas } = { ...DUE, ...given };
+      const [key, metrics] = [storedKey('a'), newMetrics()];
+      const damaged = new DamagedRecords(
+        stub({
+          store,
+          clock,
+          clusterClock: clock,
+          metrics,
+          log: SILENT_LOG,
+          self: { store: 'us' },
+          catalog: { mustHaveSeen: () => replicas.map((name) => ({ store: name })) },
+          peers: { ofStore: () => ({ isFilled }), isLive: () => true },
+          calls: { call: async () => [[key, WHOLE]] },
+        }),
+      );
+      await putRow(store, key, row);
+      damaged.onDamaged(key);
+      await time.sleep(waitMs);
+      damaged.onDamaged(key);
+      damaged.replaceAll();
+      await time.sleep(500);
+      expect(metrics).toMatchObject({ recordsDamaged: 1, recordsReplaced });
+    }),
+  );
 });

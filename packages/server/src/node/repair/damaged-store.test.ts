@@ -5,7 +5,9 @@ import { DAMAGED_FILE, damageDisk } from '../../../../../test/simulation/faults/
 import type { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { type KeySpan, StoreFailedError } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { SILENT_LOG, stub } from '../store/context.testing.ts';
 import { EXACT, NODES, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
+import { DamagedStore } from './damaged-store.ts';
 
 const EVERYTHING = { from: '' as RecordKey, to: '\u{10ffff}' as RecordKey };
 const REPLACE_IT = 'its disk returns other bytes than were written: replace it soon';
@@ -161,4 +163,24 @@ describe('a store with damage that only the read of a key finds', () => {
       expect(await codeOf(compared)).toBe('STORE_UNAVAILABLE');
       expect(await cluster.get('eu-1', 'lost')).toEqual(['value']);
     }));
+});
+
+it.each([
+  [['eu'], 1],
+  [[], 0],
+])('a damaged store beside the stores %j restarts its node %i times', (others, expected) => {
+  const metrics = { filesDamaged: 0 };
+  let restarts = 0;
+  const damaged = new DamagedStore(
+    stub({
+      store: { damagedFiles: [] },
+      metrics,
+      log: SILENT_LOG,
+      peers: { otherStores: () => others.map((name) => [name]) },
+    }),
+    () => restarts++,
+  );
+  damaged.onTick();
+  damaged.onTick();
+  expect([restarts, metrics.filesDamaged]).toEqual([expected, 1]);
 });

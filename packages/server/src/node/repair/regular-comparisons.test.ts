@@ -1,7 +1,10 @@
+import type { StoreName } from '@meridian/core/base/ids';
 import { DIGESTS, SCAN } from '@meridian/core/protocol/calls';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { manualClock, stub } from '../store/context.testing.ts';
+import { RegularComparisons } from './regular-comparisons.ts';
 
 /** In simulated clusters. */
 const CHUNK_KEYS = 4;
@@ -71,4 +74,45 @@ describe('a store', () => {
       expect(compared()).toBe(before + 1);
       expect([differences > 0, scans]).toEqual([true, 0]);
     }));
+});
+
+describe('a regular comparison', () => {
+  /** The minutes in which the store is compared during two hours. `factsAt` changes what holds in a minute. */
+  function minutesOf(factsAt: (minute: number) => object): number[] {
+    const clock = manualClock();
+    const facts = () => ({
+      isLive: true,
+      isFilled: true,
+      isOwnFilled: true,
+      isOwner: true,
+      ...factsAt(clock.nowMs / 60_000),
+    });
+    const regular = new RegularComparisons(
+      stub({
+        clock,
+        bootstrap: { isBootstrapped: () => facts().isOwnFilled },
+        peers: { otherStores: () => [['eu']], isStoreLive: () => facts().isLive, ofStore: facts },
+      }),
+      stub({ isDoneHere: () => facts().isOwner }),
+      3_600_000,
+    );
+    const minutes: number[] = [];
+    for (; clock.nowMs <= 7_200_000; clock.nowMs += 30_000) {
+      if (regular.due().length === 0) continue;
+      regular.onCompared('eu' as StoreName);
+      minutes.push(clock.nowMs / 60_000);
+    }
+    return minutes;
+  }
+
+  it.each([
+    [0.5, [60, 120]],
+    [1, [2, 62]],
+  ])('after an absence of %d minutes is due at %j', (away, minutes) => {
+    expect(minutesOf((minute) => ({ isLive: minute >= away }))).toEqual(minutes);
+  });
+
+  it.each(['isLive', 'isFilled', 'isOwnFilled', 'isOwner'])('waits until %s holds', (fact) => {
+    expect(minutesOf((minute) => ({ [fact]: minute >= 70 }))).toEqual([70]);
+  });
 });

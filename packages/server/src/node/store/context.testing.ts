@@ -1,4 +1,8 @@
+import { type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Store } from '../../ports/store.ts';
 
 type Parts<Whole> = Whole extends (...args: infer Args) => infer Result
   ? (...args: Args) => Parts<Result>
@@ -22,4 +26,14 @@ export function manualClock(nowMs = 0): Clock & { nowMs: number } {
   };
   const clock = { nowMs, wallMs: () => clock.nowMs, monotonicMs: () => clock.nowMs, timer: refuse, soon: refuse };
   return clock;
+}
+
+export const SILENT_LOG = stub<Log>({ debug: () => {}, info: () => {}, warn: () => {}, error: () => {} });
+
+/** A key as a store has it, in the first generation of a namespace. */
+export const storedKey = (key: string, namespace = 'default'): RecordKey =>
+  recordKey(namespaceIdFor(namespace, 1), key);
+
+export function putRow(store: Store, key: RecordKey, record: Uint8Array): Promise<void> {
+  return store.update([key], () => ({ writes: [{ key, record }], result: undefined }));
 }

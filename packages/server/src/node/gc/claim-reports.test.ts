@@ -1,0 +1,27 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import { vector } from '@meridian/core/record/entries/record.testing';
+import { expect, it } from 'vitest';
+import { stub } from '../store/context.testing.ts';
+import { ClaimReports } from './claim-reports.ts';
+
+const WELL = { isFilled: true, merged: 5, compared: 0, pending: [] as string[] };
+
+it.each<[string, Partial<typeof WELL>, number | undefined]>([
+  ['counts once its writes have arrived', {}, 9],
+  ['counts once a comparison has brought its writes', { merged: 4, compared: 5 }, 9],
+  ['does not count before', { merged: 4 }, undefined],
+  ['does not count while it is being filled', { isFilled: false }, undefined],
+  ['lets nothing expired go while a comparison is owed', { pending: ['eu'] }, 0],
+])('the report of another store %s', (_name, given, pastMs) => {
+  const { isFilled, merged, compared, pending } = { ...WELL, ...given };
+  const peer = { storeId: 'eu.a', sequence: 5, applied: vector({}), promisedPastMs: 9, isFilled };
+  const reports = new ClaimReports(
+    stub({
+      peers: { otherStores: () => [['eu']], ofStore: () => peer },
+      coverage: { allClaims: () => vector({ 'eu.a': merged }) },
+    }),
+    stub({ comparedAt: () => vector({ 'eu.a': compared }), pendingStores: () => pending }),
+  );
+  reports.onTick();
+  expect(reports.of('eu' as StoreName)?.pastMs).toBe(pastMs);
+});

@@ -1,0 +1,40 @@
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
+import { expect, it } from 'vitest';
+import { storedKey, stub } from '../store/context.testing.ts';
+import { confirmOverdue } from './overdue-rows.ts';
+
+const expiredAt = (expiresAtMs: number, sequence = 1) =>
+  encodeRecord(record([sibling(dot('us.a', sequence), 1, { expiresAtMs })]));
+const key = storedKey('a');
+const WELL = {
+  dueMs: 16_000,
+  isLive: true,
+  isFilled: true,
+  storeId: 'eu.a',
+  promisedPastMs: 1_000,
+  claimed: 1,
+  fetch: async () => [[key, expiredAt(1_000)]],
+};
+
+it.each<[string, string, Partial<typeof WELL>]>([
+  ['goes', 'has the same, and has promised not to prolong it', {}],
+  ['goes', 'has removed it', { fetch: async () => [] }],
+  ['stays', 'has prolonged it', { fetch: async () => [[key, expiredAt(99_000, 2)]] }],
+  ['stays', 'does not answer', { fetch: () => Promise.reject(new Error('late')) }],
+  ['stays', 'has not promised', { promisedPastMs: 999 }],
+  ['stays', 'has not got it yet', { claimed: 0 }],
+  ['stays', 'has another disk now', { storeId: 'eu.b' }],
+  ['stays', 'is being filled', { isFilled: false }],
+  ['stays', 'is down', { isLive: false }],
+  ['stays', 'may still agree in the usual way', { dueMs: 15_999 }],
+])('an expired row %s on a full disk if the other replica %s', async (expected, _name, given) => {
+  const { dueMs, isLive, claimed, fetch, ...peer } = { ...WELL, ...given };
+  const removable = await confirmOverdue(
+    stub({ peers: { ofStore: () => peer, isLive: () => isLive }, calls: { call: fetch } }),
+    stub({ of: () => ({ id: 'eu.a', claims: vector({ 'us.a': claimed }) }) }),
+    [stub({ key, record: expiredAt(1_000), waitsFor: ['eu'] })],
+    dueMs,
+  );
+  expect(removable.length > 0 ? 'goes' : 'stays').toBe(expected);
+});
