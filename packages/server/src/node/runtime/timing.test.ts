@@ -2,7 +2,8 @@ import type { Coroutine } from '@meridian/core/base/coroutine';
 import { describe, expect, it } from 'vitest';
 import { KeptLog } from '../../../../../test/conformance/transport-networks.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
-import { firstSuccess, inBackground, inTimeSlices, within } from './timing.ts';
+import { onStore } from '../store/store.testing.ts';
+import { firstSuccess, inBackground, inParallel, inTimeSlices, within } from './timing.ts';
 
 async function inTime<Result>(play: (clock: ProcessClock, time: VirtualTime) => Promise<Result>): Promise<Result> {
   const time = new VirtualTime();
@@ -100,3 +101,15 @@ it('long work in steps lets others have a turn every few milliseconds', async ()
   expect(await inTimeSlices(clock, work())).toBe('done');
   expect(events).toEqual(['one', 'two', 'others', 'three', 'four', 'others']);
 });
+
+it('parallel work begins nothing after a failure, and throws it when the rest has ended', () =>
+  onStore(async ({ time }) => {
+    const ended: number[] = [];
+    const working = inParallel([10, 20, 1], 2, async (ms) => {
+      await time.sleep(ms);
+      if (ms === 10) throw new Error('it fails');
+      ended.push(ms);
+    });
+    await expect(working).rejects.toThrow('it fails');
+    expect(ended).toEqual([20]);
+  }));

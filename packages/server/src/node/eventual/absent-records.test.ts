@@ -1,0 +1,63 @@
+import { ABSENT } from '@meridian/core/protocol/calls';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
+import { expect, it } from 'vitest';
+import { putRow, storedKey, stub } from '../store/context.testing.ts';
+import { RemovedNotes, untracedRemovalMs } from '../store/removed-notes.ts';
+import { onStore, type StoreAlone } from '../store/store.testing.ts';
+import { AbsentRecords } from './absent-records.ts';
+
+const key = storedKey('a');
+const WELL = { isHeld: true, isArriving: false, isFilled: true };
+
+/** `during` changes the facts while the store is read. */
+function absentAt({ store, clock }: StoreAlone, before = {}, during = {}): AbsentRecords {
+  const facts = { ...WELL, ...before };
+  const readAllBytes = async () => {
+    Object.assign(facts, during);
+    return [await store.get(key)];
+  };
+  return new AbsentRecords(
+    stub({
+      store,
+      clusterClock: clock,
+      storeChunks: { onRemoved: () => {} },
+      coverage: { allClaims: () => vector({ 'eu.a': 1 }) },
+      localStore: { readAllBytes, update: store.update.bind(store), removedNotes: new RemovedNotes() },
+      catalog: { isHeldHere: () => facts.isHeld, isArriving: () => facts.isArriving },
+      peers: { isAnyGreeted: true },
+      bootstrap: { isBootstrapped: () => facts.isFilled },
+      writesBlocked: () => undefined,
+    }),
+  );
+}
+
+it.each([
+  ['it is a filled replica', true, {}, {}],
+  ['it does not hold the key', false, { isHeld: false }, {}],
+  ['the key was still moving to it', false, { isArriving: true }, { isArriving: false }],
+  ['it was filled only during the read', false, { isFilled: false }, { isFilled: true }],
+  ['it must be filled again', false, {}, { isFilled: false }],
+])('a store without a key lets a peer remove it if %s: %s', (_name, expected, before, during) =>
+  onStore(async (alone) => {
+    const [, claims, [isAbsent]] = (await absentAt(alone, before, during).onCall([ABSENT, [key]])) as [
+      string,
+      unknown[],
+      boolean[],
+    ];
+    expect(claims.length > 0 && isAbsent).toBe(expected);
+  }),
+);
+
+it.each([
+  ['a value that the peer has had', true, sibling(dot('eu.a', 1))],
+  ['a value that the peer never had', false, sibling(dot('eu.a', 2))],
+  ['a tombstone, which a backup may still need', false, sibling(dot('eu.a', 1), 1, { body: null })],
+])('a store removes %s, and then needs a full backup: %s', (_name, isRemoved, held) =>
+  onStore(async (alone) => {
+    const { store } = alone;
+    await putRow(store, key, encodeRecord(record([held])));
+    await absentAt(alone).remove([key], vector({ 'eu.a': 1 }));
+    expect([!(await store.get(key)), untracedRemovalMs(store) > 0]).toEqual([isRemoved, isRemoved]);
+  }),
+);
