@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import type { StoreId } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
@@ -5,6 +6,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
 import { backupOfCluster } from '../node/backup/cluster-folders.ts';
 import { noteSettings } from '../node/backup/copy-notes.ts';
+import { stub } from '../node/store/context.testing.ts';
 import { BackupTargetError } from '../ports/backup-target.ts';
 import { runCommand } from './command-line.testing.ts';
 import { catalogRow, keyRow, namespaceRow, range, textRecord, writeSegment } from './restore/segments.testing.ts';
@@ -215,4 +217,21 @@ describe('meridian backup create', () => {
     await backup(`create ${flags}`);
     expect(JSON.parse(node.requests[0]?.body ?? '')).toEqual({ target: 'file:///backups', ...sent });
   });
+});
+
+it('a drill runs on a cluster that needs a token, and leaves nothing of it if it fails', async () => {
+  const cluster = { mode: '', path: '', isStopped: false };
+  const outcome = await runCommand(['backup', 'drill', 'file:///backups'], {
+    openBackup: () => Promise.reject(new BackupTargetError('NOT_FOUND', 'There is no backup.')),
+    serve: async ({ clusterFile }) => {
+      Object.assign(cluster, { mode: clusterFile.access?.mode, path: clusterFile.secretFile });
+      return stub({
+        stop: async () => {
+          cluster.isStopped = true;
+        },
+      });
+    },
+  });
+  expect(outcome).toMatchObject(said(3, 'There is no backup.'));
+  expect([cluster.mode, cluster.isStopped, existsSync(cluster.path)]).toEqual(['enforce', true, false]);
 });

@@ -4,7 +4,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
 
-type Parts<Whole> = Whole extends (...args: infer Args) => infer Result
+type Parts<Whole> = unknown extends Whole ? unknown : Whole extends (...args: infer Args) => infer Result
   ? (...args: Args) => Parts<Result>
   : Whole extends string
     ? string
