@@ -11,6 +11,7 @@ import type { NamespaceChange } from '../node/service/namespaces.ts';
 import type { Health } from '../node/service/status.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
 import { QUIET_MACHINE } from '../ports/machine.testing.ts';
+import { type CommandOptions, type Outcome, runCommand } from './command-line.testing.ts';
 
 /** An answer that a test gives in place of the node. `body` is sent as JSON, and `raw` as it is. */
 export interface Reply {
@@ -74,6 +75,14 @@ export class ServedNode {
 
   get endpoint(): string {
     return `http://${this.address}`;
+  }
+
+  /** Runs a command against this node. Spaces separate the words of `line`. */
+  run(line: string, options: CommandOptions = {}): Promise<Outcome> {
+    return runCommand(line.trim().split(' '), {
+      ...options,
+      env: { MERIDIAN_ENDPOINT: this.endpoint, ...options.env },
+    });
   }
 
   /** Starts again with an empty cluster, and forgets the requests and `intercept`. `setup` holds until the next reset. */

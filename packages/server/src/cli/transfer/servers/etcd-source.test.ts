@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest';
+import { FakeEtcd } from './etcd.testing.ts';
+import { EtcdSource } from './etcd-source.ts';
+import { itemsOf } from './sources.testing.ts';
+import { surveyOf } from './survey.ts';
+
+const open = (url: string) => new EtcdSource(url, { prefix: '', valueBytesMax: 4 }, { folder: '/nonexistent' });
+
+it('reads only the keys under its prefix whose values fit', async () => {
+  const { url } = await FakeEtcd.start({ a: '1', b1: '1234', b2: '12345', c: '1' });
+  expect(Object.keys(await itemsOf(open(`${url}?prefix=b`)))).toEqual(['b1']);
+});
+
+it('gives a key the time that is left of its lease, and leaves it out if that has ended', async () => {
+  const etcd = await FakeEtcd.start({ ended: '1', lock: '1', plain: '1' });
+  etcd.leases = { ended: -1, lock: 60 };
+  const [source, startMs] = [open(etcd.url), Date.now()];
+  const { lock, ...others } = await itemsOf(source);
+  expect(others).toEqual({ plain: expect.objectContaining({ expiresAtMs: null }) });
+  expect(lock?.expiresAtMs).toBeGreaterThanOrEqual(startMs + 60_000);
+  expect(lock?.expiresAtMs).toBeLessThanOrEqual(Date.now() + 60_000);
+  await surveyOf(source, () => undefined);
+  expect(source.notes()).toEqual([expect.stringContaining('Keys on a lease: 2.')]);
+});
+
+it('logs in again when its token has ended, and fails with a wrong password', async () => {
+  const etcd = await FakeEtcd.start({ a: '1' });
+  const source = open(etcd.url.replace('//', '//ada:p%40ss@'));
+  for (etcd.token of ['first', 'second']) expect(await itemsOf(source)).toHaveProperty('a');
+  expect(source.name + source.identity).not.toContain('ada');
+  await expect(itemsOf(open(etcd.url.replace('//', '//ada:wrong@')))).rejects.toThrow('not logged in');
+});
+
+it.each(['etcd://', 'etcd://db.example/app', 'etcd://db.example?prefx=app'])(
+  'refuses %s, instead of reading all keys',
+  (url) => {
+    expect(() => open(url)).toThrow('The URL of etcd is wrong');
+  },
+);

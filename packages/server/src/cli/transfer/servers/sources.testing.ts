@@ -1,0 +1,8 @@
+import type { Item, ServerSource } from './server-source.ts';
+
+/** All that a source reads from a place on, by the name of the key. */
+export async function itemsOf(source: ServerSource, from?: string): Promise<Readonly<Record<string, Item>>> {
+  const items: Item[] = [];
+  for await (const { parts } of source.read(from)) for await (const part of parts) items.push(...part);
+  return Object.fromEntries(items.map((item) => [String(item.name), item]));
+}
