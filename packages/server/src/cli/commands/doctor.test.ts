@@ -1,0 +1,79 @@
+import { readFileSync, statSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { parseClusterFile } from '../../config/cluster-file.ts';
+import { digestOfSecrets } from '../../config/file-digests.ts';
+import { runCommand } from '../command-line.testing.ts';
+import { clusterFileOf, folderWith, listening } from '../fixtures.testing.ts';
+import { type Reply, ServedNode } from '../served-node.testing.ts';
+
+const node = ServedNode.forEachTest();
+const SECRET = 'sixteen bytes of secret';
+
+function answerAt(path: string, reply: Reply): void {
+  node.intercept = (_method, { pathname }) => (pathname === path ? reply : undefined);
+}
+
+describe('meridian doctor', () => {
+  it('does not fail for suggestions, and writes a private report', async () => {
+    const folder = folderWith();
+    const { code, out } = await node.run('doctor --report report.json', { folder });
+    expect([code, out]).toEqual([0, expect.stringContaining('\n0 problems, ')]);
+    expect(out).not.toContain('without TLS');
+    expect(JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8'))).toMatchObject({
+      nodes: [{ name: 'us-east-1' }],
+    });
+    expect(statSync(join(folder, 'report.json')).mode & 0o777).toBe(0o600);
+  });
+
+  it.each([
+    ['/admin/machine', 404, 0, 'cannot measure its machine'],
+    ['/admin/machine', 403, 1, 'us-east-1 was not checked'],
+    ['/admin/layout', 403, 1, 'the layout cannot be read'],
+  ])('goes on if %s answers %i', async (path, status, code, text) => {
+    answerAt(path, { status, body: { code: 'REFUSED' } });
+    expect(await node.run('doctor')).toMatchObject({ code, out: expect.stringContaining(text) });
+  });
+
+  it('fails unless the test alert is delivered', async () => {
+    expect(await node.run('doctor --test-alert')).toMatchObject({
+      code: 1,
+      out: expect.stringContaining('not delivered'),
+    });
+    answerAt('/admin/test-alert', { status: 200, body: { problem: null } });
+    expect(await node.run('doctor --test-alert')).toMatchObject({
+      code: 0,
+      out: expect.not.stringContaining('no webhook'),
+    });
+  });
+
+  it('compares the nodes with the files in the folder of their own cluster', async () => {
+    const text = clusterFileOf(node.address);
+    const files = { ...parseClusterFile('cluster.yaml', text).digests, secret: digestOfSecrets([Buffer.from(SECRET)]) };
+    answerAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), files } });
+    const said = async (cluster: string, secret = SECRET) =>
+      (await node.run('doctor', { folder: folderWith({ 'cluster.yaml': cluster, 'cluster.secret': secret }) })).out;
+    expect(await said(text)).toContain('all nodes agree with this folder');
+    expect(await said(text, `sign-with: ${SECRET}\naccept: ${SECRET}2`)).toContain('the secret in use');
+    expect(await said(text.replace('9001', '9002'))).toContain('the cluster has another layout');
+    expect(await said('cluster: shop')).toMatch(/○ files .*is missing/);
+    expect(await said(clusterFileOf(await silentNode()))).not.toMatch(/^. files/m);
+  });
+});
+
+const silentNode = () => listening(createServer((socket) => socket.on('data', () => socket.destroy())));
+
+it('status turns to another node of the cluster file, unless the user has named one', async () => {
+  const silent = await silentNode();
+  const status = async (second: string, ...flags: readonly string[]) => {
+    const folder = folderWith({
+      'cluster.yaml': clusterFileOf(silent, second),
+      'meridian.yaml': `endpoint: ${silent}`,
+    });
+    return runCommand(['status', ...flags], { folder });
+  };
+  expect(await status(node.address)).toMatchObject({ code: 0, out: expect.stringContaining(node.endpoint) });
+  expect((await status(node.address, '--endpoint', silent)).code).toBe(5);
+  expect(await status(await silentNode())).toMatchObject({ code: 5, err: expect.stringContaining('No node answers') });
+});

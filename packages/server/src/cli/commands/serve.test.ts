@@ -1,0 +1,87 @@
+import { EventEmitter } from 'node:events';
+import { appendFileSync, chmodSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { hashOfToken } from '../../config/token-file.ts';
+import { runCommand } from '../command-line.testing.ts';
+import type { ServeOptions } from '../dependencies.ts';
+import { clusterFileOf, folderWith } from '../fixtures.testing.ts';
+
+const SECRETS = ['a'.repeat(16), 'b'.repeat(16)];
+let folder: string;
+beforeEach(() => {
+  folder = folderWith({
+    'cluster.yaml': `${clusterFileOf('a.example:1', 'b.example:1')}access: { tokens: [{ name: a, tokenFile: a.token, roles: [admin] }] }\n`,
+    'cluster.secret': `sign-with: ${SECRETS[0]}\naccept: ${SECRETS[1]}`,
+    'a.token': 'mrd_a',
+  });
+});
+
+/** Serves a node that only records what happens to it. `act` sends the signals, once the node is ready or while it starts. */
+async function served(act: (signals: EventEmitter) => void, { at = 'ready', isTerminal = false } = {}) {
+  const events: string[] = [];
+  const record = (event: string): void => {
+    events.push(event);
+    if (event === at) act(signals);
+  };
+  const signals = Object.assign(new EventEmitter(), { connected: true, disconnect: () => record('disconnect') });
+  const log = (_figures: object, message: string) => record(message);
+  let given: ServeOptions | undefined;
+  const serve = async (options: ServeOptions) => {
+    given = options;
+    record('start');
+    return {
+      log: { info: log, warn: log, error: log },
+      reloadCertificates: () => record('reload'),
+      leave: async (hurry: AbortSignal) => record(hurry.aborted ? 'leave at once' : 'leave slowly'),
+      stop: async () => record('stop'),
+    };
+  };
+  await runCommand(['serve', '--node', 'us-east-2', '--console', 'off'], { folder, serve, signals, isTerminal });
+  return { events, given };
+}
+
+describe('meridian serve', () => {
+  it('gives the node its settings, all secrets and the tokens of files, and warns if others can read those', async () => {
+    for (const file of ['cluster.secret', 'a.token']) chmodSync(join(folder, file), 0o640);
+    const { given, events } = await served((signals) => signals.emit('SIGINT'));
+    expect(given).toMatchObject({ nodeName: 'us-east-2', settings: { console: 'off' } });
+    expect(given?.secrets.map((secret) => String(Buffer.from(secret)))).toEqual(SECRETS);
+    expect(given?.clusterFile.access?.tokens).toMatchObject([{ sha256: hashOfToken('mrd_a') }]);
+    expect(events.filter((event) => event.includes('can be read by others'))).toHaveLength(2);
+  });
+
+  it.each([
+    ['SIGTERM', {}, 'leave slowly'],
+    ['SIGTERM', { at: 'start' }, 'leave at once'],
+    ['SIGHUP', { isTerminal: true }, 'leave at once'],
+    ['disconnect', {}, 'leave at once'],
+  ])('after %s with %j lets the node %s, and stops it', async (signal, options, leave) => {
+    const { events } = await served((signals) => signals.emit(signal), options);
+    expect(events).toEqual(['start', 'ready', 'stopping', leave, 'stop', 'disconnect']);
+  });
+
+  it('reloads the certificates after SIGHUP without a terminal, and says if that is not enough', async () => {
+    const { events } = await served((signals) => {
+      signals.emit('SIGHUP');
+      appendFileSync(join(folder, 'cluster.yaml'), 'limits: {}\n');
+      signals.emit('SIGHUP');
+      signals.emit('SIGTERM');
+    });
+    const expected = ['reload', 'reload', expect.stringContaining('only at a restart'), 'leave slowly'];
+    expect(events.filter((event) => /^reload$|has changed|^leave/.test(event))).toEqual(expected);
+  });
+
+  it.each([
+    [[], 2, 'name the node to run: us-east-1, us-east-2'],
+    [['--node', 'us-east-3'], 2, "has no node 'us-east-3'"],
+    [['--node', 'us-east-1'], 1, 'Cannot listen on a.example:1: another process uses it.'],
+  ])('says why it cannot start with %j', async (flags, code, why) => {
+    const serve = () =>
+      Promise.reject(Object.assign(new Error(), { code: 'EADDRINUSE', address: 'a.example', port: 1 }));
+    expect(await runCommand(['serve', ...flags], { folder, serve })).toMatchObject({
+      code,
+      err: expect.stringContaining(why),
+    });
+  });
+});

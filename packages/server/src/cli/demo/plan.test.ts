@@ -1,0 +1,139 @@
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { freeBasePort } from '../../../../../test/support/free-ports.ts';
+import { lockFile } from '../../adapters/system/file-lock.ts';
+import { runCommand } from '../command-line.testing.ts';
+import { clusterFileOf, folderWith, listening, PLAIN } from '../fixtures.testing.ts';
+import { addressesOf, type DemoSettings, placeOf, prepareDemo, resetDemo } from './plan.ts';
+import { protect, UNPROTECTED } from './protection.ts';
+import { hasPassword } from './region-database.ts';
+import { welcomeLines } from './welcome.ts';
+
+let dataDir: string;
+beforeEach(() => {
+  dataDir = folderWith();
+});
+
+const places = ['us-east', 'eu-west'].map(placeOf);
+const settings = (more?: Partial<DemoSettings>): DemoSettings => ({
+  places,
+  basePort: 7_001,
+  nodesPerRegion: 1,
+  dataDir,
+  engine: 'leveldb',
+  isSecure: false,
+  ...more,
+});
+const read = (name: string) => readFileSync(join(dataDir, name), 'utf8');
+
+/** Leaves the folder as a demo does that has run. */
+function afterDemo(more?: Partial<DemoSettings>): void {
+  prepareDemo(settings(more));
+  for (const name of ['us-east-1', 'eu-west-1.postgres', 'tls']) mkdirSync(join(dataDir, name));
+}
+
+describe('the folder of a demo', () => {
+  it('gives the first ports to the first nodes of all regions, and spreads the stores over zones', () => {
+    expect(prepareDemo(settings({ nodesPerRegion: 2 })).regions[1]?.nodes).toMatchObject([
+      { name: 'eu-west-1', http: '127.0.0.1:7002', peer: '127.0.0.1:8002', zone: 'a' },
+      { name: 'eu-west-2', http: '127.0.0.1:7004', peer: '127.0.0.1:8004', zone: 'b' },
+    ]);
+  });
+
+  it('keeps its private secrets when a region is added, and needs a free port only for the new database', () => {
+    const secrets = ['cluster.secret', 'admin.token', 'reader.token', 'postgres.password'];
+    expect(hasPassword(dataDir)).toBe(false);
+    afterDemo({ engine: 'postgres', isSecure: true });
+    const before = secrets.map(read);
+    const grown = settings({ engine: 'postgres', isSecure: true, places: [...places, placeOf('sa-east')] });
+    expect(addressesOf(prepareDemo(grown), grown).slice(6)).toEqual(['127.0.0.1:9003']);
+    expect([hasPassword(dataDir), secrets.map(read)]).toEqual([true, before]);
+    for (const name of secrets) expect(statSync(join(dataDir, name)).mode & 0o777).toBe(0o600);
+  });
+
+  it('takes any settings while it has no data', () => {
+    prepareDemo(settings({ engine: 'postgres' }));
+    expect(prepareDemo(settings({ places: places.slice(1) })).regions).toHaveLength(1);
+  });
+
+  it('loses all files of the demo in a reset, and no others', () => {
+    afterDemo({ engine: 'postgres', isSecure: true });
+    for (const name of ['notes.txt', 'us-east-1-copy']) writeFileSync(join(dataDir, name), 'mine');
+    resetDemo(dataDir);
+    resetDemo(dataDir);
+    expect(readdirSync(dataDir)).toEqual(['notes.txt', 'us-east-1-copy']);
+  });
+});
+
+describe('meridian demo leaves the data alone', () => {
+  /** The first port is taken, so no node starts even if the refusal is missing. */
+  async function expectRefusal(flags: string, why: string): Promise<void> {
+    const [port, before] = [await freeBasePort(1), read('cluster.yaml')];
+    await listening(createServer(), port);
+    const { code, err } = await runCommand([
+      'demo',
+      '--data-dir',
+      dataDir,
+      '--base-port',
+      String(port),
+      ...flags.split(' '),
+    ]);
+    expect([code, err, read('cluster.yaml')]).toEqual([2, expect.stringContaining(why), before]);
+    expect(readdirSync(dataDir)).toContain('us-east-1');
+  }
+
+  beforeEach(() => afterDemo());
+
+  it.each([
+    ['--regions us-east --engine lmdb', 'holds data of eu-west too'],
+    ['--engine postgres', 'holds data of the engine leveldb'],
+    ['--nodes-per-region 6', 'holds data for --nodes-per-region 1'],
+    ['--reset --nodes-per-region 7', 'from 1 to 6'],
+    ['--reset --regions us-est', "did you mean 'us-east'"],
+  ])('and refuses %s', (flags, why) => expectRefusal(flags, why));
+
+  it('of another cluster, despite --reset', async () => {
+    writeFileSync(join(dataDir, 'cluster.yaml'), clusterFileOf('a.example:1'));
+    await expectRefusal('--reset', 'does not belong to a demo');
+  });
+
+  it('of a demo that runs, despite --reset', async () => {
+    const lock = lockFile(join(dataDir, 'demo.lock'));
+    onTestFinished(() => lock?.free());
+    await expectRefusal('--reset', 'Another demo uses');
+  });
+});
+
+describe('a demo that is ready', () => {
+  const NOTHING = { hasWan: false, hasConsole: false, redis: [] };
+
+  it('suggests only what it offers, at its own ports', () => {
+    const file = prepareDemo(settings());
+    const all = { hasWan: true, hasConsole: true, redis: ['a:1', 'a:2'] };
+    expect(welcomeLines(file, UNPROTECTED, all, { self: [], folder: dataDir }, PLAIN).join('\n')).toMatch(
+      /:7001\/console\/.*:7002 +\d+ ms.*a:1 a:2.*:7002\/kv\/hello.*bin\/meridian wan split us-east eu-west --endpoint \S+:7001/s,
+    );
+    const installed = { self: ['/node_modules/meridian/main.js'], folder: dataDir };
+    expect(welcomeLines(file, UNPROTECTED, NOTHING, installed, PLAIN).join('\n')).not.toMatch(
+      /console|wan|↔|Redis|Each region|bin\//,
+    );
+  });
+
+  it('has TLS on all links and a token for each role, if it is secure', async () => {
+    const file = prepareDemo(settings({ isSecure: true }));
+    expect(file.tokenFiles.map(({ roles }) => roles)).toEqual([['admin'], ['reader']]);
+    const protection = await protect(dataDir, ['one']);
+    expect(protection.flagsOf('one').join(' ')).toMatch(
+      /certificate-file .*one\.pem .*key-file .*one\.key .*ca-file .*ca\.pem --peer-tls require$/,
+    );
+    const text = welcomeLines(file, protection, NOTHING, { self: [], folder: dataDir }, PLAIN).join('\n');
+    expect(text).toMatch(
+      new RegExp(`administrator's token +${read('admin.token')}reader's token +${read('reader.token')}`),
+    );
+    expect(text).toContain(
+      '=https://127.0.0.1:7001\nexport MERIDIAN_CA_FILE=tls/ca.pem MERIDIAN_TOKEN_FILE=admin.token',
+    );
+  });
+});

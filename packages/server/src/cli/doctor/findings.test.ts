@@ -1,0 +1,76 @@
+import { expect, it } from 'vitest';
+import { type Examination, type Examined, findingsIn } from './findings.ts';
+
+const DAY_MS = 86_400_000;
+const FILES = { settings: 'a', secret: 'b', layout: 'c' };
+const BACKUP = { target: 's3://shop', ageSeconds: 5, problem: null };
+const HEALTH = { access: 'enforce', store: {}, peers: [], nearQuota: [], backups: [BACKUP] };
+const MACHINE = { syncMs: 1, openFiles: 10, openFilesMax: 50_000, hasAlertWebhook: true, files: FILES };
+
+/** What differs from a sound cluster of three zones. All but `cluster` and `zones` is about its first node. */
+interface Change {
+  readonly health?: object;
+  readonly machine?: object;
+  readonly aheadMs?: Examined['aheadMs'];
+  readonly zones?: readonly (string | undefined)[];
+  readonly cluster?: Partial<Examination>;
+}
+
+function complaintsAbout({ health, machine, aheadMs = [0, 0], zones = ['a', 'b', 'c'], cluster }: Change): string {
+  const first = { name: 'us-1', health: { ...HEALTH, ...health }, machine: { ...MACHINE, ...machine }, aheadMs };
+  const second = { name: 'us-2', health: { ...HEALTH, backups: [] }, machine: {}, aheadMs: [0, 0] };
+  const stores = zones.map((zone, at) => ({ name: `us-${at + 1}`, zone }));
+  const agreed = {
+    layout: { regions: [{ name: 'us', stores }] },
+    namespaces: [{ name: 'shop', mode: 'strong', placement: { us: 3 } }],
+  };
+  const folder = { ...FILES, isApplied: true };
+  const seen = { health: first.health, regions: [], nodes: [first, second], agreed, folder, nowMs: 0, ...cluster };
+  return findingsIn(seen as unknown as Examination)
+    .flatMap(({ check, verdict }) => (verdict === 'ok' ? [] : `${check}: ${verdict}`))
+    .join(', ');
+}
+
+it('finds nothing in a cluster that is just within all bounds', () => {
+  const machine = { syncMs: 10, openFilesMax: 32_768, openFiles: 26_214, certificateExpiresAtMs: 30 * DAY_MS };
+  const health = { store: { bytesFree: 2 ** 30 }, peers: [{ node: 'us-2', reachable: true }] };
+  expect(complaintsAbout({ machine, health, aheadMs: [249, 5_000] })).toBe('');
+});
+
+it('blames no link for a node that is down, and no secret that the folder lacks', () => {
+  const cluster = { folder: { ...FILES, secret: undefined, isApplied: true } };
+  expect(complaintsAbout({ health: { peers: [{ node: 'us-3', reachable: false }] }, cluster })).toBe('');
+});
+
+it.each<[string, Change]>([
+  ['nodes: wrong', { health: { problems: ['its disk is full'] } }],
+  ['nodes: advice', { health: { upgrade: { isFinished: false, waitingFor: [] } } }],
+  ['links: wrong', { health: { peers: [{ node: 'us-2', reachable: false }] } }],
+  ['links: advice', { health: { hasUnencryptedLinks: true } }],
+  ['files: wrong', { machine: { files: { ...FILES, settings: 'x' } } }],
+  ['files: wrong', { machine: { files: { ...FILES, secret: 'x' } } }],
+  ['files: advice', { machine: { files: { ...FILES, layout: 'x' } } }],
+  ['clocks: advice', { aheadMs: [250, 300] }],
+  ['clocks: advice', { aheadMs: [-2_000, -999] }],
+  ['clocks: wrong', { aheadMs: [1_000, 1_000] }],
+  ['disks: advice', { machine: { syncMs: 11 } }],
+  ['disks: wrong', { health: { store: { bytesFree: 2 ** 30 - 1 } } }],
+  ['open files: advice', { machine: { openFilesMax: 32_767 } }],
+  ['open files: wrong', { machine: { openFiles: 40_001 } }],
+  ['certificates: advice', { cluster: { isClientTrafficPlain: true } }],
+  ['certificates: advice', { machine: { certificateExpiresAtMs: 30 * DAY_MS - 1 } }],
+  ['certificates: advice', { machine: { certificateExpiresAtMs: 14 * DAY_MS } }],
+  ['certificates: wrong', { machine: { certificateExpiresAtMs: 14 * DAY_MS - 1 } }],
+  ['access: advice', { health: { access: 'open' } }],
+  ['access: advice', { health: { access: 'log' } }],
+  ['access: advice', { health: { endingTokens: [{ name: 'shop', expiresAtMs: DAY_MS }] } }],
+  ['backups: advice', { health: { backups: [] } }],
+  ['backups: advice', { health: { backups: [{ ...BACKUP, ageSeconds: null }] } }],
+  ['backups: wrong', { health: { backups: [{ ...BACKUP, problem: 'denied' }] } }],
+  ['zones: advice', { zones: ['a', 'b', undefined] }],
+  ['zones: advice', { zones: [undefined, undefined, undefined] }],
+  ['survival: advice', { zones: ['a', 'a', 'b'] }],
+  ['alerts: advice', { machine: { hasAlertWebhook: false } }],
+])('finds only "%s" for %j', (complaint, change) => {
+  expect(complaintsAbout(change)).toBe(complaint);
+});

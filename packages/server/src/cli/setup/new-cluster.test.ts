@@ -1,0 +1,95 @@
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { identityToRecipient } from 'age-encryption';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { readClusterFile } from '../../config/cluster-file.ts';
+import { hashOfToken } from '../../config/token-file.ts';
+import { runCommand } from '../command-line.testing.ts';
+import { folderWith } from '../fixtures.testing.ts';
+import { placeOfRegion } from './region-places.ts';
+
+let folder: string;
+beforeEach(() => {
+  folder = folderWith({ aws: 'credentials' });
+});
+
+const run = (line: string) => runCommand(line.split(' '), { folder });
+const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+const cluster = () => readClusterFile(join(folder, 'cluster.yaml'));
+const privateFilesIn = (path: string) =>
+  readdirSync(join(folder, path)).filter((name) => (statSync(join(folder, path, name)).mode & 0o777) === 0o600);
+
+describe('meridian init --host', () => {
+  it('keeps secrets private and out of git, and gives a node only those that it needs', async () => {
+    await run(
+      'init --host us=us.example --backup s3://shop --backup-credentials aws --alert-webhook https://chat.example',
+    );
+    const shared = ['backup.credentials', 'cluster.secret', 'cluster.yaml'];
+    const kept = ['admin.token', 'backup.key', 'ca.key'];
+    expect(privateFilesIn('.')).toEqual(expect.arrayContaining([...shared, ...kept]));
+    expect(privateFilesIn('nodes/us-1')).toEqual(expect.arrayContaining([...shared, 'node.key']));
+    expect(readdirSync(join(folder, 'nodes/us-1')).filter((name) => kept.includes(name))).toEqual([]);
+    expect(read('.gitignore').split('\n')).toEqual(
+      expect.arrayContaining(['/*.key', '/*.credentials', '/nodes/', '/cluster.yaml']),
+    );
+    expect(read('nodes/us-1/install.sh')).toContain(
+      'for file in cluster.secret backup.credentials ca.pem node.key; do',
+    );
+  });
+
+  it('turns on access control, TLS between nodes and the encryption of backups', async () => {
+    await run('init --host us=us.example --backup s3://shop --backup-endpoint https://s3.example');
+    const publicKey = await identityToRecipient(read('backup.key').trim());
+    expect(cluster()).toMatchObject({
+      access: { mode: 'enforce', tokens: [{ sha256: hashOfToken(read('admin.token').trim()), roles: ['admin'] }] },
+      backupTargets: [{ url: 's3://shop', endpoint: 'https://s3.example', credentials: 'aws', publicKey }],
+    });
+    const settings = { 'peer-tls': 'require', 'tls-ca-file': 'ca.pem', 'redis-listen': '0.0.0.0:11001' };
+    expect(parse(read('nodes/us-1/meridian.yaml'))).toMatchObject(settings);
+    expect(read('nodes/us-1/install.sh')).toContain('--endpoint https://localhost:8001');
+    expect(statSync(join(folder, 'nodes/us-1/install.sh')).mode & 0o100).toBe(0o100);
+  });
+
+  it('keeps a node on loopback if its host is, and never replaces the secrets of a cluster', async () => {
+    await run('init --host us=127.0.0.1');
+    expect(read('nodes/us-1/meridian.yaml')).not.toContain('0.0.0.0');
+    const secret = read('cluster.secret');
+    expect([(await run('init --host us=127.0.0.1')).code, read('cluster.secret')]).toEqual([2, secret]);
+  });
+
+  it.each([
+    ['--backup s3://shop', 'the other flags need it'],
+    ['--host us=us.example eu=eu.example', 'each machine needs its own'],
+    ['--host us=us.example --backup-credentials aws', 'the other flags for backups need it'],
+    ['--host us=us.example --nodes-per-host 65', 'from 1 to 64'],
+    ['--host us=us.example --base-port 62001', 'from 1 to 62000'],
+  ])('writes nothing for %s', async (flags, why) => {
+    expect(await run(`init ${flags}`)).toMatchObject({ code: 2, err: expect.stringContaining(why) });
+    expect(readdirSync(folder)).toEqual(['aws']);
+  });
+
+  it.each([
+    ['us-west-2', -123],
+    ['ap-south-1', 73],
+    ['ap-southeast-1', 104],
+    ['ap-southeast-2', 151],
+    ['internal', 0],
+  ])('puts %s at longitude %i', (name, longitude) => {
+    expect(Math.round(placeOfRegion(name).longitude)).toBe(longitude);
+  });
+});
+
+it('meridian add-node wants a zone beside zones, takes the next name and port, and keeps the former file', async () => {
+  await run('init --host us/a=us.example --base-port 7001');
+  const [before, ignored] = [read('cluster.yaml'), read('.gitignore')];
+  expect(await run('add-node us=us.example')).toMatchObject({ code: 2, err: expect.stringContaining('have zones') });
+  await run('add-node us/b=us.example');
+  expect(cluster().regions).toMatchObject([
+    {
+      nodes: [{ joined: 1 }, { name: 'us-2', zone: 'b', http: 'us.example:7002', peer: 'us.example:8002', joined: 2 }],
+    },
+  ]);
+  expect([read('cluster-1.yaml'), read('.gitignore')]).toEqual([before, ignored]);
+  expect(privateFilesIn('.')).toEqual(expect.arrayContaining(['cluster-1.yaml', 'cluster.yaml']));
+});
