@@ -289,6 +289,20 @@ describe('a cluster file', () => {
     expect(failure.message).toMatch(/^\/etc\/shop\/cluster\.yaml: [^\n]+$/);
   });
 
+  it.each([
+    ['a password with an @', SHOP.replace('./data/us-1', '"postgress://me:a@HUSH@db/x"'), 'is neither a folder'],
+    ['a password with a /', SHOP.replace('./data/us-1', '"postgress://me:a/HUSH@db/x"'), 'is neither a folder'],
+    [
+      'a secret key in place of the public one',
+      `${SHOP}backup: { targets: [{ name: a, url: /a, publicKey: AGE-SECRET-KEY-1HUSH }] }`,
+      'begins with age1',
+    ],
+  ])('is refused without showing %s', (_what, text, problem) => {
+    const { message } = failureOf(() => parse(text));
+    expect(message).toContain(problem);
+    expect(message).not.toContain('HUSH');
+  });
+
   it('is named in the error if it is missing or empty', () => {
     expect(failureOf(() => readClusterFile('/nowhere/cluster.yaml')).message).toBe(
       '/nowhere/cluster.yaml: there is no such cluster file',

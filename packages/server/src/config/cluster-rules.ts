@@ -65,7 +65,7 @@ function problemOf(parse: () => unknown): string | undefined {
 
 /** Keeps passwords out of messages. */
 function withoutPassword(store: string): string {
-  return store.replace(/\/\/[^@/]*@/, '//');
+  return store.replace(/\/\/.*@/s, '//');
 }
 
 /** A folder belongs to one node. A database belongs to all nodes of one region that name it, as one store. */

@@ -40,6 +40,8 @@ function wrongValue(failure: Failure, found: string): string {
       // The field may have the token itself, which must not be shown.
       if (String(failure.params.pattern) === SHA256_PATTERN)
         return 'expected 64 hex digits, as from: printf %s TOKEN | sha256sum';
+      // Nor may a secret key that was taken for the public one.
+      if (String(failure.params.pattern) === PUBLIC_KEY_PATTERN) return 'expected a public key, which begins with age1';
       return `${found} is not ${patternText(failure.params.pattern)}`;
     case 'type':
       return `expected ${article(String(failure.params.type))}, found ${found}`;
@@ -57,7 +59,6 @@ const PATTERN_TEXTS: Readonly<Record<string, string>> = {
   [NAME_PATTERN]: 'a name of 1 to 63 characters a-z, 0-9 and -, not beginning with -',
   [NAMESPACE_PATTERN]: "the name of a namespace, or the beginning of names with '*' at its end",
   [DURATION_PATTERN]: 'a time such as 10s or 35d',
-  [PUBLIC_KEY_PATTERN]: 'a public key, which begins with age1',
   [SUBJECT_PATTERN]: 'the name of a certificate, such as CN=shop, DNS:shop.example or URI:spiffe://example/shop',
 };
 
