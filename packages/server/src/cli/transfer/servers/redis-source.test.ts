@@ -118,4 +118,10 @@ describe('reading Redis', () => {
     expect(await source.has(bytes('a', 'b', 'c'))).toEqual([true, false, undefined]);
     await expect(source.has(bytes('d'))).rejects.toThrow('NOPERM');
   });
+
+  it('leaves out a string of which it has said that it is too large', async () => {
+    const source = await sourceOf({ large: { ...STRING, STRLEN: 1_025, GET: Buffer.alloc(1_025) }, small: STRING });
+    expect(await surveyOf(source, () => undefined)).toMatchObject({ unmovable: 1 });
+    expect(Object.keys(await itemsOf(source))).toEqual(['small']);
+  });
 });

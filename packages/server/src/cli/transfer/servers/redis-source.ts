@@ -158,7 +158,8 @@ export class RedisSource implements ServerSource {
   /** Small strings need no measuring: `MGET` answers with nothing for any other type. A cluster takes no `MGET` across its slots. */
   async *#partsOf(names: readonly Buffer[]): AsyncIterable<readonly Item[]> {
     let rest = names;
-    const isSmall = names.length > 0 && names.length * this.#stringBytesMax <= PART_BYTES && !this.#isCluster;
+    const bytesMax = Math.min(PART_BYTES / names.length, this.#rules.valueBytesMax);
+    const isSmall = names.length > 0 && this.#stringBytesMax <= bytesMax && !this.#isCluster;
     const values = isSmall
       ? await this.#redis.send<(Buffer | null)[]>('MGET', ...names).catch(unlessReplied(/: CROSSSLOT /, undefined))
       : undefined;
