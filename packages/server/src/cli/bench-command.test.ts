@@ -116,3 +116,15 @@ it('says which rights it needs, and does without the right to see regions', asyn
   node.intercept = (_, { pathname }) => (pathname === '/health' ? refusal(403, 'FORBIDDEN') : undefined);
   expect(JSON.parse((await bench('--json')).out)).toMatchObject({ regions: [{ region: node.address }] });
 });
+
+it('sends its token and the staleness that it allows, and does not count the warm-up', async () => {
+  const flags = '--workload c --mode strong --max-staleness 5s --warm-up 1ms --duration 2ms --json';
+  const { out } = await node.run(`bench ${SHORT.join(' ')} ${flags}`, { env: { MERIDIAN_TOKEN: 'mrd_a' } });
+  expect(JSON.parse(out)).toMatchObject({ count: 2, consistency: 'eventual', maxStalenessMs: 5_000 });
+  const headers = { authorization: 'Bearer mrd_a', 'meridian-timeout': '30000' };
+  expect(node.requests.at(-2)).toMatchObject({ path: expect.stringContaining('?max-staleness=5000ms'), headers });
+});
+
+it.each(['--duration 0', '--rate 0', '--workload g', '--record-size 9'])('refuses %s', async (flags) => {
+  expect([(await bench(...flags.split(' '))).code, node.requests]).toEqual([2, []]);
+});

@@ -34,4 +34,9 @@ describe('delete --prefix', () => {
     expect((await meridian(command)).code).toBe(2);
     expect((await node.values()).size).toBe(3);
   });
+
+  it('deletes nothing beside a condition, which it could not keep', async () => {
+    expect((await node.run('delete --prefix cart: --yes --context AA')).code).toBe(2);
+    expect((await node.values()).size).toBe(3);
+  });
 });

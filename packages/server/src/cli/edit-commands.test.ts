@@ -101,3 +101,10 @@ describe('meridian touch and merge', () => {
     expect((await meridian(['get', 'cart'])).out).toBe('{"a":1,"id":12345678901234567890,"x":1.0}');
   });
 });
+
+it.each(['touch k --forever', 'merge k {"a":2}'])('%s keeps its condition, and prints a receipt', async (line) => {
+  await node.putNamespace('exact', { mode: 'strong' });
+  await node.run('put k {"a":1} --namespace exact');
+  expect((await node.run(`${line} --namespace exact --if-match v9.1`)).code).toBe(4);
+  expect((await node.run(`${line} --namespace exact --if-match * --receipt`)).err).toContain('strong at us-east-1');
+});

@@ -201,3 +201,24 @@ it('doctor names commands that were not atomic, until their namespace refuses th
   await run('namespace', 'create', 'shop', '--update', '--no-atomic-only');
   expect(await run('namespace', 'show', 'shop')).not.toContain('atomic only');
 });
+
+it('a namespace gets the mode, the local reads and the time for deleted keys that flags name', async () => {
+  await node.run(
+    'namespace create shop --mode strong --local-reads us-east,eu-central --keep-deleted 0 --placement all',
+  );
+  expect(lastRequest()[2]).toEqual({
+    mode: 'strong',
+    localReads: ['us-east', 'eu-central'],
+    keepDeletedSeconds: 0,
+    placement: 'all',
+  });
+  expect((await meridian('show', 'shop')).out).toMatch(/^local reads .*eu-central/m);
+});
+
+it('a dropped namespace takes the place of a live one only with --replace', async () => {
+  await createShop();
+  await meridian('drop', 'shop');
+  await node.putNamespace('shop');
+  expect((await meridian('restore', 'shop')).code).toBe(4);
+  expect(JSON.parse((await meridian('restore', 'shop', '--replace', '--json')).out)).toEqual(SHOP);
+});

@@ -86,3 +86,16 @@ describe('the output of meridian transaction', () => {
     expect(err).toContain(`--idempotency-key ${String(node.requests[0]?.headers['idempotency-key'])}\n`);
   });
 });
+
+it('a transaction says what each operation did, and that a repeat has changed nothing', async () => {
+  await node.putNamespace('exact', { mode: 'strong' });
+  const send = () =>
+    transaction(`${PUT}${PUT}{"op":"delete","key":"a"}`, '--namespace', 'exact', '--idempotency-key', 'once');
+  expect(await send()).toMatchObject({ out: expect.stringMatching(/created\n.*changed\n.*deleted\n$/), err: '' });
+  expect((await send()).err).toContain('Applied before');
+});
+
+it('a transaction passes on forUpdate', async () => {
+  await transaction(`{"forUpdate":true,"operations":[${GET}]}`);
+  expect(node.requests[0]?.body).toContain('"forUpdate":true');
+});

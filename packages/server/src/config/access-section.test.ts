@@ -143,6 +143,13 @@ describe('the section "access" of a cluster file', () => {
       '[HS256]',
       'access.issuers[1].algorithms[0]: expected RS256, RS384',
     ],
+    ['an unknown role of a certificate', 'roles: [shop]', 'roles: [shp]', 'certificates[0].roles[0]: there is no role'],
+    ['a token with a hash and a file', 'name: first', 'name: first, tokenFile: a', 'either sha256 or tokenFile'],
+    ['two sources of keys', 'jwksFile:', 'jwksUrl: https://a.example, jwksFile:', 'either jwksUrl or jwksFile'],
+    ['a password for the key server', 'jwksUrl: https://', 'jwksUrl: https://:a@', 'without a password'],
+    ['a key server of another protocol', 'jwksUrl: https', 'jwksUrl: ftp', 'expected an https'],
+    ['too much tolerance', 'Seconds: 5', 'Seconds: 301', 'must be <= 300'],
+    ['an empty prefix', 'prefix: cart/', 'prefix: ""', 'must not be empty'],
     ['no algorithm', '[EdDSA]', '[]', 'access.issuers[1].algorithms: must not be empty'],
     ['an issuer without keys', 'jwksFile: ./other.jwks, ', '', 'issuers[1]: expected either jwksUrl or jwksFile'],
     [

@@ -39,6 +39,8 @@ describe('the URL of a PostgreSQL database', () => {
     ['postgres://m@127.0.0.1/kv', 'disable'],
     ['postgres://m@[::1]/kv', 'disable'],
     ['postgres://m@db.example/kv', 'require'],
+    ['postgres://m@127.0.0.1.example/kv', 'require'],
+    ['postgres://m@127.1.2.3/kv', 'disable'],
     ['postgres://m@10.0.0.1/kv', 'require'],
     ['postgres://m@db.example/kv?sslmode=disable', 'disable'],
     ['postgres://m@%2Frun%2Fpostgresql/kv', 'disable'],

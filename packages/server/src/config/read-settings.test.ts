@@ -36,8 +36,6 @@ describe('settings', () => {
     });
   });
 
-  it('have the names that errors tell users', () => {});
-
   it('ignore an empty variable', () => {
     expect(read(['endpoint'], {}, { MERIDIAN_ENDPOINT: '' }).endpoint).toBe('http://127.0.0.1:8001');
     yaml('endpoint: http://127.0.0.1:9');

@@ -2,7 +2,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { linkLibraries } from './postgres-programs.ts';
+import { requireLinux } from '../../../../../test/support/requirements.ts';
+import { folderWith } from '../fixtures.testing.ts';
+import { folderFor, linkLibraries } from './postgres-programs.ts';
+import { PostgresServer } from './postgres-server.ts';
 
 it('links the libraries of a package whose install script did not run', () => {
   const folder = mkdtempSync(join(tmpdir(), 'meridian-links-'));
@@ -17,4 +20,17 @@ it('links the libraries of a package whose install script did not run', () => {
   } finally {
     rmSync(folder, { recursive: true });
   }
+});
+
+it("gives each data folder a substitute of its own, but only if the server's user may not enter it", () => {
+  const [closed, user] = [join(folderWith(), 'demo/us'), { uid: 1, gid: 1 }];
+  expect([folderFor(closed, undefined), folderFor('/nonexistent/us', user)]).toEqual([closed, '/nonexistent/us']);
+  expect(folderFor(closed, user)).toMatch(/^\/var\/tmp\/meridian-postgres-/);
+  expect(folderFor(closed, user)).not.toBe(folderFor(`${closed}-2`, user));
+});
+
+it('does not take another process for the server because it has got its id', () => {
+  requireLinux('/proc');
+  const folder = folderWith({ 'postmaster.pid': `${process.pid}\n` });
+  expect(new PostgresServer({ folder, port: 0, password: '' }).pid).toBeUndefined();
 });

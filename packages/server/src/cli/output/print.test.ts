@@ -1,0 +1,34 @@
+import { PassThrough } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { print } from './print.ts';
+import { shellWord } from './printable.ts';
+import { readableBytes } from './readable-value.ts';
+import { styleFor } from './style.ts';
+
+it.each(['resume', 'destroy'] as const)('waits for a slow reader until it calls %s', async (call) => {
+  const output = new PassThrough({ highWaterMark: 1 });
+  const printed = print(output, 'text');
+  expect(await Promise.race([printed, nextTurn('waiting')])).toBe('waiting');
+  output[call]();
+  await printed;
+  expect(output.listenerCount('drain')).toBe(0);
+});
+
+it.each([
+  [true, {}, true],
+  [true, { NO_COLOR: '1' }, false],
+  [true, { TERM: 'dumb' }, false],
+  [false, { FORCE_COLOR: '0' }, false],
+])('on a terminal (%s) with %j, uses colours: %s', (isTTY, env, hasColours) => {
+  expect(styleFor(Object.assign(new PassThrough(), { isTTY }), env)('red', 'a') !== 'a').toBe(hasColours);
+});
+
+it('quotes what a shell would interpret in a suggested command', () => {
+  expect(['a/b.c', '', '$a', "it's"].map(shellWord)).toEqual(['a/b.c', "''", "'$a'", String.raw`'it'\''s'`]);
+});
+
+it('shows stored text without control characters, and only describes other bytes', () => {
+  expect(readableBytes(Buffer.from('a\u001b\n'), 'text/plain')).toBe('a\ufffd');
+  expect(readableBytes(Buffer.from('ab'), 'image/png')).toContain('<2 B of image/png');
+});

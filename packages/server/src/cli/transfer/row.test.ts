@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { parseRow } from './row.ts';
+
+it.each([
+  ['a key that comes twice', '{"key":"x","value":1,"key":"a"}', {}, 1],
+  ['a value in the field "ttl"', '{"id":"a","ttl":5}', { key: 'id', value: 'ttl' }, 5],
+  ['a time that may be about anything', '{"id":"a","n":1,"expiresAt":"x"}', { key: 'id', value: 'n' }, 1],
+  [
+    'fields like those of a failed row',
+    String.raw`{"code":"a","row":"{\"key\":"}`,
+    { key: 'code' },
+    { row: '{"key":' },
+  ],
+  ['a row that could not be read before', String.raw`{"code":"INVALID_ROW","row":"{\"id\":\"a\"}"}`, { key: 'id' }, {}],
+])('writes %s under the prefix, and without a lifetime', (_what, text, flags, value) => {
+  const row = parseRow(text, 'p:', flags);
+  expect('operation' in row && JSON.parse(row.operation)).toEqual({ op: 'put', key: 'p:a', value });
+});
+
+it.each([
+  ['null', 'not a JSON object'],
+  ['[1]', 'not a JSON object'],
+  ["{'key':1}", 'double quotes'],
+  ['{"key":null,"value":1}', 'a text or a number'],
+  ['{"key":7,"name":1}', 'has no "value"'],
+  ['{"key":7,"value":1,"ttl":"soon"}', 'The "ttl" must be'],
+])('refuses the row %s', (text, problem) => {
+  expect(parseRow(text, '')).toEqual({ problem: expect.stringContaining(problem) });
+});
