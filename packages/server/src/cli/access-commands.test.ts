@@ -75,6 +75,11 @@ describe('meridian token', () => {
     expect(node.requests.length).toBe(1);
   });
 
+  it('keeps a saved token out of its JSON too', async () => {
+    const { out } = await node.run('token create shop --role reader --save shop.token --json', { folder });
+    expect(JSON.parse(out)).toEqual({ id: expect.any(String), name: 'shop', roles: ['reader'], expiresAt: null });
+  });
+
   it('leaves no file if the token is refused, and the existing ones as they are', async () => {
     writeFileSync(join(folder, 'other'), 'mine');
     node.intercept = () => ({ status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } });

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { identityToRecipient } from 'age-encryption';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -92,4 +92,12 @@ it('meridian add-node wants a zone beside zones, takes the next name and port, a
   ]);
   expect([read('cluster-1.yaml'), read('.gitignore')]).toEqual([before, ignored]);
   expect(privateFilesIn('.')).toEqual(expect.arrayContaining(['cluster-1.yaml', 'cluster.yaml']));
+});
+
+it('meridian render mends the copy of a cluster file, but does not overwrite settings that it cannot read', async () => {
+  await run('init --host us=us.example');
+  writeFileSync(join(folder, 'nodes/us-1/cluster.yaml'), '[');
+  expect((await run('render')).err).toMatch(/^Wrote into nodes\/us-1: cluster\.yaml\nNo machine has these files yet/);
+  writeFileSync(join(folder, 'nodes/us-1/meridian.yaml'), '[');
+  expect([(await run('render')).code, read('nodes/us-1/meridian.yaml')]).toEqual([2, '[']);
 });
