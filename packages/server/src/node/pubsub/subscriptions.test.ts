@@ -29,3 +29,14 @@ it('takes subscriptions of a full node from the namespace with most, until each 
   expect([...busy, ...quiet].map(({ mock }) => mock.calls.length)).toEqual([0, 1, 1, 0, 0, 0, 0, 0]);
   expect(node.figures.subscriptions).toBe(CHANNEL_LIMITS.subscriptionsMax);
 });
+
+it('limits the subscriptions of one connection', () => {
+  const node = new Subscriptions(systemClock);
+  const sink = { reidentify: () => ({ checkAhead() {} }), deliver: () => true, fail() {} };
+  const add = (name: number) =>
+    node.add({ id: 'shop.1' } as Namespace, { kind: 'channel', name: `${name}` }, sink, OPTIONS);
+  const [first] = Array.from({ length: CHANNEL_LIMITS.ownSubscriptionsMax }, (_none, at) => add(at));
+  expect(() => add(-1)).toThrow(LIMITED);
+  first?.close();
+  expect(() => add(-1)).not.toThrow();
+});

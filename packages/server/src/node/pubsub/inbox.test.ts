@@ -1,0 +1,27 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { expect, it } from 'vitest';
+import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
+import { CHANNEL_LIMITS } from '../runtime/limits.ts';
+import { Inbox } from './inbox.ts';
+
+it('delivers the oldest messages without their writes once too many wait', async () => {
+  const coverage = {
+    isListingCovered: () => false,
+    onProgress() {},
+    wait: (isOver: () => boolean) =>
+      new Promise<void>((resolve) => {
+        coverage.onProgress = () => void (isOver() && resolve());
+        coverage.onProgress();
+      }),
+  };
+  const inbox = new Inbox(coverage as never, new ProcessClock(new VirtualTime(), 0));
+  const delivered: number[] = [];
+  const afterTaking = async (bytes: number) => {
+    inbox.take('eu-1' as NodeName, { after: EMPTY_VECTOR, bytes, deliver: () => delivered.push(bytes) });
+    await new Promise(setImmediate);
+    return delivered;
+  };
+  expect(await afterTaking(CHANNEL_LIMITS.waitingBytesMax)).toEqual([]);
+  expect(await afterTaking(1)).toEqual([CHANNEL_LIMITS.waitingBytesMax]);
+});
