@@ -1,0 +1,55 @@
+import { type NamespaceId, type NodeName, type RecordKey, recordKey } from '@meridian/core/base/ids';
+import { HOT_KEYS_TOLD_MAX } from '@meridian/core/protocol/extra-fields';
+import type { Decided } from '@meridian/core/protocol/messages';
+import { expect, it } from 'vitest';
+import { PING_MS } from '../../runtime/limits.ts';
+import { onStore, type StoreAlone } from '../../store/store.testing.ts';
+import { StatusCache } from '../registers/intents/status-cache.ts';
+import { StatusNotices } from './status-notices.ts';
+
+const SHOP = 'shop.1' as NamespaceId;
+const KEY = recordKey(SHOP, 'key');
+const SENDER = 'eu-1' as NodeName;
+
+/** Has eu-1 tell of a namespace that lies only in eu, and returns what eu-2 and us-1 know then. */
+async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusNotices) => void) {
+  const context = {
+    clock,
+    self: { node: SENDER },
+    catalog: {
+      replicas: () => [{}],
+      replicasInRegion: (_key: string, region: string) => (region === 'eu' ? [{}] : []),
+    },
+    peers: { all: () => ['eu', 'us'].map((region, node) => ({ region, node, isUp: true, told: {} })) },
+    links: { send: (node: number, notice: Decided): void => others[node]?.notices.onDecided(SENDER, notice) },
+  };
+  const start = () => {
+    const [statusCache, hot] = [new StatusCache(), [] as RecordKey[]];
+    const intentProposer = { replicasOf: () => ({ roundMs: 10, farthestMs: () => 20 }) };
+    const notices = new StatusNotices(context as never, { statusCache, intentProposer } as never);
+    notices.onHot = (key) => hot.push(key);
+    return { notices, statusCache, hot };
+  };
+  const others = [start(), start()] as const;
+  tell(start().notices);
+  await time.sleep(PING_MS);
+  return others;
+}
+
+it('names hot keys only to the regions that hold them, and no more than fit in a message', () =>
+  onStore(async (alone) => {
+    const others = await afterTelling(alone, (notices) => {
+      for (let at = 0; at <= HOT_KEYS_TOLD_MAX; at++) notices.tellHot(recordKey(SHOP, `${at}`), true);
+    });
+    expect(others.map(({ hot }) => hot.length)).toEqual([HOT_KEYS_TOLD_MAX, 0]);
+  }));
+
+it('tells the outcomes of its attempts, and its distance', () =>
+  onStore(async (alone) => {
+    const statuses = ['committed', 'resolved'] as const;
+    const [peer] = await afterTelling(alone, (notices) => {
+      for (const status of statuses) notices.tell(KEY, status, status);
+    });
+    expect(statuses.map(peer.statusCache.of)).toEqual(statuses);
+    expect(peer.notices.distanceMs(SHOP, SENDER)).toBe(30);
+  }));
