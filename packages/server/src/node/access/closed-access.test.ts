@@ -73,3 +73,13 @@ it('lists the tokens that have yet to expire, the earliest first', () => {
   access.learn({ tokens, roles: [] });
   expect(access.tokenEnds().map(({ id }) => id)).toEqual(['soon', 'late']);
 });
+
+it.each([
+  ['CN=till', 1, true],
+  ['CN=till', 0, false],
+  ['CN=stranger', 1, false],
+])('admits the certificate %s with %i ms left: %s', async (name, leftMs, isAdmitted) => {
+  const access = accessWith({ certificates: [{ subject: 'CN=till', roles: ['writer'] }] });
+  const { service } = await access.identify(undefined, { names: [name], expiresAtMs: EPOCH_MS + leftMs });
+  expect(service !== undefined).toBe(isAdmitted);
+});

@@ -209,3 +209,19 @@ describe('an answer', () => {
     ).toEqual([keys[0]]);
   });
 });
+
+it('a batch runs only the writes that are allowed, and has a refusal in the place of each other', async () => {
+  const writes = [
+    ['b/1', 'put'],
+    ['a/1', 'put'],
+    ['a/2', 'delete'],
+    ['a/3', 'put'],
+  ].map(([key, kind]) => ({ key, action: { kind } }));
+  const outcomes = await callWith(
+    inShop(['write']),
+    'keyValues.writeEach',
+    ['shop', writes, CALLER],
+    (_namespace, passed) => passed,
+  );
+  expect(outcomes).toMatchObject([{ code: 'FORBIDDEN' }, { key: 'a/1' }, { code: 'FORBIDDEN' }, { key: 'a/3' }]);
+});

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { applied, value } from '../paxos/register.testing.ts';
+import type { RegisterValue } from '../paxos/register.ts';
+import { NO_TRACES } from '../transactions/traces.ts';
+import { decodePast, VERSION_BASE_MAX } from './past-codec.ts';
+import { encodeRegisterValue } from './register-codec.ts';
+import { encodeResults } from './transaction-codec.ts';
+
+const pastWith = (changes: Partial<RegisterValue>) =>
+  encodeRegisterValue(value(2, { body: null, contentType: '', ...changes }));
+const answering = (...answer: number[]) => ({
+  requests: [applied('id', 1, { answer: Uint8Array.from(answer) })],
+  traces: NO_TRACES,
+});
+const [, FLAGS = 0, ...REST] = encodeResults([{ value: null, existed: true, counter: undefined }]);
+
+it('reads the past of a restored key, up to the highest version', () => {
+  expect(decodePast(pastWith({ version: VERSION_BASE_MAX, ...answering(1, FLAGS, ...REST) })).version).toBe(
+    VERSION_BASE_MAX,
+  );
+});
+
+it.each([
+  ['a body', { body: Uint8Array.of(1) }, 'no past'],
+  ['a version that leaves no room', { version: VERSION_BASE_MAX + 1 }, 'no past'],
+  ['an answer of an unknown kind', answering(1, 4, ...REST), 'unknown kind'],
+  ['bytes after an answer', answering(1, FLAGS, ...REST, 0), 'bytes after'],
+])('refuses a past with %s', (_what, changes, reason) => {
+  expect(() => decodePast(pastWith(changes))).toThrow(reason);
+});

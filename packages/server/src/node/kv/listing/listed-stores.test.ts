@@ -1,0 +1,49 @@
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Partition } from '@meridian/core/cluster/placement/partition';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { expect, it } from 'vitest';
+import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
+import { WELL } from '../../cluster/grade.ts';
+import { layoutOf, optionsOf } from '../../cluster.testing.ts';
+import type { Level } from '../../service/request.ts';
+import { storesToAsk } from './listed-stores.ts';
+
+const layout = layoutOf({ us: 3, eu: 1, ap: 1 });
+const table = new PlacementTable(layout, xxh3Hashes.text);
+const SHOP = { placement: { us: 2, eu: 1 } } as unknown as Namespace;
+
+/** The stores that ap-1 asks, which is nearer to us than to eu. */
+function askedWith(level: Level, down: readonly string[], empty: readonly string[] = []): readonly string[] {
+  const context = {
+    self: { region: 'ap', store: 'ap-1' },
+    placement: table,
+    catalog: {
+      layout: {},
+      replicasAt: (_namespace: unknown, at: Partition) => table.replicas(SHOP.placement, at),
+      quorum: () => majorityOf(3),
+    },
+    peers: {
+      own: { links: WELL },
+      rttMs: (region: string) => (region === 'us' ? 100 : 200),
+      pastGradeOf: () => WELL,
+      isStoreLive: (store: string) => !down.includes(store),
+      ofStore: (store: string) => ({ isServing: true, isFilled: !empty.includes(store) }),
+    },
+  };
+  return storesToAsk(context as never, SHOP, optionsOf({ level }));
+}
+
+it('asks the nearest region whose stores have all keys, and an incomplete store only as the last resort', () => {
+  expect(askedWith('eventual', ['us-1'])).toEqual(['us-2', 'us-3']);
+  expect(askedWith('eventual', ['us-1'], ['us-2'])).toEqual(['eu-1']);
+  expect(askedWith('eventual', ['us-1', 'eu-1'], ['us-2'])).toEqual(['us-2', 'us-3']);
+  expect(() => askedWith('eventual', ['us-1', 'us-2', 'eu-1'])).toThrow(
+    expect.objectContaining({ code: 'REPLICA_UNAVAILABLE' }),
+  );
+});
+
+it('needs a majority for every key at level quorum', () => {
+  expect(askedWith('quorum', ['us-1'])).toEqual(['us-2', 'us-3', 'eu-1']);
+  expect(() => askedWith('quorum', ['us-1', 'us-2'])).toThrow(expect.objectContaining({ code: 'QUORUM_UNAVAILABLE' }));
+});

@@ -1,0 +1,39 @@
+import type { NamespaceId, RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import { EXPIRED, type Place } from '@meridian/core/replication/watch/place';
+import { expect, it } from 'vitest';
+import { callOf, keysIn, type Page, pageIn, requestIn, resultOf } from './page.ts';
+
+const PLACE: Place = { sequence: 1 as Sequence, timeMs: 2, expiredUpTo: 3 as Sequence, untraced: 4, walkFrom: 'a/1' };
+const STORE = 'us-1.a' as StoreId;
+
+it('asks another node for the same keys from the same place', () => {
+  const asked = { namespace: 'shop.1' as NamespaceId, store: STORE, from: PLACE, waitMs: 5 };
+  const { keys, ...arrived } = requestIn(
+    callOf({
+      ...asked,
+      keys: keysIn([
+        { text: 'a/', isPrefix: true },
+        { text: 'b', isPrefix: false },
+      ]),
+    }),
+  );
+  expect(arrived).toEqual(asked);
+  expect(['a/1', 'b', 'b1'].filter(keys.has)).toEqual(['a/1', 'b']);
+});
+
+it('gets the whole page back', () => {
+  const page: Page = {
+    reset: 'removed',
+    rows: [
+      { list: EXPIRED, key: 'shop.1\0a/1' as RecordKey, sequence: 5 as Sequence, timeMs: 6, record: Uint8Array.of(7) },
+    ],
+    to: PLACE,
+    isComplete: true,
+    clockMs: 8,
+    cut: new Map([[STORE, 9 as Sequence]]),
+    epoch: 10,
+    waitedMs: 11,
+    stalenessMs: 12,
+  };
+  expect(pageIn(resultOf(page))).toEqual(page);
+});

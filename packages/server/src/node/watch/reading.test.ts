@@ -1,0 +1,46 @@
+import type { StoreId } from '@meridian/core/base/ids';
+import { expect, it } from 'vitest';
+import { afterPage, type Reading, readingAt, stalenessOf } from './reading.ts';
+
+const [ONE, TWO] = ['us-1.a', 'us-2.a'] as [StoreId, StoreId];
+const PLACE = { sequence: 5, timeMs: 100, expiredUpTo: 0, untraced: null, walkFrom: null };
+const START = readingAt({
+  places: new Map([
+    [ONE, PLACE],
+    [TWO, PLACE],
+  ]),
+} as never);
+
+const after = (reading: Reading, source: StoreId, more = {}) =>
+  afterPage(
+    reading,
+    {
+      source,
+      from: PLACE,
+      to: PLACE,
+      reset: null,
+      isComplete: true,
+      shownAtMs: 100,
+      freshAtMs: 10,
+      cut: new Map(),
+      epoch: 1,
+      ...more,
+    } as never,
+    2,
+  );
+
+it('has a cut and a staleness only once all sources were read to their end, and goes by the oldest', () => {
+  const partly = after(after(START, ONE), TWO, { isComplete: false });
+  expect([partly.position.cut, stalenessOf(partly, 50)]).toEqual([undefined, null]);
+  const whole = after(partly, TWO, { freshAtMs: 30 });
+  expect([whole.position.cut?.epoch, stalenessOf(whole, 50)]).toEqual([1, 40]);
+});
+
+it.each([
+  ['comes from another store', 6, { source: 'eu-1.a' }],
+  ['asks for a reset', 3, { reset: 'removed' }],
+  ['leaves a gap', 10, { from: { ...PLACE, sequence: 6 } }],
+  ['could show expired values again', 4, { shownAtMs: 98 }],
+])('stops at a page that %s, by rule %i', (_what, rule, page) => {
+  expect(() => after(START, ONE, page)).toThrow(`rule ${rule} `);
+});

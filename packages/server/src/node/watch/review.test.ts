@@ -1,0 +1,29 @@
+import type { Place } from '@meridian/core/replication/watch/place';
+import { expect, it } from 'vitest';
+import { keysIn } from './page.ts';
+import { Review } from './review.ts';
+
+it('walks all keys of a source, waits while it is away, and begins again after a reset', async () => {
+  const pageTo = (walkFrom: string | null, more = {}) => ({ to: { walkFrom }, partsUntilMs: 0, ...more });
+  const answers = [
+    pageTo(null),
+    pageTo('m', { partsUntilMs: 9 }),
+    undefined,
+    { reset: 'removed' },
+    pageTo(null),
+    pageTo(null, { isComplete: true }),
+  ];
+  const askedFrom: unknown[] = [];
+  const pages = {
+    fetch: async (_view: unknown, _source: string, _keys: unknown, from: Place | null) =>
+      answers[askedFrom.push(from?.walkFrom) - 1],
+    entriesOf: async (_view: unknown, page: unknown) => [page],
+  };
+  const review = new Review({ sources: ['us-1.a'] } as never);
+  for (const hasRead of [true, true, false, false, true, true]) {
+    expect(review.isDone).toBe(false);
+    expect(await review.readOn(pages as never, keysIn([]))).toBe(hasRead);
+  }
+  expect(askedFrom).toEqual([undefined, '', 'm', 'm', undefined, '']);
+  expect([review.isDone, review.partsUntilMs]).toEqual([true, 9]);
+});
