@@ -314,3 +314,8 @@ it.each([
   await level.close();
   expect(head?.format).toBe(format);
 });
+
+it('a report of damage that cannot be read still keeps a store closed', async () => {
+  await writeFile(join(path, 'leveldb', 'damage.json'), '[{"name":');
+  await expect(open()).rejects.toThrow('damaged or missing: damage.json');
+});

@@ -1,0 +1,80 @@
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ClassicLevel } from 'classic-level';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { allChanges, ORIGIN, position, put, remove } from '../../../../../test/conformance/store/moves.ts';
+import { StoreFullError } from '../../ports/store.ts';
+import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { DiskSpace, OPEN_BYTES_MIN } from './disk-space.ts';
+import { withStore } from './embedded-store.testing.ts';
+import { HEAD_KEY, NEWEST_FORMAT } from './stored-form.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+function filesWith(text: string, path: string): readonly string[] {
+  const files = readdirSync(path, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  return files
+    .map(({ parentPath, name }) => join(parentPath, name))
+    .filter((file) => readFileSync(file).includes(text));
+}
+
+describe('an embedded store', () => {
+  it('has after a crash all that was only in its log', async () => {
+    const [path, crashed] = [temporaryFolder(), temporaryFolder()];
+    await withStore(path, (store) => Promise.all([put(store, 'changed', 'old'), put(store, 'removed', 'old')]));
+    const positions = new Map([[ORIGIN, position(5, 4)]]);
+    await withStore(path, async (store) => {
+      await Promise.all([put(store, 'changed', 'new'), remove(store, 'removed'), store.setNote('note', 'text')]);
+      await store.update([], () => ({ writes: [], positions, result: null }));
+      cpSync(path, crashed, { recursive: true });
+    });
+    await withStore(crashed, async (store) => {
+      expect(await allChanges(store)).toEqual(['changed=new@3']);
+      expect([store.positions, store.note('note'), (await store.metrics()).records]).toEqual([positions, 'text', 1]);
+    });
+  });
+
+  it('erases the key and the value of a removed record from all its files', async () => {
+    // It repeats nothing, so compression leaves it readable.
+    const [path, secret] = [temporaryFolder(), 'Zq8#xW2!kV5%'];
+    await withStore(path, (store) => Promise.all([put(store, 'kept', 'value'), put(store, secret, secret)]));
+    expect(filesWith(secret, path)).not.toEqual([]);
+    await withStore(path, async (store) => {
+      await remove(store, secret);
+      await store.eraseRemoved?.();
+      expect(await allChanges(store)).toEqual(['kept=value@1']);
+    });
+    expect(filesWith(secret, path)).toEqual([]);
+  });
+
+  it('uses the reserve of its disk only for removals, also if they come together with writes', async () => {
+    const reserveBytes = 64 * OPEN_BYTES_MIN;
+    const bytesFree = vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(2 * reserveBytes);
+    await withStore(
+      temporaryFolder(),
+      async (store) => {
+        await Promise.all([put(store, 'a', 'old'), put(store, 'b', 'old')]);
+        bytesFree.mockReturnValue(reserveBytes);
+        await Promise.all([expect(put(store, 'c', 'new')).rejects.toThrow(StoreFullError), remove(store, 'a')]);
+        bytesFree.mockReturnValue(OPEN_BYTES_MIN - 1);
+        await expect(remove(store, 'b')).rejects.toThrow(StoreFullError);
+        expect(await allChanges(store)).toEqual(['b=old@2']);
+      },
+      { reserveBytes },
+    );
+  });
+
+  it('does not open on a full disk', async () => {
+    vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(OPEN_BYTES_MIN - 1);
+    await expect(withStore(temporaryFolder(), allChanges)).rejects.toThrow('too few to open a store');
+  });
+
+  it('does not open in the format of a later release', async () => {
+    const path = temporaryFolder();
+    await withStore(path, allChanges);
+    const level = new ClassicLevel<string, object>(join(path, 'leveldb', 'rows'), { valueEncoding: 'json' });
+    await level.put(HEAD_KEY, { ...(await level.get(HEAD_KEY)), format: NEWEST_FORMAT + 1 });
+    await level.close();
+    await expect(withStore(path, allChanges)).rejects.toMatchObject({ problem: 'UNKNOWN_FORMAT' });
+  });
+});
