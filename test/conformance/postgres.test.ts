@@ -7,6 +7,7 @@ import { dropStore } from '../support/databases.ts';
 import { PostgresServer } from '../support/postgres.ts';
 import { runs } from '../support/runs.ts';
 import { systemRandom } from '../support/system-random.ts';
+import { describePostgresGuards } from './postgres-guards.ts';
 import { describeSharedNodes } from './shared-nodes.ts';
 import { describeStore, STORE_NAME } from './store.ts';
 
@@ -41,3 +42,5 @@ async function makeMedium() {
 
 describeStore('postgres', makeMedium, { isExclusive: false, propertyRuns: runs(20) });
 describeSharedNodes('postgres', makeMedium, (delayMs) => setTimeout(delayMs));
+
+describePostgresGuards(() => server);

@@ -486,3 +486,11 @@ describe('a shared store', () => {
       expect(await during(5)).toBeGreaterThan(500);
     }));
 });
+
+it('refuses a key that the database cannot store, without failing the other updates of its transaction', () =>
+  onTwoNodes(async ({ one: { store, database } }) => {
+    const longest = 'k'.repeat(database.keyBytesMax);
+    const keys = ['', longest, `ä${longest.slice(1)}`] as RecordKey[];
+    const failures = await Promise.all(keys.map((key) => failureOf(put(store, 'value', key))));
+    expect(failures).toEqual([expect.any(RangeError), undefined, expect.any(RangeError)]);
+  }));
