@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from './system-clock.ts';
 
 describe('the system clock', () => {
@@ -53,4 +53,15 @@ describe('the system clock', () => {
     expect(order.at(-1)).toBe('soon');
     expect(order).toHaveLength(3);
   });
+});
+
+it('a timer of a month sleeps as long as Node allows, and then for the rest', () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const fire = vi.fn();
+  systemClock.timer(30 * 24 * 3_600_000, fire);
+  vi.advanceTimersToNextTimer();
+  expect(fire).not.toHaveBeenCalled();
+  vi.advanceTimersToNextTimer();
+  expect(fire).toHaveBeenCalledOnce();
 });

@@ -378,6 +378,9 @@ describe('the wan transport', () => {
     [{ rtt: { 'us|eu': '5' } }, /from 0 to 60000 ms/],
     [{ rtt: { 'us|eu': Number.NaN } }, /from 0 to 60000 ms/],
     [{ loss: 1 }, /"loss" must be a share from 0 to 0.9/],
+    [{ cut: [['us', 'us']] }, /needs two different regions/],
+    [{ mbit: { 'us|eu': -1 } }, /must be a number from 0/],
+    [{ everywhere: 'yes' }, /"everywhere" must be true or false/],
     [{ loss: '0.1' }, /"loss" must be a share/],
   ];
   it('delays messages to a region that joins, and forgets one that leaves', async () => {

@@ -1,0 +1,48 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { describe, expect, it } from 'vitest';
+import { splitAddress } from './address.ts';
+import { Dialer, isSameList, refusalOf } from './dialer.ts';
+import { PEER_REFUSED } from './handshake.ts';
+import { TCP_LIMITS } from './limits.ts';
+
+const NODE = 'b' as NodeName;
+const at = (...addresses: string[]) => addresses.map((address) => ({ node: NODE, ...splitAddress(address) }));
+const RANDOM = { uint32: () => 0, id: () => '' };
+
+describe('a dialer', () => {
+  it('tries the addresses in turn, and stays with one that has worked', () => {
+    const dialer = new Dialer(NODE, at('old:1', '[::1]:2'), false);
+    dialer.nextPauseMs(0, TCP_LIMITS, RANDOM);
+    dialer.provedAtMs = 0;
+    dialer.nextPauseMs(0, TCP_LIMITS, RANDOM);
+    expect(dialer.addresses).toMatchObject([
+      { host: '::1', port: 2 },
+      { host: 'old', port: 1 },
+    ]);
+  });
+
+  it('pauses ever longer, until a connection has lasted', () => {
+    const dialer = new Dialer(NODE, at('b:1'), false);
+    dialer.provedAtMs = 0;
+    const lastedMs = [0, 0, 0, 0, TCP_LIMITS.settledMs - 1, TCP_LIMITS.settledMs];
+    expect(lastedMs.map((nowMs) => dialer.nextPauseMs(nowMs, TCP_LIMITS, RANDOM))).toEqual([
+      50, 100, 200, 375, 375, 50,
+    ]);
+    expect(new Dialer(NODE, [], true).nextPauseMs(0, TCP_LIMITS, RANDOM)).toBe(TCP_LIMITS.probeMs);
+  });
+
+  it('notices any change of the addresses, except of their order', () => {
+    const lists = [at('b:2', 'a:1'), at('a:1'), at('a:1', 'b:3'), at('a:1', 'c:2')];
+    expect(lists.map((list) => isSameList(at('a:1', 'b:2'), list))).toEqual([true, false, false, false]);
+  });
+
+  it.each([
+    ['version', '', true],
+    ['second-node', '', true],
+    ['tls', PEER_REFUSED, true],
+    ['tls', 'ECONNRESET', false],
+    ['garbage', PEER_REFUSED, false],
+  ] as const)('blames the settings for the rejection %s "%s": %s', (rejection, reason, isOfSettings) => {
+    expect(refusalOf(rejection, reason)).toEqual({ reason, isOfSettings, isStranger: false });
+  });
+});

@@ -1,0 +1,60 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { TRIALS_SINCE } from '@meridian/core/protocol/protocol';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { systemClock } from '../system/system-clock.ts';
+import { Dialer } from './dialer.ts';
+import { TCP_LIMITS } from './limits.ts';
+import { OtherWays } from './other-ways.ts';
+import type { PeerLink } from './peer-link.ts';
+
+type Peer = 'well' | 'idle' | 'silent' | 'deaf' | 'down' | 'refusing';
+
+/** The attempts to connect in eight seconds, none of which succeeds, each with its way and its second. */
+function attemptsFor(peer: Peer, via?: string): string {
+  vi.useFakeTimers({ now: 0 });
+  onTestFinished(() => void vi.useRealTimers());
+  const dialer = new Dialer('b' as NodeName, [], false);
+  if (peer === 'refusing') dialer.refusal = 'another secret';
+  const main = () => ({
+    version: TRIALS_SINCE - 1,
+    heardAtMs: peer === 'well' || peer === 'deaf' ? Date.now() : 0,
+    pongs: peer === 'well' ? Date.now() : 1,
+    isAwaitingData: peer !== 'idle',
+  });
+  const attempts: string[] = [];
+  const ways = new OtherWays({
+    clock: systemClock,
+    limits: TCP_LIMITS,
+    dialers: () => [dialer],
+    linkTo: () => (peer === 'down' || peer === 'refusing' ? undefined : ({ main: main(), via } as PeerLink)),
+    relaysTo: () => ['c', 'd'] as NodeName[],
+    connect: (_dialer, relay, isNeeded, onEnd) => {
+      if (isNeeded()) attempts.push(`${relay ?? 'direct'} ${Date.now() / 1_000}`);
+      onEnd();
+    },
+    connectTrial: () => expect.unreachable(),
+  });
+  ways.start();
+  vi.advanceTimersByTime(8_000);
+  ways.stop();
+  expect(vi.getTimerCount()).toBe(0);
+  return attempts.join(', ');
+}
+
+describe('other ways to a peer that knows no trials', () => {
+  it.each(['well', 'idle', 'refusing'] as const)('are not tried if it is %s', (peer) => {
+    expect(attemptsFor(peer)).toBe('');
+  });
+
+  it.each([
+    ['silent', 'direct 2.5, c 4, direct 4.5, d 4.5, direct 6.5, c 7.5, d 8'],
+    ['deaf', 'direct 7'],
+    ['down', 'c 3.5, d 4, c 7, d 7.5'],
+  ] as const)('are tried in turn, and with pauses, if it is %s', (peer, attempts) => {
+    expect(attemptsFor(peer)).toBe(attempts);
+  });
+
+  it('include the direct one while a relay carries the connection', () => {
+    expect(attemptsFor('well', 'c')).toBe('direct 0.5, direct 2.5, direct 4.5, direct 6.5');
+  });
+});
