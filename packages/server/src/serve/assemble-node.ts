@@ -124,7 +124,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
 }
 
 /** Gives the node the adapters that its settings ask for, and its front doors. `node/wiring/connect-parts.ts` builds what is inside the node. */
-async function assembleNode(options: NodeStart) {
+export async function assembleNode(options: NodeStart) {
   const { clusterFile, secrets, nodeName, settings, version, place, inFile, log, onStoreDamaged } = options;
   const node = nodeName as NodeName;
   const region = inFile.name as RegionName;

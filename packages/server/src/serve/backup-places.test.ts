@@ -1,11 +1,22 @@
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { StoreId } from '@meridian/core/base/ids';
+import { BACKUP_FORMAT, BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ensureAllowed } from '../adapters/backup/open-target.ts';
 import { parseClusterFile } from '../config/cluster-file.ts';
-import { backupTargetsOf } from './open-backup-target.ts';
+import { backupTargetsOf, openBackup } from './open-backup-target.ts';
 
 const NOT_LISTED = 'The cluster file does not allow backups in this place.';
 
@@ -100,5 +111,25 @@ describe('the files of a backup', () => {
     expect(await modesIn(join(folder, 'backups'))).toEqual(['640', '750']);
     chmodSync(join(folder, 'backups-2'), 0o2777);
     expect(await modesIn(join(folder, 'backups-2'))).toEqual(['660', '770']);
+  });
+});
+
+describe('a place to restore from', () => {
+  it.each([
+    ['no backup', 'photo.jpg', '', 'There is no backup in'],
+    ['a damaged marker', BACKUP_MARKER, '{"format":', 'is damaged'],
+    ['a later format', BACKUP_MARKER, `{"format":${BACKUP_FORMAT + 1}}`, 'written by a newer version'],
+  ])('is refused with %s', async (_what, name, text, problem) => {
+    const url = join(folder, 'backups');
+    writeFileSync(join(url, name), text);
+    await expect(openBackup({ url })).rejects.toThrow(problem);
+    writeFileSync(join(url, BACKUP_MARKER), `{"format":${BACKUP_FORMAT}}`);
+    await openBackup({ url });
+  });
+
+  it('is not created if it is missing', async () => {
+    const url = join(folder, 'mistyped');
+    await expect(openBackup({ url })).rejects.toMatchObject({ name: 'BackupTargetError' });
+    expect(existsSync(url)).toBe(false);
   });
 });

@@ -40,3 +40,15 @@ it('reports a new start that fails', async () => {
   next.reject(error);
   await expect.poll(() => onFailed.mock.calls).toEqual([[error]]);
 });
+
+it.each(['leave', 'stop'] as const)('starts no new node after a call of %s', async (call) => {
+  const started = { log: console, leave: vi.fn(), stop: vi.fn(), stopWhole: vi.fn(), reloadCertificates: vi.fn() };
+  const start = vi.fn(async (_startAgain: () => void) => started);
+  const node = await restartingNode({ start, waitFor: async () => true, onFailed: vi.fn() });
+  node.reloadCertificates?.();
+  await node[call](AbortSignal.abort());
+  start.mock.lastCall?.[0]();
+  await new Promise(setImmediate);
+  for (const called of [start, started[call], started.reloadCertificates]) expect(called).toHaveBeenCalledOnce();
+  expect(started.stopWhole).not.toHaveBeenCalled();
+});
