@@ -37,7 +37,9 @@ describe('an embedded store', () => {
   it('erases the key and the value of a removed record from all its files', async () => {
     // It repeats nothing, so compression leaves it readable.
     const [path, secret] = [temporaryFolder(), 'Zq8#xW2!kV5%'];
-    await withStore(path, (store) => Promise.all([put(store, 'kept', 'value'), put(store, secret, secret)]));
+    // Later commits overwrite only the beginning of the log.
+    const value = secret.padStart(8_000);
+    await withStore(path, (store) => Promise.all([put(store, 'kept', 'value'), put(store, secret, value)]));
     expect(filesWith(secret, path)).not.toEqual([]);
     await withStore(path, async (store) => {
       await remove(store, secret);
@@ -45,6 +47,8 @@ describe('an embedded store', () => {
       expect(await allChanges(store)).toEqual(['kept=value@1']);
     });
     expect(filesWith(secret, path)).toEqual([]);
+    // LevelDB's messages about the compactions of a larger store name keys.
+    expect(readdirSync(join(path, 'leveldb', 'rows'))).not.toContain('LOG.old');
   });
 
   it('uses the reserve of its disk only for removals, also if they come together with writes', async () => {
