@@ -3,13 +3,19 @@ import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { VERBS } from '@meridian/core/cluster/access/grants';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sha256 } from '../../adapters/system/sha256.ts';
-import { type Opened, openHttp } from '../http.testing.ts';
+import { optionsOf } from '../../node/cluster.testing.ts';
+import { JSON_HEADERS, type Opened, openHttp } from '../http.testing.ts';
 
 const RULES: AccessRules = {
   mode: 'enforce',
-  tokens: ['reader', 'stranger', 'owner'].map((name) => ({ name, sha256: sha256(name), roles: [`shop-${name}`] })),
+  tokens: ['reader', 'cleaner', 'stranger', 'owner'].map((name) => ({
+    name,
+    sha256: sha256(name),
+    roles: [`shop-${name}`],
+  })),
   roles: new Map([
     ['shop-reader', [{ verbs: ['read'], namespace: 'shop', prefix: '' }]],
+    ['shop-cleaner', [{ verbs: ['delete'], namespace: 'default', prefix: '' }]],
     ['shop-stranger', [{ verbs: VERBS, namespace: 'other', prefix: '' }]],
     ['shop-owner', [{ verbs: VERBS, namespace: 'shop', prefix: '' }]],
   ]),
@@ -61,6 +67,17 @@ describe('the body of a request', () => {
 
   it('is read for all calls in the namespace of its owner', async () => {
     expect(await invited('owner')).toEqual(calls.filter((call) => call.includes(' /namespaces/shop')));
+  });
+
+  it('of a DELETE needs the right to delete, and not the right to write', async () => {
+    const value = { body: Buffer.from('1'), contentType: 'application/json' };
+    const { head } = await opened.service.keyValues.put('default', 'a', value, undefined, optionsOf());
+    const headers = { ...JSON_HEADERS, authorization: 'Bearer cleaner' };
+    const answer = await opened.call('DELETE', '/kv/a', {
+      headers,
+      payload: JSON.stringify({ context: head.context }),
+    });
+    expect([answer.statusCode, answer.payload]).toEqual([204, '']);
   });
 
   it('is not decompressed for a client without the right', async () => {

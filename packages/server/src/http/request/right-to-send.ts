@@ -19,6 +19,7 @@ function rightsFor(request: FastifyRequest): readonly (Wanted | WantedSomewhere)
   const path = request.routeOptions.url ?? '';
   const namespace = namespaceOf(request);
   if (path.endsWith('/kv/*')) {
+    if (request.method === 'DELETE') return [{ verb: 'delete', namespace, key: keyOf(request) }];
     const verbs = request.method === 'PATCH' ? (['read', 'write'] as const) : (['write'] as const);
     return verbs.map((verb) => ({ verb, namespace, key: keyOf(request) }));
   }
