@@ -1,6 +1,10 @@
+import type { IncomingMessage } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
+import { ThreadedCompressor } from '../../adapters/compression/threaded-compressor.ts';
+import { ArrivingBodies } from '../connection/client-memory.ts';
 import { openHttp } from '../http.testing.ts';
+import { Expansions } from './expansions.ts';
 
 const KIB = 1024;
 
@@ -24,4 +28,19 @@ describe('compressed bodies', () => {
       Array(5).fill(201),
     );
   });
+});
+
+it.each([
+  ['of the largest size', gzipSync('x'.repeat(100)), { length: 100 }],
+  ['of one byte more', gzipSync('x'.repeat(101)), { code: 'VALUE_TOO_LARGE' }],
+  ['that is cut short', gzipSync('x').subarray(0, -8), { code: 'INVALID_BODY' }],
+])('judges a body by its content: one %s', async (_what, bytes, outcome) => {
+  const expansions = new Expansions(new ThreadedCompressor(), new ArrivingBodies(KIB, () => 'client'));
+  const content = expansions.contentOf({ socket: {} } as IncomingMessage, bytes, 'gzip', 100);
+  expect(
+    await content.then(
+      ({ length }) => ({ length }),
+      (error: unknown) => error,
+    ),
+  ).toMatchObject(outcome);
 });

@@ -1,5 +1,9 @@
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { expect, it } from 'vitest';
+import { afterNextTurn } from '../../admission/pauses.ts';
 import { JSON_HEADERS, openHttp } from '../http.testing.ts';
+import type { HttpContext } from '../http-context.ts';
+import { routeHandler } from './handler.ts';
 
 it('logs a slow request with the status of its answer', async () => {
   const opened = await openHttp({ limits: { slowMs: -1 } });
@@ -22,4 +26,20 @@ it('logs a slow request with the status of its answer', async () => {
   const answer = await opened.call('GET', '/kv/a');
   await expect.poll(() => before.at(-1)?.event).toBe('slow request');
   expect([answer.statusCode, before.at(-1)?.fields.status]).toEqual([500, 500]);
+});
+
+it.each([
+  { method: 'PUT', wasPaused: true, hasLeft: true, done: ['freed', 'closed'] },
+  { method: 'PUT', wasPaused: true, hasLeft: false, done: ['run'] },
+  { method: 'PUT', wasPaused: false, hasLeft: true, done: ['run'] },
+  { method: 'GET', wasPaused: true, hasLeft: true, done: ['run'] },
+])('drops only a write whose client has left during a pause: %j', async ({ method, wasPaused, hasLeft, done }) => {
+  const steps: string[] = [];
+  const http = { pauses: { wasPaused: () => wasPaused }, arriving: { release: () => steps.push('freed') } };
+  const socket = { destroyed: false, destroy: () => steps.push('closed') };
+  const handle = routeHandler(http as unknown as HttpContext, () => void steps.push('run'));
+  handle({ raw: { method, socket } } as unknown as FastifyRequest, {} as FastifyReply);
+  socket.destroyed = hasLeft;
+  await new Promise<void>((resolve) => afterNextTurn(resolve));
+  expect(steps).toEqual(done);
 });

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Opened, openHttp } from '../../http.testing.ts';
 
 let opened: Opened;
@@ -21,4 +21,26 @@ it('knows the tags that release 0.4.0 gave out', async () => {
   await opened.put('/kv/k', { value: 1 });
   const released = `"${String((await opened.call('GET', '/kv/k')).headers['meridian-context']).slice(-20)}"`;
   expect((await opened.call('GET', '/kv/k?wait=0ms', { headers: { 'if-none-match': released } })).statusCode).toBe(304);
+});
+
+it.each([
+  ['created', false, 'PUT', 200],
+  ['changed', true, 'PUT', 200],
+  ['deleted', true, 'DELETE', 404],
+])('waits until the key is %s, and no longer', async (key, exists, method, status) => {
+  const headers = exists
+    ? { 'if-none-match': String((await opened.put(`/kv/${key}`, { value: 1 })).headers.etag) }
+    : {};
+  const { watches, keyValues } = opened.service;
+  const news: boolean[] = [];
+  watches.readWhenChanged = async (namespace, _key, { isNews }, options) => {
+    const before = await keyValues.get(namespace, key, options);
+    await opened.call(method, `/kv/${key}`);
+    const after = await keyValues.get(namespace, key, options);
+    news.push(isNews(before), isNews(after));
+    return after;
+  };
+  onTestFinished(() => void Reflect.deleteProperty(watches, 'readWhenChanged'));
+  expect((await opened.call('GET', `/kv/${key}?wait=1s`, { headers })).statusCode).toBe(status);
+  expect(news).toEqual([false, true]);
 });
