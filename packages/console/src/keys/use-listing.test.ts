@@ -1,0 +1,38 @@
+import type { MeridianClient } from '@meridian/client/client';
+import { expect, it, vi } from 'vitest';
+import { mounted } from '../hooks.testing.ts';
+import type { Liveness } from './follow-changes.ts';
+import { useListing } from './use-listing.ts';
+
+function listing(isSearch: boolean, liveness: Liveness) {
+  const listPage = vi.fn(async (_range: object, cursor?: string) =>
+    cursor ? { items: [{ key: 'k2' }] } : { items: [{ key: 'k1' }], cursor: 'next' },
+  );
+  const client = { listPage } as unknown as MeridianClient;
+  const recent = new Map<string, number>();
+  return { listPage, recent, ...mounted(() => useListing(client, 'k', isSearch, { liveness, recent })) };
+}
+
+it('shows one more page of conflicts on demand, until there is none', async () => {
+  const { listPage, after } = listing(true, 'unavailable');
+  const { value, more } = await after(0);
+  expect(value).toEqual({ items: [{ path: 'k1', conflict: true }], next: { cursor: 'next' } });
+  await more();
+  await more();
+  expect((await after(0)).value).toMatchObject({ items: [{ path: 'k1' }, { path: 'k2' }], next: undefined });
+  expect(listPage.mock.lastCall).toMatchObject([{ prefix: 'k', values: false, conflicts: true }, 'next']);
+});
+
+it.each([
+  ['live', 'k3', true],
+  ['live', 'other', false],
+  ['flooded', 'other', true],
+] as const)('lists again soon if its watch is %s and %s has changed: %s', async (liveness, key, isListed) => {
+  const { listPage, recent, after, draw } = listing(false, liveness);
+  await after(1_000);
+  listPage.mockClear();
+  recent.set(key, 1_000);
+  draw();
+  await after(3_000);
+  expect(listPage.mock.calls.length > 0).toBe(isListed);
+});
