@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { HttpConnection, type HttpRequest } from './connection.ts';
+import { Endpoints } from './endpoints.ts';
 import { Holders } from './holders.ts';
 import { partitionOf } from './partition.ts';
 
@@ -71,4 +72,25 @@ it('passes over a holder that has been silent, or has failed', async () => {
   expect(firstFor(READ)).toBe('holder');
   holders.forget(holder);
   expect(firstFor(READ)).toBe('preferred');
+});
+
+it('keeps a client with a holder for as long as that answers, and not after it has failed', async () => {
+  let [readers, status] = ['', 200];
+  const nodeOf = (name: string, held: string) =>
+    new HttpConnection(name, 1_000, async (url) => {
+      const isRead = (url as string).includes('/kv/');
+      if (isRead) readers += name;
+      const headers = readers === 'p' ? { 'meridian-forwarded': '1' } : {};
+      return Response.json(
+        { id: 'shop.1', partitionBy: 'tag', region: 'us', held },
+        { status: held ? status : 200, headers },
+      );
+    });
+  const endpoints = new Endpoints([nodeOf('p', ''), nodeOf('h', HELD)], 1_000);
+  for (status of [200, 200, 200, 200, 503, 200]) {
+    await endpoints.send(READ);
+    await vi.advanceTimersByTimeAsync(900);
+  }
+  // Each letter is a read that the preferred node or the holder has got.
+  expect(readers).toBe('phhhhpp');
 });

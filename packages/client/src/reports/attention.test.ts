@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest';
+import { type ClusterStatus, concernsOf } from './attention.ts';
+
+/** The concerns of two regions with one node each, after these changes to the health and to the nodes. */
+function concerns(changes: {
+  readonly health?: object;
+  readonly us?: object;
+  readonly eu?: object;
+}): readonly string[] {
+  const regions = (['us', 'eu'] as const).map((name) => ({
+    name,
+    reachable: true,
+    nodes: [{ name: `${name}-1`, store: `${name}-1`, reachable: true, keys: 1, ...changes[name] }],
+  }));
+  const health = { node: 'us-1', version: '9', nearQuota: [], ...changes.health };
+  return concernsOf({ health, regions } as unknown as ClusterStatus, 120_000).map(
+    ({ severity, text }) => `${severity}: ${text}`,
+  );
+}
+
+const link = (to: string, fullForSeconds: number, via: string | null = null) => ({
+  troubledLinks: [{ to, fullForSeconds, via }],
+});
+const removal = (sinceMs: number) => ({ removal: { waitingFor: [{ store: 'eu-1', keys: 2, bytes: 9, sinceMs }] } });
+
+it.each([
+  [{ health: { node: 'new-1', problems: ['it is no member'] } }, /^failure: new-1: it is no member$/],
+  [{ us: { unreachable: ['eu-1'] }, eu: { unreachable: ['us-1'] } }, /^failure: us and eu cannot reach each other$/],
+  [
+    { us: link('eu-1', 0, 'ap-1'), eu: link('us-1', 0, 'ap-1') },
+    /^failure: .* eu-1 and us-1 is down, and ap-1 carries/,
+  ],
+  [{ us: link('eu-1', 899) }, /^warning: the link from us to eu has been full for 14 min 59 s$/],
+  [{ us: link('eu-1', 900) }, /^failure: the link from us to eu has been full/],
+  [{ health: { layout: { differingNodes: ['eu-1'], retired: [] } } }, /^failure: the cluster file of eu-1 has other/],
+  [{ health: { layout: { differingNodes: [], retired: ['ap-1'] } } }, /^warning: retired: ap-1$/],
+  [{ health: removal(0) }, /^warning: us-1 keeps 2 deleted .* for 2 min 00 s$/],
+  [{ health: removal(0), eu: { reachable: false } }, /if it is lost: meridian layout retire eu-1$/],
+  [{ health: { nearQuota: [{ name: 'shop', bytes: 999, quotaBytes: 1_000 }] } }, /^warning: .* shop uses 99%/],
+  [{ health: { nearQuota: [{ name: 'shop', bytes: 1_000, quotaBytes: 1_000 }] } }, /^failure: .* shop uses 100%/],
+  [{ health: { hasUnencryptedLinks: true } }, /^warning: us-1 may send data to other nodes unencrypted/],
+  [{ health: { endingTokens: [{ name: 'app', expiresAtMs: 150_000 }] } }, /^warning: the token app ends in 30 s$/],
+])('has one line for %j', (changes, line) => expect(concerns(changes)).toEqual([expect.stringMatching(line)]));
+
+it('has no line for a short wait of deleted keys, or for a split that only one side sees', () => {
+  expect(concerns({ health: removal(1), us: { unreachable: ['eu-1'] } })).toEqual([]);
+});
