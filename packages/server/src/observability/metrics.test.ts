@@ -141,3 +141,54 @@ it('follows the naming rules of Prometheus and OpenMetrics: counters end in _tot
   const families = types.map(([, name = '']) => name.replace(/_total$/, ''));
   expect(families.filter((name, at) => families.indexOf(name) !== at)).toEqual([]);
 });
+
+it('has the figures that alerts rest on, in their units, and none that is unknown', async () => {
+  const link = { fullForMs: 0, via: null, isFailing: false, queuedBytes: 0, sentBytes: {} };
+  const troubled = {
+    ...nodeFigures,
+    isDamaged: true,
+    isWritable: false,
+    slow: { disk: true, node: false, links: ['ap-1'] },
+    removal: { ...nodeFigures.removal, lagMs: 2_000, waitingFor: [{ store: 'ap-1', keys: 4, sinceMs: 7_500 }] },
+    peers: [
+      { ...peers[0], reachable: true, rttMs: 90, lagMs: 5, link },
+      {
+        ...peers[1],
+        reachable: false,
+        rttMs: null,
+        lagMs: null,
+        link: { fullForMs: 1, via: 'eu-1', isFailing: true, queuedBytes: 8, sentBytes: { bulk: 6 } },
+      },
+    ],
+  };
+  const metrics = new Metrics({});
+  metrics.watch(() => troubled as unknown as typeof nodeFigures, []);
+  metrics.watchRefusals(() => ({ nodeLoad: 3 }));
+  const families = (await metrics.json()) as { name: string; values: { value: number }[] }[];
+  expect(
+    Object.fromEntries(
+      families.map(({ name, values }) => [name.replace('meridian_', ''), values.map(({ value }) => value)]),
+    ),
+  ).toMatchObject({
+    store_damaged: [1],
+    store_writable: [0],
+    store_filled: [1],
+    store_slow: [1],
+    node_slow: [0],
+    backup_uncovered: [1],
+    namespace_keys: [3],
+    removal_lag_seconds: [2],
+    removal_waiting_for_keys: [4],
+    removal_waiting_since_seconds: [7],
+    requests_refused_total: [3],
+    peer_reachable: [1, 0],
+    peer_round_trip_ms: [90],
+    replication_lag_ms: [5],
+    link_unsteady: [0, 1],
+    link_full: [0, 1],
+    link_detour: [0, 1],
+    link_failing: [0, 1],
+    link_queued_bytes: [0, 8],
+    link_sent_bytes_total: [6],
+  });
+});

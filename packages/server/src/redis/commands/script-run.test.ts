@@ -37,3 +37,15 @@ it('lets a script send only what stays within its step', () =>
     EVAL_RO "return redis.pcall('publish', 'c', 'm')" 0 => -ERR Write commands are not allowed...
     EVAL "redis.call('sadd', 'added', 'm') return redis.call('scan', 0, 'type', 'set')" 0 => ["0" ["added" "members"]]
   `));
+
+it('ends a script that sends too many commands, or gets too long an answer', () =>
+  expectTranscript(
+    `
+      EVAL "for i = 1, 5 do redis.call('incr', 'n') end" 0 => null
+      EVAL "for i = 1, 6 do redis.call('incr', 'n') end" 0 => -VALUE_TOO_LARGE...
+      GET n => "5"
+      SADD s ${'x'.repeat(101)}
+      EVAL "redis.pcall('smembers', 's')" 0 => -VALUE_TOO_LARGE...
+    `,
+    { limits: { argumentsMax: 5, answerBytesMax: 100 } },
+  ));

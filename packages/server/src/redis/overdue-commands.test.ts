@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest';
+import { OVERDUE } from '../admission/request-queue.ts';
+import { Client } from './client.ts';
+import { CommandOrder } from './command-order.ts';
+import { openResp } from './resp.testing.ts';
+
+it('refuses only those commands of a pipeline that have waited too long and have not begun', async () => {
+  const { door } = (await openResp()).server;
+  const answers: unknown[] = [];
+  const order = new CommandOrder(new Client(door, 1, { requestId: '' }), {
+    answer: ({ work }, reply) => answers.push([work.keys, reply]),
+    onAnswered: () => {},
+  });
+  const enqueue = (key: string) =>
+    order.enqueue({ work: { keys: [key], run: () => new Promise(() => {}) }, beginsRun: false, waitedMs: 0 });
+  enqueue('running');
+  enqueue('late');
+  order.begin();
+  expect(order.watch(OVERDUE.ms - 1)).toBe(false);
+  enqueue('new');
+  expect(order.watch(1)).toBe(true);
+  order.refuseOverdue();
+  expect(answers).toMatchObject([[['late'], { kind: 'RATE_LIMITED' }]]);
+  expect([door.refusedForLoad, order.watch(0)]).toEqual([1, false]);
+});

@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { startCluster } from './index.ts';
+
+it.each<[object, string]>([
+  [{ region: 'us' }, 'no option "region"'],
+  [{ regions: 3 }, 'a list of different names'],
+  [{ regions: [] }, 'a list of different names'],
+  [{ regions: ['us', 'us'] }, 'a list of different names'],
+  [{ regions: ['us', 'Europe'] }, 'a list of different names'],
+  [{ namespaces: ['seats'] }, 'settings by name'],
+  [{ rttMs: -1 }, '0 or more'],
+])('starts no cluster with %j', async (options, advice) => {
+  await expect(startCluster(options)).rejects.toThrow(advice);
+});
