@@ -165,7 +165,7 @@ describe('a call of an operator', () => {
     ['storeComparison.compareRegions', 'admin', 'compare regions'],
     ['upgrade.status', 'monitor'],
     ['upgrade.finish', 'admin', 'finish upgrade'],
-  ])('%s needs %s on the whole cluster, and is logged if it changes something', async (call, verb, act = undefined) => {
+  ])('%s needs %s on the whole cluster, and is logged if it changes something', async (call, verb, act?: string) => {
     const log = recordedLog();
     expect(await outcome(everywhere([verb]), call, 'enforce', log)).toBe('no error');
     expect(log.lines).toMatchObject(act ? [{ act, outcome: 'done' }] : []);
