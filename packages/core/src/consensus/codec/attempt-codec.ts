@@ -1,14 +1,11 @@
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { type ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
+import { memoLimits } from '../../base/memo-limits.ts';
 import { textIfUtf8, utf8BytesOf } from '../../base/texts.ts';
 import type { ProposerId } from '../paxos/ballot.ts';
 import type { TransactionAttempt } from '../paxos/register.ts';
 
-/**
- * Each key of an attempt stores the names of all its keys, so coding them each time would take quadratic time. From this many keys on, an
- * attempt is coded once, and after that only copied or compared. No result depends on what is remembered.
- */
-const REMEMBERED_FROM_KEYS = 8;
+/** An attempt with many keys is coded once, and after that only copied or compared. No result depends on what is remembered. */
 const REMEMBERED_MAX = 256;
 
 const written = new WeakMap<TransactionAttempt, Uint8Array>();
@@ -17,7 +14,7 @@ const read = new BoundedMap<number, TransactionAttempt>(REMEMBERED_MAX);
 const ownWriter = new ByteWriter();
 
 export function writeAttempt(writer: ByteWriter, attempt: TransactionAttempt): void {
-  if (attempt.keys.length < REMEMBERED_FROM_KEYS) writeFields(writer, attempt);
+  if (attempt.keys.length < memoLimits.attemptsFromKeys) writeFields(writer, attempt);
   else writer.raw(written.get(attempt) ?? encodedFor(writer, attempt));
 }
 
@@ -50,7 +47,7 @@ export function readAttempt(reader: ByteReader): TransactionAttempt {
   const known = read.get(idHash);
   if (known && reader.skipIfNext(written.get(known) as Uint8Array)) return known;
   const attempt = readFields(reader);
-  if (attempt.keys.length >= REMEMBERED_FROM_KEYS) {
+  if (attempt.keys.length >= memoLimits.attemptsFromKeys) {
     read.set(idHash, attempt);
     written.set(attempt, new Uint8Array(reader.bytesSince(from)));
   }
@@ -81,7 +78,7 @@ export function skipAttempt(reader: ByteReader): void {
   reader.skipText(); // id
   reader.skipText(); // proposer
   const count = reader.count();
-  if (count >= REMEMBERED_FROM_KEYS) {
+  if (count >= memoLimits.attemptsFromKeys) {
     reader.rewind(from);
     readAttempt(reader);
     return;

@@ -1,3 +1,4 @@
+import { memoLimits } from '../../base/memo-limits.ts';
 // Parses the hashes and sets that are stored as whole values: in strong namespaces, after a restore or a rename, and by release 0.3.0.
 
 import { JsonError, JsonScanner } from '../../base/json/scanner.ts';
@@ -27,8 +28,6 @@ export interface StoredCollection extends TypedBytes {
 /** Why a value with the content type of a hash or set cannot be read as one. A client can write any bytes under any type. */
 export type Unreadable = 'damaged' | 'too-large';
 
-/** Parsing a collection takes a hundred times as long as comparing its bytes, so large ones are remembered. */
-const REMEMBERED_FROM_BYTES = 4 * 1024;
 /** What an entry of a parsed collection takes in memory besides its bytes, about. */
 const MEMBER_BYTES = 160;
 const remembered = new Memo<MembersBase | Unreadable>(32 * 1024 * 1024, (base) => {
@@ -45,7 +44,7 @@ export function collectionBaseOf(
   decompress: Decompress,
 ): MembersBase | Unreadable {
   const plainBytes = versions.reduce((sum, version) => sum + plainBytesOf(version), 0);
-  if (plainBytes < REMEMBERED_FROM_BYTES) return parsed(versions, decompress);
+  if (plainBytes < memoLimits.collectionsFromBytes) return parsed(versions, decompress);
   const label = versions.map(({ dot, timeMs, contentType }) => `${dotText(dot)} ${timeMs} ${contentType}`).join();
   const bodies = versions.map(({ body }) => body);
   return remembered.get(label, bodies, () =>
@@ -62,7 +61,7 @@ function parsed(versions: readonly StoredCollection[], decompress: Decompress): 
   try {
     if (released) return new MembersBase(membersOfFieldMap(released, fieldMapOf(versions, decompress)));
     const { body } = decompressed(first, decompress);
-    const isLarge = body.length >= REMEMBERED_FROM_BYTES && textIfUtf8(body) !== undefined;
+    const isLarge = body.length >= memoLimits.collectionsFromBytes && textIfUtf8(body) !== undefined;
     return isLarge ? new IndexedBase(body) : new MembersBase(membersOfCollection(body));
   } catch (error) {
     if (error instanceof RangeError) return 'too-large';

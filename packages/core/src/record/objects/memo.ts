@@ -1,4 +1,5 @@
 import { sameBytes } from '../../base/bytes.ts';
+import { memoLimits } from '../../base/memo-limits.ts';
 
 interface Entry<Result> {
   readonly inputs: readonly Uint8Array[];
@@ -19,6 +20,7 @@ export class Memo<Result> {
   readonly #bytesMax: number;
   readonly #bytesOf: (result: Result) => number;
   #bytes = 0;
+  #limits = memoLimits;
 
   constructor(bytesMax: number, bytesOf: (result: Result) => number) {
     this.#bytesOf = bytesOf;
@@ -30,21 +32,29 @@ export class Memo<Result> {
    * The result must not be a view into anything larger, which it would keep in memory.
    */
   get(label: string, inputs: readonly Uint8Array[], compute: () => Result): Result {
+    if (this.#limits !== memoLimits) this.#reset();
+    const bytesMax = this.#bytesMax * memoLimits.memoryShare;
     const known = this.#entries.get(label);
     const isSame =
       known?.inputs.length === inputs.length &&
       inputs.every((input, at) => sameBytes(input, known.inputs[at] as Uint8Array));
     const entry = isSame ? known : entryOf(inputs, compute(), this.#bytesOf);
-    if (entry.bytes > this.#bytesMax / 2) return entry.result;
+    if (entry.bytes > bytesMax / 2) return entry.result;
     this.#entries.delete(label);
     this.#entries.set(label, entry);
     this.#bytes += entry.bytes - (known?.bytes ?? 0);
     for (const [oldest, { bytes: freed }] of this.#entries) {
-      if (this.#bytes <= this.#bytesMax) break;
+      if (this.#bytes <= bytesMax) break;
       this.#entries.delete(oldest);
       this.#bytes -= freed;
     }
     return entry.result;
+  }
+
+  #reset(): void {
+    this.#limits = memoLimits;
+    this.#entries.clear();
+    this.#bytes = 0;
   }
 }
 

@@ -1,4 +1,5 @@
 import type { StoreId } from '../../base/ids.ts';
+import { memoLimits } from '../../base/memo-limits.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
 import { Memo } from '../objects/memo.ts';
 import { type Choose, PUT_PARTY, type Removal, type Rival, type ShownObject } from '../objects/shown-object.ts';
@@ -32,8 +33,6 @@ export interface ObjectVersions {
 /** An answer names at most this many fields that are in conflict, and as many overruled removals. */
 export const CONFLICTS_NAMED_MAX = 1_000;
 
-/** Most objects are read more often than they are changed, so all but the smallest are remembered as they were written out. */
-const REMEMBERED_FROM_BYTES = 512;
 const remembered = new Memo<ObjectVersions>(
   16 * 1024 * 1024,
   ({ winner, losers }) => winner.length * (1 + losers.length),
@@ -47,7 +46,7 @@ export function writtenOut({ sources }: ShownValue, object: ShownObject, withLos
     (sum, { length }) => sum + length,
     sources.reduce((sum, source) => sum + plainBytesOf(source), 0),
   );
-  if (bytes < REMEMBERED_FROM_BYTES) return compute();
+  if (bytes < memoLimits.objectsFromBytes) return compute();
   const writes = [...sources, ...object.changes.ofKey.slice(0, 1)].map(
     ({ dot, timeMs }) => `${dotText(dot)} ${timeMs}`,
   );

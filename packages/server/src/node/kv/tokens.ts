@@ -12,18 +12,15 @@ import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/co
 import { NO_DIGEST } from '@meridian/core/record/values/digests';
 import { writesInTag } from '@meridian/core/replication/watch/tag-order';
 import type { Seal } from '../../ports/seal.ts';
+import { CACHE_LIMITS, type CacheLimits } from '../runtime/limits.ts';
 import type { SessionService, WithSession } from '../service/key-values.ts';
 import type { ShortStoreIds } from './short-store-ids.ts';
 
 const writer = new ByteWriter();
-/** How many session tokens are remembered, which is more than a node has busy clients. */
-const SESSIONS_MAX = 2_048;
 /** A session token is looked up by so many characters at the end of its signature. */
 const SESSION_NAME_LENGTH = 8;
 /** An ETag has so many characters from the end of the key's context token, where the signature is. */
 const ETAG_LENGTH = 20;
-/** For how many keys the tokens of reads are kept. */
-const READS_MAX = 32_768;
 /** Only one miss in this many is kept, so that keys which are read once cost little. */
 const MISSES_FOR_ONE = 8;
 
@@ -56,6 +53,7 @@ interface Session {
  */
 export class Tokens implements SessionService {
   readonly #seal: Seal;
+  readonly #limits: CacheLimits;
   /** The session token that was opened or issued last. A read that shows nothing new answers with the same one. */
   #lastSession: Session = { text: '', token: EMPTY_VECTOR };
   /** Session tokens that were opened lately, because a client sends the same one until it sees a newer write. */
@@ -68,7 +66,8 @@ export class Tokens implements SessionService {
 
   readonly #shortIds: ShortStoreIds | undefined;
 
-  constructor(seal: Seal, shortIds?: ShortStoreIds) {
+  constructor(seal: Seal, shortIds?: ShortStoreIds, limits = CACHE_LIMITS) {
+    this.#limits = limits;
     this.#shortIds = shortIds;
     this.#seal = seal;
   }
@@ -83,7 +82,7 @@ export class Tokens implements SessionService {
     const known = this.#reads.get(key);
     if (known && sameVector(known.vector, vector)) return known;
     if (++this.#misses % MISSES_FOR_ONE !== 0) return undefined;
-    if (this.#reads.size === READS_MAX) this.#reads = new KeyMap();
+    if (this.#reads.size === this.#limits.signedReadsMax) this.#reads = new KeyMap();
     const text = this.context(key, context);
     const signed = {
       vector,
@@ -136,7 +135,7 @@ export class Tokens implements SessionService {
   }
 
   #remember(session: Session): void {
-    if (this.#sessions.size === SESSIONS_MAX) this.#sessions = new KeyMap();
+    if (this.#sessions.size === this.#limits.sessionsMax) this.#sessions = new KeyMap();
     this.#sessions.set(session.text.slice(-SESSION_NAME_LENGTH), session);
     this.#lastSession = session;
   }

@@ -26,7 +26,7 @@ import { StreamBases, type StreamName } from './stream-bases.ts';
 
 export type ExpandDependencies = Pick<
   NodeContext,
-  'bootstrap' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self'
+  'bootstrap' | 'cacheLimits' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self'
 >;
 
 /** How long a base that should be on its way is waited for while no other arrives. Then the whole row is fetched. */
@@ -70,11 +70,12 @@ export function hasDeltas(batch: ReplicationBatch): boolean {
  */
 export class RowExpander {
   readonly #context: ExpandDependencies;
-  readonly #received = new StreamBases();
+  readonly #received: StreamBases;
   readonly #distrustedUntilMs = new WeakMap<Peer, number>();
 
   constructor(context: ExpandDependencies) {
     this.#context = context;
+    this.#received = new StreamBases(context.cacheLimits.streamBaseBytesMax);
   }
 
   /**

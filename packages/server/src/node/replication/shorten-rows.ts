@@ -12,7 +12,7 @@ import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
 import { StreamBases, type StreamName } from './stream-bases.ts';
 
 export type ShortenDependencies = ClusterView &
-  Pick<NodeContext, 'bootstrap' | 'clusterClock' | 'hashes' | 'links' | 'localStore' | 'upgrade'>;
+  Pick<NodeContext, 'cacheLimits' | 'bootstrap' | 'clusterClock' | 'hashes' | 'links' | 'localStore' | 'upgrade'>;
 
 interface Stream extends StreamName {
   readonly isBootstrap: boolean;
@@ -28,12 +28,13 @@ interface Stream extends StreamName {
  */
 export class RowShortener {
   readonly #context: ShortenDependencies;
-  readonly #sent = new StreamBases();
+  readonly #sent: StreamBases;
   /** The last delta of each row, because most go to several followers. */
   #deltas = new WeakMap<Uint8Array, { readonly earlier: Uint8Array; readonly delta: Uint8Array | undefined }>();
 
   constructor(context: ShortenDependencies) {
     this.#context = context;
+    this.#sent = new StreamBases(context.cacheLimits.streamBaseBytesMax);
   }
 
   /** Returns `undefined` if all rows stay whole. */

@@ -1,8 +1,8 @@
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { AgedMap } from '../runtime/aged-map.ts';
+import { CACHE_LIMITS } from '../runtime/limits.ts';
 
-const BYTES_MAX = 32 * 1024 * 1024;
 /** About what a base takes in memory besides its row. */
 const ENTRY_BYTES = 512;
 
@@ -27,6 +27,11 @@ interface Base {
 export class StreamBases {
   readonly #byKey = new AgedMap<RecordKey, readonly (Base & StreamName)[]>();
   #bytes = 0;
+  readonly #bytesMax: number;
+
+  constructor(bytesMax = CACHE_LIMITS.streamBaseBytesMax) {
+    this.#bytesMax = bytesMax;
+  }
 
   get({ node, stream }: StreamName, key: RecordKey): Base | undefined {
     return this.#byKey.get(key)?.find((base) => base.node === node && base.stream === stream);
@@ -46,7 +51,7 @@ export class StreamBases {
     this.forget(key);
     this.#byKey.put(key, bases);
     this.#bytes += bytesOf(bases);
-    while (this.#bytes > BYTES_MAX) this.forget(this.#byKey.oldest as RecordKey);
+    while (this.#bytes > this.#bytesMax) this.forget(this.#byKey.oldest as RecordKey);
   }
 
   forget(key: RecordKey): void {

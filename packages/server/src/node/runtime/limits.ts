@@ -172,11 +172,31 @@ export const LEASE_HELD_MS = 2_000;
  * drift.
  */
 export const LEASE_KEPT_MS = 2_500;
-/**
- * How many keys a node remembers as confirmed by a quorum read, which lets it read them locally under a lease. Each takes about 200 bytes
- * plus the key.
- */
-export const CONFIRMED_KEYS_MAX = 100_000;
+
+/** The sizes of caches whose entries may be lost at any time. The simulator lowers them, so that a few keys evict each other. */
+export interface CacheLimits {
+  /** The registers for which a promised ballot is cached. The next change of such a register takes one round instead of two. */
+  readonly ballotsMax: number;
+  /** The outcomes of transaction attempts, in each of the two generations of their cache. */
+  readonly statusesMax: number;
+  /** The keys that a quorum read has confirmed, so that they can be read locally under a lease. Each takes about 200 bytes plus the key. */
+  readonly confirmedKeysMax: number;
+  /** The records that each end of the streams keeps as bases of deltas. */
+  readonly streamBaseBytesMax: number;
+  /** The session tokens that need not be verified again. They are more than a node has busy clients. */
+  readonly sessionsMax: number;
+  /** The keys for which the signed tokens of reads are kept. */
+  readonly signedReadsMax: number;
+}
+
+export const CACHE_LIMITS: CacheLimits = {
+  ballotsMax: 65_536,
+  statusesMax: 32_768,
+  confirmedKeysMax: 100_000,
+  streamBaseBytesMax: 32 * 1024 * 1024,
+  sessionsMax: 2_048,
+  signedReadsMax: 32_768,
+};
 
 /** The limits of watching. The simulator uses small ones, so that a few keys fill many pages. */
 export interface WatchLimits {

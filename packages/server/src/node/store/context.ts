@@ -15,6 +15,7 @@ import type { sharedCallsOf } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { Links } from '../links/links.ts';
 import type { RequestLimits } from '../rate-limits/request-limits.ts';
+import type { CacheLimits } from '../runtime/limits.ts';
 import type { LoadShedding } from '../runtime/load-window.ts';
 import type { Absence } from './absence.ts';
 import type { Bootstrap } from './bootstrap/bootstrap.ts';
@@ -99,6 +100,7 @@ export interface NodeContext {
   readonly upgrade: Upgrade;
   /** The rate limits on clients. `undefined` if none are configured. */
   readonly requestLimits: RequestLimits | undefined;
+  readonly cacheLimits: CacheLimits;
   readonly shedding: LoadShedding;
   readonly quotas: NamespaceQuotas;
   readonly clock: Clock;

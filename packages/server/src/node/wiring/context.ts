@@ -9,7 +9,7 @@ import { Upgrade } from '../cluster/upgrade.ts';
 import { RequestLimits } from '../rate-limits/request-limits.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
-import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { CACHE_LIMITS, GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import { Absence } from '../store/absence.ts';
 import { Bootstrap, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
@@ -119,6 +119,7 @@ export function buildContext(
     sharedCalls: sharedCallsOf(calls, clock),
     upgrade,
     requestLimits: options.rateLimits && new RequestLimits(options.rateLimits, clock, log),
+    cacheLimits: options.cacheLimits ?? CACHE_LIMITS,
     shedding: options.shedding ?? { isOn: true, refused: 0 },
     quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),
     clock,

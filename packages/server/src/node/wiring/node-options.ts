@@ -15,7 +15,7 @@ import type { Seal } from '../../ports/seal.ts';
 import type { Store } from '../../ports/store.ts';
 import type { MessageCodec, Transport } from '../../ports/transport.ts';
 import type { BackupOptions } from '../backup/backups.ts';
-import type { LinkLimits, StreamLimits, WatchLimits } from '../runtime/limits.ts';
+import type { CacheLimits, LinkLimits, StreamLimits, WatchLimits } from '../runtime/limits.ts';
 import type { LoadShedding } from '../runtime/load-window.ts';
 
 /** What a node is built from. `serve/assemble-node.ts` chooses the adapters; the simulator passes its own. */
@@ -68,6 +68,8 @@ export interface NodeOptions extends BackupOptions {
   readonly streamLimits?: StreamLimits;
   /** Default: `LINK_LIMITS`. */
   readonly linkLimits?: Partial<LinkLimits>;
+  /** Default: `CACHE_LIMITS`. */
+  readonly cacheLimits?: CacheLimits;
   /** The average number of keys that one anti-entropy digest covers. It must be the same on all nodes. Default: `CHUNK_KEYS`. */
   readonly chunkKeys?: number;
 }

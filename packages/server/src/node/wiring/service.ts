@@ -69,7 +69,7 @@ export function connectService(
   { definitions, namespaces, layoutAgreement, layoutRequests }: LayoutParts,
   { backups, storeComparison, removedKeys, removal, erasure }: UpkeepParts,
 ) {
-  const tokens = new Tokens(context.seal, new ShortStoreIds(context));
+  const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
   const changes = new OverflowingChanges(context, registerRequests, transactionRouting);
   const strong = new StrongKeyValues(context, registerRequests, changes, relaxedReads, tokens);
   const catalogWatch = new CatalogWatch(context, namespaces);

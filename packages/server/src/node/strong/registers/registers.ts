@@ -45,7 +45,10 @@ import { Rounds } from './proposing/rounds.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'calls' | 'bootstrap' | 'hashes' | 'links' | 'localStore' | 'losses' | 'valueCompressor'>;
+  Pick<
+    NodeContext,
+    'cacheLimits' | 'calls' | 'bootstrap' | 'hashes' | 'links' | 'localStore' | 'losses' | 'valueCompressor'
+  >;
 
 /**
  * Before it picks a ballot, a write reads which round the local replica has promised. It waits at most this long for that read, because
@@ -89,7 +92,7 @@ export class Registers {
   readonly #context: Dependencies;
   readonly #acceptor: DurableAcceptor;
   readonly #notices: ChosenNotices;
-  readonly #cache = new BallotCache();
+  readonly #cache: BallotCache;
   readonly #queues: KeyQueues;
   readonly #identity: ProposerIdentity;
   readonly #distances: Distances;
@@ -109,7 +112,8 @@ export class Registers {
     this.#context = context;
     this.#acceptor = acceptor;
     this.#notices = notices;
-    this.#identity = new ProposerIdentity(context.store, knownStores, random);
+    this.#identity = new ProposerIdentity(context.store, knownStores, random, context.cacheLimits.statusesMax);
+    this.#cache = new BallotCache(context.cacheLimits.ballotsMax);
     this.#distances = new Distances(context);
     this.#queues = new KeyQueues(clock, (key) => this.#replicasOf(key));
     const askReplicas = new AskReplicas(context, acceptor);

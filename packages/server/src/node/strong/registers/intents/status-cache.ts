@@ -1,13 +1,17 @@
 import type { AttemptStatus, StatusOf } from '@meridian/core/consensus/transactions/traces';
 import { STATUSES } from '@meridian/core/consensus/transactions/traces';
-
-/** Bounds the cache, which has two generations. When the newer map reaches this size, it replaces the older map, and a new one begins. */
-const STATUSES_MAX = 32_768;
+import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 
 /** Caches the outcomes of transaction attempts that this node has learned. Entries may be lost, because the registers are authoritative. */
 export class StatusCache {
   #newer = new Map<string, AttemptStatus>();
   #older = new Map<string, AttemptStatus>();
+  /** When the newer map reaches this size, it replaces the older map, and a new one begins. */
+  readonly #statusesMax: number;
+
+  constructor(statusesMax = CACHE_LIMITS.statusesMax) {
+    this.#statusesMax = statusesMax;
+  }
 
   readonly of: StatusOf = (id) => this.#newer.get(id) ?? this.#older.get(id);
 
@@ -16,7 +20,7 @@ export class StatusCache {
     const known = this.of(id);
     if (known && STATUSES.indexOf(known) >= STATUSES.indexOf(status)) return;
     this.#newer.set(id, status);
-    if (this.#newer.size < STATUSES_MAX) return;
+    if (this.#newer.size < this.#statusesMax) return;
     this.#older = this.#newer;
     this.#newer = new Map();
   }

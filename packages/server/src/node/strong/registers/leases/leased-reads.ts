@@ -5,13 +5,15 @@ import type { Found } from '@meridian/core/consensus/paxos/operation';
 import { witnessesOf } from '@meridian/core/consensus/paxos/readers';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
 import type { Deadline } from '../../../runtime/deadline.ts';
-import { CONFIRMED_KEYS_MAX } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import type { RegisterAnswer, Registers } from '../registers.ts';
 import type { HeldLeases, Lease } from './held-leases.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'metrics' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'cacheLimits' | 'catalog' | 'clusterClock' | 'localStore' | 'metrics' | 'self' | 'store'
+>;
 
 /**
  * Proof that this store may read a key locally while `leases` last. A quorum read returned `ballot`, and the replicas that granted the
@@ -123,7 +125,7 @@ export class LeasedReads {
 
   #remember(key: RecordKey, confirmation: Confirmation): void {
     this.#confirmed.set(key, confirmation);
-    if (2 * this.#confirmed.size < CONFIRMED_KEYS_MAX) return;
+    if (2 * this.#confirmed.size < this.#context.cacheLimits.confirmedKeysMax) return;
     this.#confirmedEarlier = this.#confirmed;
     this.#confirmed = new Map();
   }

@@ -2,9 +2,8 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { CacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
 import { AgedMap } from '../../../runtime/aged-map.ts';
+import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 
-/** The most registers for which a promised ballot is cached. The next change of such a register takes one round instead of two. */
-const ENTRIES_MAX = 65_536;
 const BYTES_MAX = 32 * 1024 * 1024;
 /** The estimated memory of a cache entry without its value: the key, the ballot and the list of replicas. */
 const ENTRY_BYTES = 400;
@@ -25,6 +24,11 @@ interface Held {
 export class BallotCache {
   readonly #held = new AgedMap<RecordKey, Held>();
   #bytes = 0;
+  readonly #entriesMax: number;
+
+  constructor(entriesMax = CACHE_LIMITS.ballotsMax) {
+    this.#entriesMax = entriesMax;
+  }
 
   /** Removes and returns the key's cached ballot. It may be used for one accept only, whatever the outcome of that accept. */
   take(key: RecordKey): CacheEntry | undefined {
@@ -43,7 +47,7 @@ export class BallotCache {
     const bytes = bytesOf(entry);
     this.#bytes += bytes - (this.#held.get(key)?.bytes ?? 0);
     this.#held.put(key, { entry, bytes });
-    while (this.#held.size > ENTRIES_MAX || this.#bytes > BYTES_MAX) this.take(this.#held.oldest as RecordKey);
+    while (this.#held.size > this.#entriesMax || this.#bytes > BYTES_MAX) this.take(this.#held.oldest as RecordKey);
   }
 
   /** About the size of the key's last value, if that is cached. */

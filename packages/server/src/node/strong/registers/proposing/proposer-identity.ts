@@ -11,14 +11,15 @@ const LIFE_LENGTH = 16;
 /** This node's identity as a Paxos proposer: its proposer id, its counter of rounds, and what it knows of transactions and of other stores' ids. */
 export class ProposerIdentity {
   readonly rounds = new Rounds();
-  readonly statusCache = new StatusCache();
+  readonly statusCache: StatusCache;
   readonly #store: Store;
   readonly #known: KnownStores;
   readonly #life: string;
   readonly #floors = new Map<NamespaceId, Floor>();
   #own: { readonly store: StoreId; readonly proposer: ProposerId } | undefined;
 
-  constructor(store: Store, known: KnownStores, random: Random) {
+  constructor(store: Store, known: KnownStores, random: Random, statusesMax: number) {
+    this.statusCache = new StatusCache(statusesMax);
     this.#store = store;
     this.#known = known;
     this.#life = random.id(LIFE_LENGTH);
