@@ -97,8 +97,16 @@ export class EventualJudge {
     const isHeld = (history: KeyHistory) =>
       this.holdersOf(history).some(({ storeName }) => storeName === member.storeName);
     if (histories[0]!.exempt('retirements', this.hasRetirements) || !histories.every(isHeld)) return;
+    if (histories.length > 1 && this.#hasDecidersByKey(histories[0]!, member)) return;
     if (!histories[0]!.exempt('unsupported-in-layout-change', this.hasLayoutChanges))
       throw histories[0]!.broken(SHOWN, `is refused for "${text}" at ${member.name}, whose store holds all its keys`);
+  }
+
+  /** Where each key is on several stores of a region, but not on all, only keys with one hash tag are promised the same decider. */
+  #hasDecidersByKey(history: KeyHistory, { region }: Member): boolean {
+    const inRegion = (members: readonly Member[]) => members.filter((one) => one.region === region).length;
+    const replicas = inRegion(this.holdersOf(history));
+    return !this.hasLayoutChanges && replicas > 1 && replicas < inRegion(this.#front.cluster.onePerStore());
   }
 
   readonly #guarded = (check: () => void): void => {
