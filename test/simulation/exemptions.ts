@@ -18,7 +18,7 @@ export class Exemptions<Name extends string> {
   }
 }
 
-/** For each exemption of a table, how many histories or keys have used it. */
+/** For each exemption of a table, how many histories, keys or runs have used it. */
 export function countUses(check: string, table: object, all: readonly Exemptions<string>[]): Record<string, number> {
   return Object.fromEntries(
     Object.keys(table).map((name) => [`${EXEMPT}${check}/${name}`, all.filter(({ used }) => used.has(name)).length]),

@@ -1,4 +1,4 @@
-import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
+import type { NodeName, RecordKey, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import type { Layout, LayoutNode, Placement } from '@meridian/core/cluster/placement/layout';
@@ -14,6 +14,7 @@ import { messageCodec } from '@meridian/server/adapters/tcp/message-codec';
 import type { PackPeriods } from '@meridian/server/node/backup/pack-segments';
 import { MeridianNode } from '@meridian/server/node/node';
 import {
+  CACHE_LIMITS,
   COMPARE_EVERY_MS,
   DROP_RETENTION_MS,
   type LinkLimits,
@@ -29,6 +30,7 @@ import type { Log } from '@meridian/server/ports/log';
 import type { Meter } from '@meridian/server/ports/meter';
 import type { Random } from '@meridian/server/ports/random';
 import { type Store, StoreFailedError, StoreFullError, StoreOpenError } from '@meridian/server/ports/store';
+import { Exemptions } from '../exemptions.ts';
 import type { Caches } from '../faults/caches.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { simulatedCompressor } from '../ports/simulated-compressor.ts';
@@ -38,7 +40,10 @@ import { SimulatedDisk, SimulatedStore } from '../ports/simulated-store.ts';
 import { SimulatedTarget } from '../ports/simulated-target.ts';
 import { ProcessClock, type VirtualTime } from '../ports/virtual-time.ts';
 import { decodedRecord } from './decoded.ts';
+import type { FaultExemption } from './fault-exemptions.ts';
 import type { Member } from './member.ts';
+import { shortenPages } from './short-pages.ts';
+import { keyIn, type SimulatedNamespace } from './targets.ts';
 import type { Trace } from './trace.ts';
 import { type StoreWatcher, watchStore } from './watched-store.ts';
 
@@ -73,13 +78,18 @@ export class SimulatedCluster {
   /** The cluster file, for nodes that start later. */
   layout: Layout;
   readonly members: Member[];
-  /** For the first placement of a namespace that has moved, those that it may have at the moment: two during a move. */
+  /** For the placement that a workload names, those that its namespace has instead at the moment: two during a move. */
   readonly moved = new Map<Placement, readonly Placement[]>();
   /** For nodes that start later. */
   streamLimits = STREAM_LIMITS;
   linkLimits: Partial<LinkLimits> = {};
+  cacheLimits = CACHE_LIMITS;
+  /** For nodes that start later. See `shortenPages`. */
+  pageBytesMax: number | undefined;
   /** For nodes that start later. With one copy in each region, more requests are forwarded. */
   keepsOldDefaults = true;
+  /** The generation that the checks expect of the namespace `default`. */
+  generationOfDefault = 1;
   /** For nodes that start later. */
   dropRetentionMs = DROP_RETENTION_MS;
   /** For nodes that start later. Often, so that records are removed while there are faults. */
@@ -106,6 +116,7 @@ export class SimulatedCluster {
   installsNeededProgram = false;
   /** The change of the layout that is under way may be cancelled. */
   mayGoBack = false;
+  exemptions = new Exemptions<FaultExemption>();
   readonly log: string[] = [];
   /** Called when a node logs that one of its own assertions has failed. */
   onBrokenInvariant: (line: string) => void = () => undefined;
@@ -221,6 +232,7 @@ export class SimulatedCluster {
     const random = this.#random.fork();
     const { store, releaseStore } = this.#open(member, clock, random);
     for (const watcher of this.watchers) watchStore(store, member, watcher);
+    if (this.pageBytesMax !== undefined) shortenPages(store, this.pageBytesMax);
     const transport = this.network.transport(member.name, (fire) => clock.whenAwake(fire));
     transport.newestVersion = member.protocol;
     // Every node reads its own copy of the cluster file.
@@ -235,6 +247,7 @@ export class SimulatedCluster {
       transport,
       messageCodec,
       linkLimits: this.linkLimits,
+      cacheLimits: this.cacheLimits,
       clock,
       random,
       seal: SEAL,
@@ -346,13 +359,22 @@ export class SimulatedCluster {
     return this.#hasHadWrongClock;
   }
 
+  /** Whether a wrong clock excuses what a check has found. A yes counts as a use of the exemption. */
+  excusesByClock(name: FaultExemption): boolean {
+    return this.exemptions.grants(name, this.#hasHadWrongClock);
+  }
+
+  keyIn(namespace: SimulatedNamespace, key: string): RecordKey {
+    return keyIn(namespace, key, namespace.name === 'default' ? this.generationOfDefault : 1);
+  }
+
   holders(placement: Placement, partition: Partition): readonly Member[] {
     return [...new Set(this.holdersByLayout(placement, partition).flat())];
   }
 
   /** The holders by each layout that may be in force. */
   holdersByLayout(placement: Placement, partition: Partition): readonly (readonly Member[])[] {
-    return this.#placementsNow(placement).flatMap((now) =>
+    return this.placementsNow(placement).flatMap((now) =>
       this.#byLayout((table) => table.replicas(now, partition).map(({ store }) => store)),
     );
   }
@@ -374,11 +396,11 @@ export class SimulatedCluster {
   /** Whether the layout to which the cluster changes places the key on other stores. */
   hasMovedAway({ storeName }: Member, placement: Placement, partition: Partition): boolean {
     const aims = this.mayGoBack ? this.#placements : this.#placements.slice(-1);
-    const placements = this.mayGoBack ? this.#placementsNow(placement) : this.#placementsNow(placement).slice(-1);
+    const placements = this.mayGoBack ? this.placementsNow(placement) : this.placementsNow(placement).slice(-1);
     return aims.some((table) => placements.some((now) => !table.hosts(storeName, now, partition)));
   }
 
-  #placementsNow(first: Placement): readonly Placement[] {
+  placementsNow(first: Placement): readonly Placement[] {
     return this.moved.get(first) ?? [first];
   }
 

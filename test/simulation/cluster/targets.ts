@@ -38,8 +38,8 @@ export function everywhere({ has }: { readonly has: (name: string) => boolean })
   return has('namespace-moves') ? { 'us-east': 1, 'eu-central': 1, 'ap-northeast': 1 } : 'all';
 }
 
-export function keyIn(namespace: SimulatedNamespace, key: string): RecordKey {
-  return recordKey(namespaceIdFor(namespace.name, 1), key);
+export function keyIn(namespace: SimulatedNamespace, key: string, generation = 1): RecordKey {
+  return recordKey(namespaceIdFor(namespace.name, generation), key);
 }
 
 const BY_NAME = new Map([...ALL_NAMESPACES, SINGLE_NAMESPACE].map((namespace) => [namespace.name, namespace]));

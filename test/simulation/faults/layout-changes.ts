@@ -172,6 +172,8 @@ export class LayoutChanges implements Fault {
     const { layout } = this.#cluster;
     const kind = this.#random.below(5);
     if (kind <= 1) {
+      if (layout.regions.length === 1)
+        return { ...layout, regions: layout.regions.map((one) => this.#withAnother(one)) };
       const kept =
         layout.regions.find(({ nodes }) => nodes.length !== storesIn(nodes)) ?? this.#random.pick(layout.regions);
       return { ...layout, regions: layout.regions.map((one) => (one === kept ? one : this.#withAnother(one))) };
@@ -185,10 +187,17 @@ export class LayoutChanges implements Fault {
           : [...layout.regions, this.#withOneMore(EMPTY_REGION)],
       };
     const region = this.#random.pick(layout.regions.filter(({ nodes }) => nodes.length === storesIn(nodes)));
-    const isLess = region.stores.length > 1 && (region.stores.length >= STORES_MAX || this.#random.chance(0.5));
+    const isLess =
+      region.stores.length > this.#storesNeededIn(region) &&
+      (region.stores.length >= STORES_MAX || this.#random.chance(0.5));
     const leaving = isLess ? this.#random.pick(region.stores).name : undefined;
     const changed = leaving ? without(region, leaving) : this.#withOneMore(region);
     return { ...layout, regions: layout.regions.map((other) => (other === region ? changed : other)) };
+  }
+
+  #storesNeededIn({ name }: LayoutRegion): number {
+    const placements = [...this.#cluster.moved.values()].flat();
+    return Math.max(1, ...placements.map((placement) => (placement === 'all' ? 1 : (placement[name] ?? 0))));
   }
 
   /** A new store instead of one that leaves. If that happens in most regions at once, old and new replicas have hardly any in common. */

@@ -1,5 +1,6 @@
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
+import { askedSettings } from '../runner/placements.ts';
 
 const OPTIONS = { requestId: 'swap', level: 'quorum', timeoutMs: 10_000 } as const;
 const PAUSE_MS = [3_000, 12_000] as const;
@@ -8,7 +9,8 @@ const PAUSE_MS = [3_000, 12_000] as const;
 export function namespaceSwaps({ cluster, workloads, tell }: Run, random: SeededRandom): Fault {
   let swapping: Promise<void> | undefined;
   const swap = async (): Promise<void> => {
-    const { name, ...settings } = random.pick(workloads.flatMap(({ namespaces }) => namespaces));
+    const swapped = random.pick(workloads.flatMap(({ namespaces }) => namespaces));
+    const [{ name }, settings] = [swapped, askedSettings(cluster, swapped)];
     const { namespaces, drops } = cluster.members[0]!.process!.node.service;
     await cluster.time.sleep(random.between(...PAUSE_MS));
     tell(`${name} is swapped`);

@@ -3,7 +3,6 @@ import { REQUEST } from '@meridian/core/protocol/messages';
 import { isAccept, isChosenNotice, isPrepare } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { isWhole, type Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import { keyIn } from '../cluster/targets.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { SimulatedServer } from '../ports/simulated-database.ts';
 import { CALM } from '../ports/simulated-network.ts';
@@ -228,7 +227,7 @@ export class RandomFaults implements Fault {
     const namespace = this.#random.pick(this.#run.workloads.flatMap(({ namespaces }) => namespaces));
     this.#tell(`the files of ${namespace.name} are damaged at ${member.name}`);
     this.#run.onWipe(member);
-    const lost = { from: keyIn(namespace, ''), to: keyIn(namespace, '~') };
+    const lost = { from: this.#cluster.keyIn(namespace, ''), to: this.#cluster.keyIn(namespace, '~') };
     this.#salvaging = damageDisk(this.#cluster, member, lost).then(() => this.#restartWithin(member, 300));
     this.#stage(this.#salvaging);
   }

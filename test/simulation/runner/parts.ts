@@ -82,7 +82,10 @@ export interface PartSpec extends Rules {
   readonly about: string;
   /** How likely a seed is to draw it. */
   readonly share: number;
-  /** Such a fault is drawn after all other parts, so the seeds that do not draw it run as if it did not exist. */
+  /**
+   * Such a fault or setting is drawn after the other parts, so the seeds that do not draw it run as if it did not exist. A kind that names
+   * a fault has it only by name.
+   */
   readonly isDrawnLast?: true;
   /** The faults of a run last about as long as the longest of these. */
   readonly faultsMs?: number;

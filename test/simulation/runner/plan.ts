@@ -52,10 +52,12 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
       drawFrom(WORKLOADS);
     } while (writersIn(plan) === 0 || writersIn(plan) > countMax);
   }
-  const drawsFaults = !hasOneOf(FAULTS) && !names.includes('calm') && !random.chance(CALM_SHARE);
+  const namesFaults = hasOneOf(FAULTS);
+  const drawsFaults = !namesFaults && !names.includes('calm') && !random.chance(CALM_SHARE);
   if (drawsFaults) drawFrom(FAULTS);
   if (!names.includes('plain')) drawFrom(SETTINGS);
   if (drawsFaults) drawFrom(FAULTS, true);
+  if (!namesFaults && !names.includes('plain')) drawFrom(SETTINGS, true);
   return new Set(Object.keys(PARTS).filter((name) => plan.has(name)));
 }
 

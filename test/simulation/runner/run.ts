@@ -1,18 +1,22 @@
 import { inspect } from 'node:util';
+import { MEMO_LIMITS, setMemoLimits } from '@meridian/core/base/memo-limits';
+import { FAULT_EXEMPTIONS } from '../cluster/fault-exemptions.ts';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
 import { checkResidency } from '../cluster/residency.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { Trace } from '../cluster/trace.ts';
 import { RECOVERY_MS, until, untilLagEnds } from '../cluster/waits.ts';
+import { countUses } from '../exemptions.ts';
 import { FAULTS } from '../faults/table.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
 import { WORKLOADS } from '../workloads/table.ts';
 import type { Fault, Run, Spec, Workload } from './parts.ts';
+import { askedSettings, expectPlacements } from './placements.ts';
 import { drawPlan, PARTS, type Plan } from './plan.ts';
 import type { RunResult } from './run-result.ts';
-import { configure, layoutWith } from './settings.ts';
+import { configure, layoutWith, memoLimitsWith } from './settings.ts';
 
 const SETUP_MS = 10_000;
 /** In half of the runs, clients go on for this long after the faults, and meet what the last split has kept apart. */
@@ -23,7 +27,7 @@ const AFTER_FAULTS_MS = 2_000;
  * each workload check its result. It depends on nothing but the seed and the names of the parts that it must have (see `drawPlan`).
  */
 export function runSeed(seed: number, names: readonly string[] = []): Promise<RunResult> {
-  return new Runner(seed, names).play();
+  return new Runner(seed, names).play().finally(() => setMemoLimits(MEMO_LIMITS));
 }
 
 class Runner implements Run {
@@ -51,6 +55,7 @@ class Runner implements Run {
     this.workloads.push(...this.#create(WORKLOADS));
     this.#faults.push(...this.#create(FAULTS));
     const namespaces = this.workloads.flatMap((workload) => workload.namespaces);
+    expectPlacements(this.cluster, namespaces);
     checkResidency(this.cluster, namespaces, this.fail);
   }
 
@@ -88,6 +93,7 @@ class Runner implements Run {
   }
 
   async play(): Promise<RunResult> {
+    setMemoLimits(memoLimitsWith(this.has));
     let isDone = false;
     this.#script().then(() => (isDone = true), this.fail);
     await this.#time.run(() => isDone || this.#error !== undefined).catch(this.fail);
@@ -125,20 +131,29 @@ class Runner implements Run {
     );
     const { namespaces } = members[0]!.process!.node.service;
     const options = { requestId: 'setup', level: 'quorum', timeoutMs: SETUP_MS } as const;
-    const localReads = this.has('lease-reads')
-      ? this.#random.pick(['all', 'all', ['us-east', 'eu-central']] as const)
-      : undefined;
+    const firstRegions = this.cluster.layout.regions.slice(0, 2).map(({ name }) => name);
+    const localReads = this.has('lease-reads') ? this.#random.pick(['all', 'all', firstRegions] as const) : undefined;
     const created = this.workloads.flatMap((workload) => workload.namespaces).filter(({ name }) => name !== 'default');
     await Promise.all(
-      created.map(({ name, ...settings }) =>
-        namespaces.put(name, settings.mode === 'strong' ? { ...settings, localReads } : settings, options),
-      ),
+      created.map((namespace) => {
+        const settings = askedSettings(this.cluster, namespace);
+        return namespaces.put(
+          namespace.name,
+          settings.mode === 'strong' ? { ...settings, localReads } : settings,
+          options,
+        );
+      }),
     );
     await Promise.all(this.workloads.flatMap((workload) => workload.prepare?.() ?? []));
   }
 
   #result(): RunResult {
-    const counts: Record<string, number> = {};
+    const { exemptions } = this.cluster;
+    const counts: Record<string, number> = {
+      runs: 1,
+      runsJudged: exemptions.used.size === 0 ? 1 : 0,
+      ...countUses('faults', FAULT_EXEMPTIONS, [exemptions]),
+    };
     for (const [name, count] of this.workloads.flatMap((workload) => Object.entries(workload.counts())))
       counts[name] = (counts[name] ?? 0) + count;
     return {

@@ -1,4 +1,6 @@
+import { MEMO_LIMITS, type MemoLimits } from '@meridian/core/base/memo-limits';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
+import type { CacheLimits } from '@meridian/server/node/runtime/limits';
 import { layoutOf, type RegionPlan, withZones } from '../cluster/layouts.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
@@ -23,26 +25,83 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
   'small-is-large': { about: 'small calls take the bulk lane, and small rows travel as deltas', share: 0.3 },
   'slow-bulk': { about: 'the bulk lane takes longer, so urgent messages overtake it', share: 0.15 },
   'skewed-clocks': { about: 'the clocks differ by up to a second, which counts as right', share: 0.8 },
+  'new-defaults': {
+    about: 'namespaces have the default placement of this release, and `default` has hash tags',
+    share: 0.6,
+    isDrawnLast: true,
+    // The previous release has made that cluster.
+    excludes: ['upgrade'],
+  },
+  'two-regions': {
+    about: 'there are two regions, and with two-stores each has two stores',
+    share: 0.2,
+    isDrawnLast: true,
+    excludes: ['five-regions'],
+  },
+  'one-region': {
+    about: 'there is one region of three stores, or of four with two-stores',
+    share: 0.25,
+    isDrawnLast: true,
+    needs: ['new-defaults'],
+    excludes: ['two-regions', 'five-regions', 'many-stores', 'shared-store'],
+  },
+  'small-pages': {
+    about: 'the pages of listings, copies, repair and removal end after a few rows',
+    share: 0.3,
+    isDrawnLast: true,
+  },
+  'small-caches': { about: 'the caches of a node hold only a few entries', share: 0.25, isDrawnLast: true },
+  'small-memos': {
+    about: 'the core remembers even the smallest objects, collections and attempts, but only a few',
+    share: 0.4,
+    isDrawnLast: true,
+  },
 };
 
 /** Often, so that records are removed while there are faults. */
 const REMOVE_EVERY_MS = 250;
 const COMPARE_EVERY_MS = 5_000;
 export const WIDE_WINDOWS = { batchRowsMax: 16, batchBytesMax: 8_000, windowBytes: 32_000, windowBytesMax: 32_000 };
+const SMALL_CACHES: CacheLimits = {
+  ballotsMax: 2,
+  statusesMax: 4,
+  confirmedKeysMax: 4,
+  streamBaseBytesMax: 4_000,
+  sessionsMax: 2,
+  signedReadsMax: 2,
+};
+const SMALL_MEMOS: MemoLimits = {
+  objectsFromBytes: 0,
+  collectionsFromBytes: 0,
+  attemptsFromKeys: 1,
+  memoryShare: 1 / 1024,
+};
+
+export function memoLimitsWith(has: Run['has']): MemoLimits {
+  return has('small-memos') ? SMALL_MEMOS : MEMO_LIMITS;
+}
 
 export function layoutWith(has: Run['has']): Layout {
+  const layout = layoutOf(regionsWith(has));
+  return has('three-zones') ? withZones(layout, 'us-east', ['a', 'a', 'b', 'c']) : layout;
+}
+
+function regionsWith(has: Run['has']): readonly RegionPlan[] {
+  if (has('one-region')) return [['us-east', has('two-stores') ? 4 : 3]];
   const sharing = has('cache-faults') ? 3 : 2;
   const further: readonly RegionPlan[] = [
     ['sa-east', 1],
     ['af-south', 1],
   ];
-  const layout = layoutOf([
+  const regions: readonly RegionPlan[] = [
     ['us-east', has('three-zones') ? 4 : has('two-stores') ? 2 : 1],
-    has('shared-store') ? ['eu-central', sharing, 'shared'] : ['eu-central', 1],
+    has('shared-store')
+      ? ['eu-central', sharing, 'shared']
+      : ['eu-central', has('two-regions') && has('two-stores') ? 2 : 1],
     ['ap-northeast', has('many-stores') ? 2 : 1],
     ...(has('five-regions') ? further : []),
-  ]);
-  return has('three-zones') ? withZones(layout, 'us-east', ['a', 'a', 'b', 'c']) : layout;
+  ];
+  return has('two-regions') ? regions.slice(0, 2) : regions;
 }
 
 export function configure(cluster: SimulatedCluster, has: Run['has'], random: SeededRandom): void {
@@ -58,4 +117,7 @@ export function configure(cluster: SimulatedCluster, has: Run['has'], random: Se
   if (has('slow-bulk')) cluster.network.bulkDelayMs = random.pick([20, 60, 120]);
   if (has('skewed-clocks'))
     for (const member of cluster.members) member.clockOffsetMs = Math.round(random.between(-450, 450));
+  cluster.keepsOldDefaults = !has('new-defaults');
+  if (has('small-pages')) cluster.pageBytesMax = random.pick([200, 600, 2_000]);
+  if (has('small-caches')) cluster.cacheLimits = SMALL_CACHES;
 }

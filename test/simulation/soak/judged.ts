@@ -4,6 +4,7 @@ import { EXEMPT } from '../exemptions.ts';
 const CHECKS = [
   { check: 'laws', unit: 'histories', how: 'without any exemption' },
   { check: 'mixed', unit: 'keys', how: 'to the end' },
+  { check: 'faults', unit: 'runs', how: 'without an exemption for wrong clocks or retirements' },
 ];
 
 /** How much each check that has run has judged, and how many of its units have used each exemption, the most used first. */

@@ -85,7 +85,7 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     about: 'the same, while a store cannot record that its value was chosen',
     share: 0.02,
     onlyWith: [],
-    excludes: ['two-stores', 'shared-store', 'five-regions'],
+    excludes: ['two-stores', 'shared-store', 'five-regions', 'two-regions', 'one-region'],
   },
   'watch-all': {
     about: 'two watchers of the namespaces of the other workloads',

@@ -10,7 +10,7 @@ import type { Level, RequestOptions } from '@meridian/server/node/service/reques
 import type { Member } from '../../cluster/member.ts';
 import { contextIn, Requests } from '../../cluster/requests.ts';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
-import { EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace, STRONG_NAMESPACES } from '../../cluster/targets.ts';
+import { EVENTUAL_NAMESPACES, type SimulatedNamespace, STRONG_NAMESPACES } from '../../cluster/targets.ts';
 import type { Trace } from '../../cluster/trace.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import type { Run } from '../../runner/parts.ts';
@@ -105,14 +105,14 @@ export class Clients {
     this.#trace.add(`${this.#cluster.time.nowMs} acknowledged ${name} ${level}`);
     this.#oracle.acknowledge(name);
     const holders = this.holders(namespace, key);
-    const byLayout = this.#cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
+    const byLayout = this.#cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key, 'tag'));
     const least = Math.min(...byLayout.map(({ length }) => quorumOf(length)));
     this.#oracle.checkDurable(name, holders, level === 'quorum' ? least : 1);
     return name;
   }
 
   holders(namespace: SimulatedNamespace, key: RecordKey): readonly Member[] {
-    return this.#cluster.holders(namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
+    return this.#cluster.holders(namespace.placement, partitionOf(xxh3Hashes.text, key, 'tag'));
   }
 
   async plainStep(): Promise<void> {
@@ -164,7 +164,8 @@ export class Clients {
       const told = await this.#requests.ask(user, (node) =>
         node.service.keyValues.edit(namespace.name, key, { kind: 'touch', ttlMs }, this.options(level)),
       );
-      if (told.kind === 'answered') this.#onAcknowledged(namespace, keyIn(namespace, key), level, told.answer);
+      if (told.kind === 'answered')
+        this.#onAcknowledged(namespace, this.#cluster.keyIn(namespace, key), level, told.answer);
       else if (told.kind === 'refused' && told.code === 'KEY_NOT_FOUND') return;
     }
   }
@@ -182,12 +183,17 @@ export class Clients {
       this.write(
         member,
         EVENTUAL_NAMESPACES[0] as SimulatedNamespace,
-        `bulk${this.#random.below(BULK_KEYS)}`,
+        this.#bulkKey(this.#random.below(BULK_KEYS)),
         'eventual',
         'x'.repeat(200),
       ),
     );
     await Promise.all(writes);
+  }
+
+  /** Keys have hash tags only where the namespace places them by these. So the checks can place all keys by their tags. */
+  #bulkKey(at: number): string {
+    return this.#cluster.keepsOldDefaults ? `bulk${at}` : `bulk{${at >> 2}}${at}`;
   }
 
   #newBody(padding = ''): string {
@@ -219,7 +225,7 @@ export class Clients {
       node.service.keyValues.put(namespace.name, key, value, given.context, this.options(level, given.session)),
     );
     if (!answer) return undefined;
-    return { answer, name: this.#onAcknowledged(namespace, keyIn(namespace, key), level, answer) };
+    return { answer, name: this.#onAcknowledged(namespace, this.#cluster.keyIn(namespace, key), level, answer) };
   }
 
   async read(
@@ -240,9 +246,9 @@ export class Clients {
     // A value that a client saw must survive any crash. Otherwise its dot could be issued again for another value.
     for (const { body } of answer.values)
       this.#oracle.checkSeen(
-        keyIn(namespace, key),
+        this.#cluster.keyIn(namespace, key),
         decoder.decode(body),
-        this.holders(namespace, keyIn(namespace, key)),
+        this.holders(namespace, this.#cluster.keyIn(namespace, key)),
       );
     return answer;
   }
@@ -264,7 +270,7 @@ export class Clients {
     const answer = await this.#ask(member, (node) =>
       node.service.keyValues.delete(namespace.name, key, undefined, this.options(level)),
     );
-    if (answer?.existed) this.#onAcknowledged(namespace, keyIn(namespace, key), level, answer);
+    if (answer?.existed) this.#onAcknowledged(namespace, this.#cluster.keyIn(namespace, key), level, answer);
   }
 
   async #readModifyWrite(member: Member, namespace: SimulatedNamespace, key: string, level: Level): Promise<void> {
@@ -274,7 +280,7 @@ export class Clients {
     const writer = this.#random.chance(0.5) ? member : this.#member();
     if (!writer) return;
     const body = this.#newBody();
-    const seen = this.#announce(keyIn(namespace, key), body, read);
+    const seen = this.#announce(this.#cluster.keyIn(namespace, key), body, read);
     const done = await this.#put(writer, namespace, key, body, level, { context: read.head.context });
     if (done && this.#random.chance(0.5)) await this.#writeAgain(namespace, key, level, done, seen);
   }
@@ -290,11 +296,13 @@ export class Clients {
     const writer = this.#member();
     if (!writer) return;
     const body = this.#newBody();
-    const { vector, own } = contextIn(keyIn(namespace, key), answer.head.context);
+    const { vector, own } = contextIn(this.#cluster.keyIn(namespace, key), answer.head.context);
     // Where the last writer wins, the context covers only writes that the replica knew.
-    const told = this.#oracle.writesOf(keyIn(namespace, key)).filter((write) => covers(vector, write.dot));
+    const told = this.#oracle
+      .writesOf(this.#cluster.keyIn(namespace, key))
+      .filter((write) => covers(vector, write.dot));
     const kept = seen.filter((one) => told.some((write) => write.name === one));
-    this.#oracle.announce(keyIn(namespace, key), body, own ? kept : [...kept, name], own);
+    this.#oracle.announce(this.#cluster.keyIn(namespace, key), body, own ? kept : [...kept, name], own);
     await this.#put(writer, namespace, key, body, level, { context: answer.head.context });
   }
 
@@ -351,7 +359,10 @@ export class Clients {
       return;
     }
     session.token = done.answer.head.session;
-    session.wrote(keyIn(namespace, key), this.#vectorOf(keyIn(namespace, key), done.answer.head.context));
+    session.wrote(
+      this.#cluster.keyIn(namespace, key),
+      this.#vectorOf(this.#cluster.keyIn(namespace, key), done.answer.head.context),
+    );
   }
 
   async #sessionRead(
@@ -368,11 +379,15 @@ export class Clients {
     const bodies = answer.values.map(({ body }) => decoder.decode(body));
     const writers = bodies.map((body) => this.#sessionsOfBodies.get(body)).filter((seen) => seen !== undefined);
     session.token = answer.head.session;
-    const vector = this.#vectorOf(keyIn(namespace, key), answer.head.context);
+    const vector = this.#vectorOf(this.#cluster.keyIn(namespace, key), answer.head.context);
     // A key without a record has no vector. It was removed, or never written.
     if (vector.size === 0)
-      this.#oracle.checkRemoved(keyIn(namespace, key), session.wanted(keyIn(namespace, key)), member.name);
-    else session.read(keyIn(namespace, key), { vector, bodies, writers }, member.name);
+      this.#oracle.checkRemoved(
+        this.#cluster.keyIn(namespace, key),
+        session.wanted(this.#cluster.keyIn(namespace, key)),
+        member.name,
+      );
+    else session.read(this.#cluster.keyIn(namespace, key), { vector, bodies, writers }, member.name);
   }
 
   /** A register stores what its writer's session had seen, and the reader's session must see it too. */

@@ -18,9 +18,9 @@ export class Clocks {
    * is cut off goes on using the old median: `checkLifetimes` tests a wrong clock.
    */
   checkVisible(key: string, expiresAtMs: number | null, startedAtMs: number): void {
-    if (expiresAtMs === null || this.#cluster.hasHadWrongClock) return;
+    if (expiresAtMs === null) return;
     const afterMs = EPOCH_MS + startedAtMs - expiresAtMs;
-    if (afterMs > ERROR_MS)
+    if (afterMs > ERROR_MS && !this.#cluster.excusesByClock('seen-after-expiry'))
       throw new InvariantBroken(6, `${key} was seen by a read that began ${Math.round(afterMs)} ms after its expiry`);
   }
 }

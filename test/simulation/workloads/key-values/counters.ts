@@ -10,7 +10,7 @@ import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
 import { contextIn, type Requests } from '../../cluster/requests.ts';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
-import { EVENTUAL_NAMESPACES, keyIn } from '../../cluster/targets.ts';
+import { EVENTUAL_NAMESPACES } from '../../cluster/targets.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import { StrongCounters } from './strong-counters.ts';
 
@@ -77,7 +77,7 @@ export class Counters {
       node.service.keyValues.edit(namespace.name, name, edit, this.#requests.options(level)),
     );
     if (edit.kind !== 'increment' || told.kind === 'refused') return;
-    const key = keyIn(namespace, name);
+    const key = this.#cluster.keyIn(namespace, name);
     const tally = this.#tallyOf(key);
     if (told.kind === 'answered') tally.sure.set(...countedBy(key, told.answer, Number(edit.by)));
     else tally.doubtful += Number(edit.by);

@@ -3,7 +3,7 @@ import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
-import { EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace } from '../../cluster/targets.ts';
+import { EVENTUAL_NAMESPACES, type SimulatedNamespace } from '../../cluster/targets.ts';
 
 const NAMESPACE = EVENTUAL_NAMESPACES[0] as SimulatedNamespace;
 /** Behind all other keys of the namespace. */
@@ -24,7 +24,7 @@ export async function checkLastWrite(
   options: RequestOptions,
 ): Promise<void> {
   const { network, time, members } = cluster;
-  const key = keyIn(NAMESPACE, KEY);
+  const key = cluster.keyIn(NAMESPACE, KEY);
   const [writer, informed, ...others] = holdersOf(key) as [Member, Member, ...Member[]];
   for (const { process } of members)
     await process?.node.service.storeComparison.compareRegions(undefined, undefined, options);

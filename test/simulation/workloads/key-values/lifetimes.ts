@@ -4,7 +4,7 @@ import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
-import { EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace } from '../../cluster/targets.ts';
+import { EVENTUAL_NAMESPACES, type SimulatedNamespace } from '../../cluster/targets.ts';
 
 const HOUR_MS = 3_600_000;
 /** Time for two pings, which carry the clocks. */
@@ -51,7 +51,7 @@ export async function checkLifetimes(cluster: SimulatedCluster, seed: number, op
     await time.sleep(EXPIRED_MS);
     await nodeOf(wrong).service.keyValues.delete(namespace.name, key, undefined, options);
     await time.sleep(SPREAD_MS);
-    const holder = members.find(({ disk }) => isLeft(disk.durableRecord(keyIn(namespace, key))));
+    const holder = members.find(({ disk }) => isLeft(disk.durableRecord(cluster.keyIn(namespace, key))));
     if (holder)
       throw new InvariantBroken(6, `${key} was deleted after its expiry, and its bytes are left at ${holder.name}`);
   }

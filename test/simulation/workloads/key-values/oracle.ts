@@ -68,8 +68,8 @@ export class Oracle implements StoreWatcher {
   isElsewhere: (member: Member, key: RecordKey) => boolean = () => false;
   /** The time by right clocks. */
   wallMs: () => number = () => 0;
-  /** Whether any clock was ever wrong. Then values may expire early. */
-  hasHadWrongClock: () => boolean = () => false;
+  /** Asked about a value whose lifetime is not over by right clocks. */
+  mayExpireEarly: () => boolean = () => false;
   /** The context of each write, by key and body. A write without a context has no entry. */
   readonly #contexts = new Map<string, { readonly seen: readonly string[]; readonly own: Dot | undefined }>();
 
@@ -218,8 +218,8 @@ export class Oracle implements StoreWatcher {
 
   /** Whether any of the lifetimes that the value has had is over. */
   #mayHaveExpired({ name, expiresAtMs }: Pick<KnownWrite, 'name' | 'expiresAtMs'>): boolean {
-    const isOver = (endMs: number | null) => endMs !== null && (endMs <= this.wallMs() || this.hasHadWrongClock());
-    return isOver(expiresAtMs) || this.touches.endsOf(name).some(isOver);
+    const ends = [expiresAtMs, ...this.touches.endsOf(name)].filter((endMs) => endMs !== null);
+    return ends.some((endMs) => endMs <= this.wallMs()) || (ends.length > 0 && this.mayExpireEarly());
   }
 
   /** Whether readers may have stopped seeing the write without another one replacing it. */

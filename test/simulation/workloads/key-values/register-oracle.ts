@@ -68,8 +68,8 @@ export class RegisterOracle {
   holdersOf: (key: RecordKey) => readonly Member[] = () => [];
   /** The holders by each layout that may be in force. */
   holdersByLayout: (key: RecordKey) => readonly (readonly Member[])[] = (key) => [this.holdersOf(key)];
-  /** Whether stores are retired in this run. The others remove tombstones without them. */
-  hasRetirements = false;
+  /** Asked when a tombstone is removed while a replica has an older value. Nobody waits for a retired store. */
+  mayRemoveEarly: () => boolean = () => false;
 
   /** The disk was lost, or its database lost commits, so its ballots may be lower from then on. */
   onLost({ disk }: Member): void {
@@ -127,7 +127,7 @@ export class RegisterOracle {
     const known = register.byBallot.get(ballotText(accepted.ballot));
     if (!known || !this.#isChosen(register, key, known) || accepted.value?.body)
       throw new InvariantBroken(1, `${member.name} removes ${textOf(accepted.value)} of ${key}`);
-    if (!this.hasRetirements) this.#checkAgreement(member, key, accepted.ballot);
+    this.#checkAgreement(member, key, accepted.ballot);
     register.removedUpTo = Math.max(register.removedUpTo, accepted.value?.version ?? 0);
   }
 
@@ -136,7 +136,7 @@ export class RegisterOracle {
     for (const holder of this.holdersOf(key)) {
       const bytes = holder.disk.durableRecord(key);
       const held = bytes && isRegisterBytes(bytes) ? decodeRegister(bytes).accepted : undefined;
-      if (held && compareBallots(held.ballot, tombstone) < 0 && isWhole(holder))
+      if (held && compareBallots(held.ballot, tombstone) < 0 && isWhole(holder) && !this.mayRemoveEarly())
         throw new InvariantBroken(
           1,
           `${member.name} removes the tombstone ${ballotText(tombstone)} of ${key}, while ${holder.name} has ${proposalText(held)}`,

@@ -5,7 +5,7 @@ import { versionOf } from '../../../histories/version-order.ts';
 import type { Member } from '../../cluster/member.ts';
 import type { Outcome, Requests } from '../../cluster/requests.ts';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
-import { EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace, STRONG_NAMESPACES } from '../../cluster/targets.ts';
+import { EVENTUAL_NAMESPACES, type SimulatedNamespace, STRONG_NAMESPACES } from '../../cluster/targets.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import type { Clocks } from './clocks.ts';
 import type { RegisterOracle } from './register-oracle.ts';
@@ -265,7 +265,7 @@ export class StrongClients {
   }
 
   #keyOf({ namespace, key }: Place): RecordKey {
-    return keyIn(namespace, key);
+    return this.#cluster.keyIn(namespace, key);
   }
 
   /**

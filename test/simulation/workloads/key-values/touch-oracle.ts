@@ -14,8 +14,8 @@ import type { Member } from '../../cluster/member.ts';
  * prolonged by a touch that this store had not seen, in whichever order the two happen. The replicas would disagree about it for ever.
  */
 export class TouchOracle {
-  /** Nobody waits for a retired store, so what it prolongs may be gone. In such runs, the replicas only have to agree in the end. */
-  hasRetirements = false;
+  /** Asked when a value is both removed and prolonged. Nobody waits for a retired store, so what it prolongs may be gone. */
+  mayRemoveProlonged: () => boolean = () => false;
   readonly #holdersOf: (key: RecordKey) => readonly Member[];
   /** By the name of a value: the ends that touches have given it. */
   readonly #ends = new Map<string, (number | null)[]>();
@@ -36,14 +36,13 @@ export class TouchOracle {
     for (const name of renewedIn(touch).map(dotText)) {
       this.#ends.set(name, [...this.endsOf(name), touch.expiresAtMs]);
       const remover = this.#removedBy.get(name);
-      if (remover)
+      if (remover && !this.mayRemoveProlonged())
         throw new InvariantBroken(1, `${member.name} prolongs ${name} of ${key}, which ${remover} has removed`);
     }
   }
 
   /** A store removes a record with a value that has expired, and that no write has replaced. */
   onExpiry(member: Member, key: RecordKey, value: Dot, { vector }: VersionedRecord): void {
-    if (this.hasRetirements) return;
     const name = dotText(value);
     this.#removedBy.set(name, member.name);
     for (const holder of this.#holdersOf(key)) {
@@ -52,7 +51,7 @@ export class TouchOracle {
       const unseen = touches.find(
         (touch) => !covers(vector, touch.dot) && renewedIn(touch).map(dotText).includes(name),
       );
-      if (unseen)
+      if (unseen && !this.mayRemoveProlonged())
         throw new InvariantBroken(1, `${member.name} removes ${name} of ${key}, which is prolonged at ${holder.name}`);
     }
   }

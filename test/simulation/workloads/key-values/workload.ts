@@ -63,19 +63,21 @@ export class KeyValueWorkload implements Workload {
     const keysMove = run.has('layout-changes') || run.has('namespace-moves');
     oracle.isElsewhere = (member, key) => {
       const namespace = keysMove && namespaceOf(key);
-      return !!namespace && cluster.hasMovedAway(member, namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
+      return !!namespace && cluster.hasMovedAway(member, namespace.placement, partitionOf(xxh3Hashes.text, key, 'tag'));
     };
     oracle.wallMs = () => this.#wallMs;
-    oracle.hasHadWrongClock = () => cluster.hasHadWrongClock;
+    oracle.mayExpireEarly = () => cluster.excusesByClock('expired-early');
     oracle.onBroken = run.fail;
     oracle.registers.holdersOf = this.#holdersOf;
     oracle.registers.holdersByLayout = (key) => {
       const namespace = namespaceOf(key);
       if (!namespace) return cluster.storesByLayout();
-      return cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key, 'key'));
+      return cluster.holdersByLayout(namespace.placement, partitionOf(xxh3Hashes.text, key, 'tag'));
     };
-    oracle.registers.hasRetirements = run.has('retirements');
-    oracle.touches.hasRetirements = run.has('retirements');
+    oracle.registers.mayRemoveEarly = () =>
+      cluster.exemptions.grants('tombstone-removed-early', run.has('retirements'));
+    oracle.touches.mayRemoveProlonged = () =>
+      cluster.exemptions.grants('prolonged-but-removed', run.has('retirements'));
     cluster.watchers.push(oracle);
     cluster.network.inspect = (from, to, message) => this.#inspect(from, to, message);
   }
@@ -164,6 +166,8 @@ export class KeyValueWorkload implements Workload {
   async conclude(): Promise<void> {
     const [run, clients] = [this.#run, this.#clients];
     const isLayoutFixed = !run.has('layout-changes') && !run.has('namespace-moves');
+    // Each of these needs two stores that outvote a third, or pass a write on without it.
+    if (this.#holdersOf(run.cluster.keyIn(EVENTUAL_NAMESPACES[0]!, '')).length < 3) return;
     if (run.has('expiry') && this.#random.chance(0.5))
       await checkLifetimes(run.cluster, this.#random.below(100), clients.options('quorum'));
     else if (isLayoutFixed && run.has('eventual') && run.has('lost-disks') && this.#random.chance(0.3))

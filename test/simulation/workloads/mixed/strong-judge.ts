@@ -62,7 +62,7 @@ export class StrongJudge {
     const mayBeHalfDone = keys.length > 1 && !operation.isOneStep && !operation.playApart;
     if (isFailure(reply))
       return { reply, isOpen: mayWrite && (JSON.stringify(reply).includes(UNKNOWN) || mayBeHalfDone) };
-    if (this.#front.cluster.hasHadWrongClock) return { reply, isOpen: false };
+    if (this.#front.cluster.excusesByClock('strong-reply-unjudged')) return { reply, isOpen: false };
 
     const plays = () => this.#plays(operation, keys, reply, fromMs, toMs);
     if (!some(plays(), (play) => matches(play.reply, reply)))
@@ -71,7 +71,7 @@ export class StrongJudge {
       );
     if (!mayWrite && operation.isRedis) return { reply, isOpen: false };
     const found = await Promise.all(keys.map((key) => this.#read(route.member, key)));
-    if (this.#front.cluster.hasHadWrongClock) return { reply, isOpen: false };
+    if (this.#front.cluster.excusesByClock('strong-value-unjudged')) return { reply, isOpen: false };
     for (const [at, key] of keys.entries()) {
       const read = found[at];
       if (!read) return { reply, isOpen: true };

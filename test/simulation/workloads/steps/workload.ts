@@ -34,7 +34,7 @@ export class StepWorkload implements Workload {
     this.#members = run.cluster.members.filter(({ region }) => region === 'us-east' || region === 'eu-central');
     const shop = { name: EVENTUAL, conflict: 'siblings', mode: 'eventual' } as const;
     const strong = { name: STRONG, placement: 'all', conflict: 'siblings', mode: 'strong' } as const;
-    if (!run.has('two-stores')) {
+    if (!run.has('two-stores') && !run.has('one-region')) {
       this.namespaces = [{ ...shop, placement: 'all' }, strong];
       this.#groupOf = ({ region }) => region;
       return;

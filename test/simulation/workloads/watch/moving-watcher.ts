@@ -76,7 +76,9 @@ export class MovingWatcher {
     this.#random = random;
     this.#namespace = name;
     this.#placement = placement;
-    this.#isDoubled = placement !== 'all' && Object.values(placement).some((replicas) => replicas > 1);
+    this.#isDoubled = cluster
+      .placementsNow(placement)
+      .some((now) => now !== 'all' && Object.values(now).some((replicas) => replicas > 1));
     this.#scope = scope;
     this.#onBroken = onBroken;
     this.#restlessness = random.pick([0.02, 0.04, 0.08]);
@@ -190,7 +192,8 @@ export class MovingWatcher {
       const read = await (async () =>
         connection.process.node.service.keyValues.get(this.#namespace, key, OPTIONS))().catch(() => undefined);
       if (!read) return `cannot read ${key}`;
-      if (!plain.has(key) && !ofClient.has(key) && this.#mayLack(recordKey(position.namespace, key))) continue;
+      const isLacking = read.values.length > 0 && !plain.has(key) && !ofClient.has(key);
+      if (isLacking && this.#mayLack(recordKey(position.namespace, key))) continue;
       const rows = disks.flatMap((disk) => disk.durableRecord(recordKey(position.namespace, key)) ?? []);
       const ofPlain = differenceOf(this.#cluster, plain.get(key), read.values, rows);
       const inClient = differenceOf(this.#cluster, ofClient.get(key) ?? plain.get(key), read.values, rows);
@@ -202,10 +205,9 @@ export class MovingWatcher {
   }
 
   #mayLack(key: RecordKey): boolean {
-    if (!this.#cluster.hasHadWrongClock) return false;
     const holders = this.#cluster.holders(this.#placement, partitionOf(xxh3Hashes.text, key, 'key'));
     const rows = holders.map(({ disk }) => disk.durableRecord(key));
-    return isRemovedByWrongClock(this.#cluster, rows);
+    return isRemovedByWrongClock(this.#cluster, rows) && this.#cluster.excusesByClock('watcher-lacks-removed-key');
   }
 
   /** The error gets the watcher's last events. */

@@ -81,9 +81,11 @@ function whatIsMissed(
   if (!held && !copy.hasMovedSinceReset) return 'the row';
   if (unseenFrom(bytes) < place.timeMs)
     return held?.type === 'put' && descends(version, versionOf(held)) ? 'the end' : undefined;
-  const nowMs = cluster.hasHadWrongClock ? Number.MAX_SAFE_INTEGER : EPOCH_MS + cluster.time.nowMs + CLOCK_AHEAD_MS;
   if (held && descends(versionOf(held), version)) return undefined;
-  return isShown(record, { nowMs, isLww, decompress }) ? 'a change' : undefined;
+  const isShownAt = (nowMs: number) => isShown(record, { nowMs, isLww, decompress });
+  if (!isShownAt(EPOCH_MS + cluster.time.nowMs + CLOCK_AHEAD_MS)) return undefined;
+  const isExcused = !isShownAt(Number.MAX_SAFE_INTEGER) && cluster.excusesByClock('cursor-past-expiring-value');
+  return isExcused ? undefined : 'a change';
 }
 
 /** A value that a watcher is shown was flagged as chosen on a disk. */
@@ -124,7 +126,7 @@ export function differenceOf(
     if (!record || unseenFrom(row) <= nowMs) return false;
     const hasLifetime = !isPlainRecord(record) || record.siblings.some(({ expiresAtMs }) => expiresAtMs !== null);
     const isSameVersion = held && (held.version !== undefined || descends(versionOf(held), record.vector));
-    return isSameVersion && hasLifetime && cluster.hasHadWrongClock;
+    return isSameVersion && hasLifetime && cluster.excusesByClock('no-event-when-shown-again');
   });
   return mayHaveExpired ? undefined : `has "${textOf(values)}", but a read shows "${textOf(read)}"`;
 }
