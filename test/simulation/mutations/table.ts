@@ -13,6 +13,7 @@ import { REGION_MUTATIONS } from './region.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RIGHTS_MUTATIONS } from './rights.ts';
+import { SETTING_MUTATIONS } from './settings.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
 import { SLOW_PART_MUTATIONS } from './slow-parts.ts';
 import { STEP_MUTATIONS } from './steps.ts';
@@ -39,4 +40,5 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...REPLICATION_MUTATIONS,
   ...LINK_MUTATIONS,
   ...OFFER_MUTATIONS,
+  ...SETTING_MUTATIONS,
 };
