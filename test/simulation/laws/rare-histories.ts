@@ -203,4 +203,19 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `versions: put a=v0 at 0; add at 0; read at 0; add at 0; send at 0 to 2; save b=v1 at 0; add at 0;
     update b=v2 at 2; send at 0 to 2; read at 2 valueContext rank 1; save b=v3 at 0`,
   ],
+  [
+    'a put of a sibling with a folded increment, at a store that still has that as a count',
+    `versions: put a=v0 at 0; read at 0; send at 0 to 2; save b=v1 at 0; add at 0; update b=v2 at 2; send at 0 to 2;
+    update a=v3 at 2 valueContext; read at 2 valueContext rank 1; save b=v4 at 0`,
+  ],
+  [
+    'the same, if the store of that count has folded it, and so left no mark',
+    `versions: put a=v0 at 0; put a=v1 at 2; heal; add at 2; heal; update a=v2 at 2 valueContext;
+    read at 2 valueContext rank 1; save b=v3 at 0`,
+  ],
+  [
+    'the same, if the other sibling had taken over an earlier increment',
+    `versions: put a=v0 at 0; read at 0; add at 0; send at 0 to 2; save b=v1 at 0; add at 0; update b=v2 at 2;
+    send at 0 to 2; update a=v3 at 2 valueContext; read at 2 valueContext rank 1; save b=v4 at 0`,
+  ],
 ];

@@ -93,12 +93,15 @@ export function contextOfValue(record: VersionedRecord, value: WholeValue, decom
 }
 
 function contextNaming(record: VersionedRecord, value: WholeValue, decompress: Decompress): Context {
-  if (isPlainRecord(record)) return { ...contextOfOne(value), inherited: inheritedIn(record, EMPTY_VECTOR) };
+  const { dot: own, notes } = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot)) ?? {};
+  // Another store may still have the changes that were folded into an object. Its dot alone would not replace them, so they would apply twice.
+  const isFolded = Boolean(notes?.foldedMs) && isObject(decompressed(value, decompress).body);
+  if (!isFolded && isPlainRecord(record))
+    return { ...contextOfOne(value), inherited: inheritedIn(record, EMPTY_VECTOR) };
   const parts = new KeyParts(record);
   const [stamp] = parts.stamps;
-  if (stamp) {
-    const { dot: own, notes } = record.siblings.find(({ dot }) => sameDot(dot, value.version?.of ?? value.dot)) ?? {};
-    const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp.type);
+  if (stamp || isFolded) {
+    const hasName = own !== undefined || parts.stamps.every(({ type }) => type === stamp?.type);
     // A value in a form of release 0.3.0 can be named only by its digest.
     if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
     const { body, contentType } = decompressed(value, decompress);
@@ -112,7 +115,8 @@ function contextNaming(record: VersionedRecord, value: WholeValue, decompress: D
         fieldTotals,
         shownAs: BY_DOT,
         version: value.version?.digest,
-        inherited: inheritedIn(record, meet(record.vector, notes?.seen ?? EMPTY_VECTOR)),
+        // The notes of a folded value also cover changes that a sibling had taken before, and that it therefore lacks.
+        inherited: inheritedIn(record, notes && !isFolded ? meet(record.vector, notes.seen) : EMPTY_VECTOR),
       };
     return {
       vector: EMPTY_VECTOR,
