@@ -218,4 +218,14 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `versions: put a=v0 at 0; read at 0; add at 0; send at 0 to 2; save b=v1 at 0; add at 0; update b=v2 at 2;
     send at 0 to 2; update a=v3 at 2 valueContext; read at 2 valueContext rank 1; save b=v4 at 0`,
   ],
+  [
+    'a put of one sibling, at a store that gets an increment before the other sibling, which has taken it over',
+    `versions: put a=v0 at 0; heal; add at 0; send at 0 to 2; update a=v1 at 2; update a=v2 at 1; merge a=v3 at 2;
+    send at 1 to 2; read at 2 valueContext; save a=v4 at 1`,
+  ],
+  [
+    'the same, if the put includes an increment of that field by another store',
+    `versions: put a=v0 at 0; add at 1; send at 1 to 2; add at 0; update b=v1 at 2; send at 0 to 2;
+    read at 2 valueContext rank 1; save b=v2 at 0`,
+  ],
 ];

@@ -6,7 +6,7 @@ import type { SeenValue } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
 import { describeShown, describeVector, type KeyHistory, SHOWN } from './key-history.ts';
 import type { KeptContext } from './operation.ts';
-import { type Fact, ofKind, type Seen } from './oracle/facts.ts';
+import { type Count, type Fact, formOf, ofKind, type Seen, standing } from './oracle/facts.ts';
 import { fromBody, NEVER, numberIn, type Shown, text } from './oracle/values.ts';
 import type { Extent } from './spy.ts';
 
@@ -79,6 +79,21 @@ function markedCounts({ writes }: KeyHistory, seen: Seen, { totals, fieldTotals 
   );
 }
 
+/** The increments of each store and field whose last one was replaced, and was seen by the put of another value but not by that of `own`. */
+function takenBySiblings(counts: readonly Count[], own: Fact | undefined, facts: readonly Fact[]): ReadonlySet<Fact> {
+  const isTaken = (count: Count): boolean => {
+    const puts = ofKind(facts, 'value', 'tombstone').filter((one) =>
+      (one.kind === 'value' ? formOf(one, facts) : one).past?.has(count),
+    );
+    return !facts.includes(count) && puts.length > 0 && !puts.some((one) => one === own);
+  };
+  const groups = Map.groupBy(
+    counts.toSorted((one, other) => one.order - other.order),
+    ({ store, path }) => [store, ...path].join(),
+  );
+  return new Set([...groups.values()].filter((group) => isTaken(group.at(-1)!)).flat());
+}
+
 export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptContext): void {
   const { contexts, key } = history;
   if (contexts.at(-1)?.token === token) return;
@@ -117,6 +132,7 @@ export function keepContextsOf(
           own: base,
           version,
           type,
+          countsOfSiblings: takenBySiblings(counts, base, standing(history.writesIn(vector))),
         };
     keepContext(history, {
       token: own,

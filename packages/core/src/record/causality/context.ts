@@ -47,8 +47,8 @@ export interface SeenLife {
 export const BY_DOT = 1;
 
 /**
- * Added to the digest of a path in `fieldTotals` if the client's value is of another type, and so does not include that count. A store that
- * lacks the count must not mark it, because no value would keep its increments.
+ * Added to the digest of a path in `fieldTotals` for the counts that the client's value does not include, because it is of another type, or
+ * a sibling has taken them over. A store that lacks such a count must not mark it, because no value would keep its increments.
  */
 export const OF_OTHER_VALUE = 2 ** 42;
 

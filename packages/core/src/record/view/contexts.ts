@@ -11,7 +11,8 @@ import {
 } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Total, Totals } from '../causality/totals.ts';
-import { descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
+import { covers, descends, EMPTY_VECTOR, join, meet } from '../causality/version-vector.ts';
+import { lastMarkOf } from '../entries/counts.ts';
 import { type CrdtEntry, endOfExpiry } from '../entries/crdt-entry.ts';
 import { type CrdtTable, changesIn, totalOf } from '../entries/crdt-table.ts';
 import { digestOfPath, isEarlyPath } from '../entries/early-marks.ts';
@@ -106,7 +107,12 @@ function contextNaming(record: VersionedRecord, value: WholeValue, decompress: D
     if (!record.siblings.every(isPlain)) return { vector: EMPTY_VECTOR, shownAs: digestOfValue(value, decompress) };
     const { body, contentType } = decompressed(value, decompress);
     const [totals, root] = [totalsIn(record), rootOf(collectionOf(contentType) ?? 'json')];
-    const fieldTotals = record.changes && isObject(body) ? fieldTotalsIn(record.changes, true, root) : undefined;
+    const isOfSibling = (count: Dot): boolean =>
+      hasName &&
+      !(notes && covers(notes.seen, count)) &&
+      record.siblings.some((other) => other.notes && covers(other.notes.seen, count));
+    const fieldTotals =
+      record.changes && isObject(body) ? fieldTotalsIn(record.changes, true, { root, isOfSibling }) : undefined;
     if (hasName && isObject(body))
       return {
         vector: record.vector,
@@ -192,11 +198,17 @@ function totalsOf(changes: readonly CrdtEntry[]): Totals {
   return totals;
 }
 
+/** The one object that a client was shown. */
+interface OneObject {
+  readonly root: Path;
+  /** Whether the put of another value has seen this increment, and that of the object has not. */
+  readonly isOfSibling: (count: Dot) => boolean;
+}
+
 /**
- * Without `withAmounts`, counts are left out, and marks say only how far they reach. A store that has the marks needs no more. `root` is
- * given if the client was shown only the object with that root.
+ * Without `withAmounts`, counts are left out, and marks say only how far they reach. A store that has the marks needs no more.
  */
-function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, root?: Path): Context['fieldTotals'] {
+function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, only?: OneObject): Context['fieldTotals'] {
   const pages = changes.pagesOfFields().filter(({ summary }) => summary.tallies > 0);
   if (pages.length === 0) return undefined;
   const byDigest = new Map<number, Totals>();
@@ -206,9 +218,12 @@ function fieldTotalsIn(changes: CrdtTable, withAmounts: boolean, root?: Path): C
     const totals = totalsOf(
       withAmounts ? group : group.flatMap((one) => (one.kind === 'mark' ? { ...one, total: 0n } : [])),
     );
-    const isOfOther = root !== undefined && group.some(({ path }) => !path.startsWith(root) && !isEarlyPath(path));
-    if (withAmounts || !group.some(({ kind }) => kind === 'count'))
-      byDigest.set(isOfOther ? digest + OF_OTHER_VALUE : digest, totals);
+    if (!withAmounts && group.some(({ kind }) => kind === 'count')) continue;
+    const isOfOtherType = only && group.some(({ path }) => !path.startsWith(only.root) && !isEarlyPath(path));
+    const isOfOther = ([store, { sequence }]: readonly [StoreId, Total]) =>
+      isOfOtherType || (only?.isOfSibling({ store, sequence }) && lastMarkOf(store, group)?.upTo === sequence);
+    for (const [name, some] of Map.groupBy(totals, (total) => (isOfOther(total) ? digest + OF_OTHER_VALUE : digest)))
+      byDigest.set(name, new Map(some));
   }
   return byDigest;
 }

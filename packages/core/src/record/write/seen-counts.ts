@@ -13,7 +13,10 @@ import { KEY_PATH, type Path } from '../values/paths.ts';
 import { nameOf } from '../view/key-parts.ts';
 
 export function totalsAt(path: Path, { totals, fieldTotals }: Context): Context['totals'] {
-  const ofField = (digest: number) => fieldTotals?.get(digest) ?? fieldTotals?.get(digest + OF_OTHER_VALUE);
+  const ofField = (digest: number) => {
+    const [own, other] = [fieldTotals?.get(digest), fieldTotals?.get(digest + OF_OTHER_VALUE)];
+    return own && other ? new Map([...own, ...other]) : (own ?? other);
+  };
   return path === KEY_PATH ? totals : ofField(digestOfText(path));
 }
 

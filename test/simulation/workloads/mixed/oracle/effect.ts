@@ -269,7 +269,11 @@ class Write {
     const folded = others.folded.filter(({ asPut }) => !isAbsent(asPut!()));
     const rewritten = others.rewritten.filter(({ value }) => !isAbsent(value));
     this.#dropUnshown();
-    const isIncluded = (count: Count) => !seen.isOfOne || !seen.type || count.type === seen.type || past.has(count);
+    const isIncluded = (count: Count) =>
+      !seen.isOfOne ||
+      !seen.type ||
+      (count.type === seen.type && !seen.countsOfSiblings?.has(count)) ||
+      past.has(count);
     this.replaces.push(...ofKind([...seen.facts], 'count').filter(isIncluded));
     this.#replace((fact) =>
       fact.kind === 'value'

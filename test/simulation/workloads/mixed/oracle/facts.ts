@@ -133,6 +133,8 @@ export interface Seen {
   readonly version?: string | undefined;
   /** The type of that object. It does not include the counts of other types. */
   readonly type?: ObjectType | undefined;
+  /** Nor does it include these, which the put of a sibling has taken over. */
+  readonly countsOfSiblings?: ReadonlySet<Fact>;
   /** Whether it carries the totals of a counter. A write with it then leaves marks, and is one of a record with changes. */
   readonly hasTotals?: boolean | undefined;
   readonly named?: Value | undefined;
