@@ -4,6 +4,7 @@ import { EMPTY_REGISTER, type Proposal } from '@meridian/core/consensus/paxos/re
 import { ballot, MEMBERS, proposal, state, value } from '@meridian/core/consensus/paxos/register.testing';
 import { expect, it } from 'vitest';
 import type { Deadline } from '../../../runtime/deadline.ts';
+import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 import { LeasedReads } from './leased-reads.ts';
 
 const KEY = 'shop.1\0key' as RecordKey;
@@ -27,6 +28,7 @@ it.each([
     self: { store: 'a' },
     store: {},
     metrics: {},
+    cacheLimits: CACHE_LIMITS,
     clusterClock: { wallMs: () => 100 },
     localStore: { isSurelyBootstrapped: () => facts.isBootstrapped },
     catalog: { layout: facts, replicas: () => [], quorum: () => majorityOf(3) },

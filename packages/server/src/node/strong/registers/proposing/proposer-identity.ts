@@ -18,7 +18,7 @@ export class ProposerIdentity {
   readonly #floors = new Map<NamespaceId, Floor>();
   #own: { readonly store: StoreId; readonly proposer: ProposerId } | undefined;
 
-  constructor(store: Store, known: KnownStores, random: Random, statusesMax: number) {
+  constructor(store: Store, known: KnownStores, random: Random, statusesMax?: number) {
     this.statusCache = new StatusCache(statusesMax);
     this.#store = store;
     this.#known = known;
