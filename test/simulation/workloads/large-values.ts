@@ -40,7 +40,7 @@ export class LargeValueWorkload implements Workload {
   readonly #requests: Requests;
   readonly #mbit: number;
   readonly #written: Written[] = [];
-  /** What the requests so far have to bring to each replica. */
+  /** What the requests so far have to bring to each other region. */
   #neededBytes = 0;
   #acknowledged = 0;
   /** The first small write that has failed or come late. Too much traffic is reported before it, because that is often the cause. */
@@ -113,7 +113,10 @@ export class LargeValueWorkload implements Workload {
     // A write below level quorum may be lost with its store.
     const losesStores = ['lost-disks', 'damaged-disks', 'layout-changes', 'retirements'].some(this.#run.has);
     const level = mode === 'strong' ? 'strong' : losesStores ? 'quorum' : 'eventual';
-    this.#neededBytes += neededBytes + REQUEST_BYTES;
+    // Only large eventual values are passed on within a region. All else crosses once for each of its replicas.
+    const [placement = 'all'] = this.#run.cluster.placementsNow(written.namespace.placement);
+    const replicas = placement === 'all' ? 1 : Math.max(...Object.values(placement));
+    this.#neededBytes += (mode === 'strong' ? replicas : 1) * neededBytes + replicas * REQUEST_BYTES;
     const value = { body, contentType: 'application/octet-stream' };
     const { kind } = await this.#requests.ask(member, ({ service }) =>
       service.keyValues.put(name, written.key, value, undefined, this.#requests.options(level)),
@@ -130,8 +133,8 @@ export class LargeValueWorkload implements Workload {
     const { network, members, time } = cluster;
     const { wires } = network;
     const idleBytesIn = (ms: number): number => (IDLE_BYTES * members.length * (members.length - 1) * ms) / 1_000;
-    const farReplicas = cluster.layout.regions.length - 1;
-    const bytesMax = COPIES_MAX * farReplicas * this.#neededBytes + idleBytesIn(time.nowMs);
+    const farRegions = cluster.layout.regions.length - 1;
+    const bytesMax = COPIES_MAX * farRegions * this.#neededBytes + idleBytesIn(time.nowMs);
     if (isCalm && workloads.length === 1 && wires.bytes > bytesMax)
       throw new InvariantBroken(19, `${wires.bytes} bytes have crossed, where ${Math.round(bytesMax)} are enough`);
     // After faults, stores may still have to be compared.
