@@ -1,11 +1,19 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { describe, expect, it } from 'vitest';
 import type { Decide, Store, UpdateView } from '../../ports/store.ts';
+import { StoreFullError } from '../../ports/store.ts';
 import { codeOf } from '../cluster.testing.ts';
+import { SMALL_BYTES, WRITE_BYTES_PENDING_MAX } from '../runtime/limits.ts';
 import type { Catalog } from './catalog.ts';
+import { putRow, stub } from './context.testing.ts';
 import { HOOKS_OF_LONE_STORE } from './hooks.testing.ts';
-import { LocalStore } from './local-store.ts';
+import { LocalStore, type LocalStoreHooks } from './local-store.ts';
+import type { KeyWrite } from './next-record.ts';
+import { onStore, type StoreAlone } from './store.testing.ts';
 
 const KEY = 'default.1\0key' as RecordKey;
 
@@ -40,4 +48,89 @@ describe('a write that waits for a shared store', () => {
     isAnswering();
     expect(await next).toBe('no error');
   });
+});
+
+describe('a local store', () => {
+  function localAt({ store, clock }: StoreAlone, hooks: Partial<LocalStoreHooks> = {}, replicas = 1): LocalStore {
+    const catalog = stub<Catalog>({
+      layout: { epoch: 0 },
+      mayHaveQuotas: true,
+      byId: () => ({ quotaBytes: 9_999 }),
+      holders: () => Array(replicas),
+      isHeldHere: (key) => key === KEY,
+      isArriving: () => false,
+    });
+    return new LocalStore(store, catalog, clock, NO_COMPRESSION, { ...HOOKS_OF_LONE_STORE, ...hooks });
+  }
+  const writeOf = (mutation: KeyWrite['mutation']): KeyWrite => ({
+    key: KEY,
+    mutation,
+    context: undefined,
+    session: vector({}),
+  });
+  const putOf = (bytes: number) =>
+    writeOf({ kind: 'put', value: { body: new Uint8Array(bytes), contentType: 'a/b', ttlMs: null } });
+
+  it('takes only small writes while large ones fill its queue, and gets their room back', () =>
+    onStore(async (alone) => {
+      const local = localAt(alone);
+      const givenUp = { ...putOf(WRITE_BYTES_PENDING_MAX), permit: { leftMs: () => 0, end: () => {} } };
+      const codes = [givenUp, putOf(SMALL_BYTES + 1), putOf(SMALL_BYTES)].map((write) =>
+        codeOf(local.writeTogether([write])),
+      );
+      expect(await Promise.all(codes)).toEqual(['REPLICA_UNAVAILABLE', 'RATE_LIMITED', 'no error']);
+      expect(await codeOf(local.writeTogether([putOf(SMALL_BYTES + 1)]))).toBe('no error');
+    }));
+
+  it.each([
+    ['a put', 1, 'no error', putOf(1)],
+    ['a put', 2, 'REPLICA_UNAVAILABLE', putOf(1)],
+    ['an increment', 1, 'REPLICA_UNAVAILABLE', writeOf({ kind: 'edit', edit: { kind: 'increment', by: 1 } })],
+  ])('answers %s of a damaged record that has %i replicas with %s', (_name, replicas, code, write) =>
+    onStore(async (alone) => {
+      const damaged: RecordKey[] = [];
+      await putRow(alone.store, KEY, Uint8Array.of(255));
+      expect(
+        await codeOf(localAt(alone, { onDamaged: (key) => damaged.push(key) }, replicas).writeTogether([write])),
+      ).toBe(code);
+      expect(damaged).toEqual([KEY]);
+    }),
+  );
+
+  it('merges only keys that it holds, once it may, and notices a write of its own that it has lost', () =>
+    onStore(async (alone) => {
+      const missing: number[] = [];
+      const local = localAt(alone, {
+        readyToMerge: () => alone.time.sleep(9_000),
+        onOwnWriteMissing: (sequence) => missing.push(sequence),
+      });
+      const bytes = encodeRecord(record([sibling(dot(alone.store.id, 1))]));
+      const { changed } = await local.merge([KEY, 'private.1\0key' as RecordKey].map((key) => ({ key, bytes })));
+      expect([changed, missing, alone.time.nowMs >= 9_000]).toMatchObject([[{ key: KEY }], [1], true]);
+    }));
+
+  it('counts the growth under a quota itself if its store does not tell it', () =>
+    onStore(async (alone) => {
+      Object.assign(alone.store, { onRowChanges: undefined });
+      const growth: number[] = [];
+      const local = localAt(alone, { onGrowth: ({ bytes }) => growth.push(bytes) });
+      for (const write of [putOf(1_000), putOf(3_000), writeOf({ kind: 'delete' })]) await local.writeTogether([write]);
+      expect(growth.map((bytes) => Math.round(bytes / 1_000))).toEqual([1, 2, -3]);
+      expect(growth.reduce((sum, bytes) => sum + bytes)).toBe(0);
+    }));
+
+  it('counts as full until a write succeeds, whatever it refuses meanwhile', () =>
+    onStore(async (alone) => {
+      const local = localAt(alone);
+      for (const error of [new StoreFullError('no room'), new MeridianError('KEY_EXISTS', 'The key has a value.')]) {
+        await codeOf(
+          local.update([], () => {
+            throw error;
+          }),
+        );
+        expect(local.isFull).toBe(true);
+      }
+      await local.tryWriting();
+      expect(local.isFull).toBe(false);
+    }));
 });
