@@ -76,3 +76,12 @@ describe('the stored form of fields', () => {
     expect([entriesOf([us, WRITE], [eu, later]), entriesOf([eu, later], [us, WRITE])]).toEqual([merged, merged]);
   });
 });
+
+it.each([
+  [1, 'v'],
+  ['f', 1],
+  ['f', 'v', 0, '1', 1],
+  ['f', 'v', 0, 1, '1'],
+])('a stored field with a wrong type is damaged (%#)', (...entry) => {
+  expect(() => completed(merging([entry]))).toThrow('damaged');
+});

@@ -1,4 +1,5 @@
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { compressedValue } from '@meridian/core/record/values/compressed-value';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -107,4 +108,46 @@ describe('a portable record', () => {
       expect(await cluster.get('other-1', 'gone')).toEqual([]);
     });
   });
+});
+
+describe('the stored form in a portable record', () => {
+  const plain = portableRecord('key', GONE, 1);
+  const withStored = (more: object, seen = plain.vector) => {
+    const record = fromPortable(plain);
+    return {
+      ...plain,
+      vector: seen,
+      stored: encodeRecord({ ...record, siblings: [{ ...record.siblings[0]!, ...more }] }).toBase64(),
+    };
+  };
+  const withValue = (more: object) => ({ ...plain, siblings: [{ ...plain.siblings[0]!, ...more }] });
+
+  it('gives the same record', () => {
+    expect(fromPortable(withStored({}))).toEqual(fromPortable(plain));
+  });
+
+  it.each([
+    ['damaged bytes', { ...plain, stored: '/w==' }],
+    ['another vector', withStored({}, { [GONE]: 2 })],
+    ['JSON that is none', withStored({ contentType: 'application/json' })],
+    ['a time far in the future', withStored({ timeMs: 2 ** 47 + 1 })],
+    ['a session with an invalid store', withStored({ session: new Map([['?', 1]]) })],
+    [
+      'a compressed value, which may expand to any size',
+      withStored(compressedValue({ contentType: 'a/b', plainBytes: 9, frame: Uint8Array.of(1) })),
+    ],
+    ['notes with further bytes', withValue({ notes: 'AAA=' })],
+    ['an unknown kind', withValue({ kind: 'other' })],
+    ['a body that is not of its kind', withValue({ kind: 'part' })],
+  ])('is refused with %s', (_name, given) => {
+    expect(() => fromPortable(given)).toThrow(expect.objectContaining({ code: 'INVALID_BODY' }));
+  });
+});
+
+it('a portable record keeps its ledger and its sessions', () => {
+  const [lost] = portableRecord('key', GONE, 1).siblings;
+  const given = portableRecord('key', GONE, 2, {
+    ledger: [{ ...lost!, session: { [GONE]: 1 }, hiddenAtMs: 2, keepUntilMs: 3 }],
+  });
+  expect(toPortable('default', 'key', fromPortable(given), NO_COMPRESSION.decompress)).toEqual(given);
 });

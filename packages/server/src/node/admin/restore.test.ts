@@ -156,3 +156,13 @@ it('a restore leaves out a value until the writes that it includes have arrived'
     await cluster.settle();
     expect(await restore(cluster, records, { replace: true })).toEqual({ written: 1, kept: 0, expired: 0 });
   }));
+
+it('a restore refuses an invalid name, an unknown region, and a namespace that nobody has prepared', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    const { backupRestore } = cluster.node('us-1').service;
+    await expect(backupRestore.prepare('_layout', {}, { generation: 1 }, optionsOf())).rejects.toThrow(/name/);
+    await expect(
+      backupRestore.prepare('shop', { placement: { mars: 1 } }, { generation: 1 }, optionsOf()),
+    ).rejects.toThrow(/region/);
+    expect(await codeOf(backupRestore.write('shop.2', [], { replace: true }, optionsOf()))).toBe('NAMESPACE_NOT_FOUND');
+  }));

@@ -1,8 +1,11 @@
-import { plainKeyOf } from '@meridian/core/base/ids';
+import { plainKeyOf, type StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { isWhole, pointAt } from '../../cli/restore/restore-point.ts';
+import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
 import { REPAIRED_NOTE } from '../../ports/store.ts';
 import { onCluster, optionsOf } from '../cluster.testing.ts';
+import { manualClock, stub } from '../store/context.testing.ts';
+import { Backups } from './backups.ts';
 import { listBackup } from './listing.ts';
 import { segmentRows } from './segment.ts';
 
@@ -63,3 +66,38 @@ it('makes one new full copy of a store that has put wrong rows right', () =>
     await cluster.member('us-1').process!.store.setNote(REPAIRED_NOTE, '{}');
     expect([await copiesAfterRestart(), await copiesAfterRestart()]).toEqual([2, 2]);
   }));
+
+it('tells the client why a place is refused, and takes no place of another cluster unasked', async () => {
+  const writers: BackupWriter[] = [];
+  const store = { id: 'us.new', positions: { has: (id: string) => id === 'us.old' } };
+  const backups = new Backups(stub({ store, peers: { all: () => [{ storeId: 'eu.a' }].values() } }), stub({}), {
+    openBackupTarget: async (_place, writer) => {
+      writers.push(writer);
+      throw new BackupTargetError('INVALID', 'It is taken.');
+    },
+  });
+  for (const more of [{}, { takeOver: true }])
+    await expect(backups.start({ target: 'main', ...more }, optionsOf())).rejects.toMatchObject({
+      code: 'INVALID_BODY',
+      message: 'It is taken.',
+    });
+  expect(writers.map(({ maySucceed }) => maySucceed)).toEqual([false, true]);
+  expect((['us.new', 'us.old', 'eu.a', 'eu.foreign'] as StoreId[]).map(writers[0]!.knows)).toEqual([
+    true,
+    true,
+    true,
+    false,
+  ]);
+});
+
+it.each([
+  [3_599_999, 0],
+  [3_600_000, Number.MAX_SAFE_INTEGER],
+])('a schedule without a copy for %i ms lets tombstones go up to %i', (nowMs, upTo) => {
+  const backups = new Backups(
+    stub({ clusterClock: manualClock(nowMs) }),
+    stub({}),
+    stub({ backupSchedules: [{ name: 'main' }] }),
+  );
+  expect(backups.copiedUpTo()).toBe(upTo);
+});

@@ -1,9 +1,15 @@
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { beginChange, untilStable } from '../layout/rebalance/changing-cluster.testing.ts';
 import { FIRST_GREETING_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
+import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
+import { RemovedNotes } from '../store/removed-notes.ts';
+import { onStore, type StoreAlone } from '../store/store.testing.ts';
+import { GarbageCollector } from './garbage-collector.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -222,4 +228,96 @@ describe('the change feed', () => {
       );
       expect((await cluster.node('us-1').service.changeFeed.after(0, 100, undefined)).changes).toEqual([]);
     }));
+});
+
+describe('a pass over the only replica', () => {
+  const key = storedKey('0');
+
+  /** Writes so many tombstones, and starts a collector that passes once a second. */
+  async function collecting({ store, clock }: StoreAlone, length: number) {
+    const rowOf = (sequence: number, body: Uint8Array | null = null) =>
+      encodeRecord(record([sibling(dot(store.id, sequence), 1, { body })]));
+    const keys = Array.from({ length }, (_none, at) => storedKey(`${at}`));
+    await store.update(keys, () => ({
+      writes: keys.map((one) => ({ key: one, record: rowOf(1) })),
+      result: undefined,
+    }));
+    const facts = {
+      isChanging: false,
+      isFilled: true,
+      isUpToDate: true,
+      backedUp: length,
+      isKept: false,
+      read: 0,
+      afterScan: (): unknown => undefined,
+    };
+    const collector = new GarbageCollector(
+      stub({
+        store,
+        clock,
+        clusterClock: clock,
+        log: SILENT_LOG,
+        self: { store: 'us-1' },
+        catalog: { layout: facts, byId: () => ({}), mustHaveSeen: () => [{ store: 'us-1' }] },
+        bootstrap: { isBootstrapped: () => facts.isFilled },
+        coverage: { allClaims: () => vector({ [store.id]: store.sequence }) },
+        localStore: { removedNotes: new RemovedNotes() },
+        storeChunks: { onRemoved: () => {} },
+      }),
+      stub({
+        everyMs: 1_000,
+        isUpToDate: () => facts.isUpToDate,
+        mayRemoveUpTo: () => facts.backedUp,
+        linkOwner: { isDoneHere: () => true },
+        brake: { release: () => {} },
+        promises: { dueMs: 0 },
+        removedKeys: { add: () => {} },
+        keptRows: {
+          sample: () => {},
+          has: () => ++facts.read > 0 && facts.isKept,
+          waitOf: (rows) => ({ slackMs: 0, isOver: () => rows.length > 0 && !facts.isKept }),
+        },
+        registerGc: {
+          removeFrom: async () => {
+            await facts.afterScan();
+            return { left: [], removed: 0, failed: 0, onTheirWay: 0 };
+          },
+        },
+      }),
+    );
+    collector.start();
+    return { collector, facts, write: (body: Uint8Array | null) => putRow(store, key, rowOf(2, body)) };
+  }
+
+  it.each<[string, string, (scene: Awaited<ReturnType<typeof collecting>>) => unknown]>([
+    ['removes', 'nothing has changed', () => {}],
+    ['keeps', 'the key was written', ({ write }) => write(Uint8Array.of(1))],
+    ['keeps', 'the key was deleted again', ({ write }) => write(null)],
+    ['keeps', 'a change of the layout has begun', ({ facts }) => Object.assign(facts, { isChanging: true })],
+    ['keeps', 'a bootstrap has begun', ({ facts }) => Object.assign(facts, { isFilled: false })],
+    ['keeps', 'the disk has turned out old', ({ facts }) => Object.assign(facts, { isUpToDate: false })],
+    ['keeps', 'the node has stopped', ({ collector }) => collector.stop()],
+  ])('%s a row if %s since its scan', (expected, _name, change) =>
+    onStore(async (alone) => {
+      const scene = await collecting(alone, 1);
+      scene.facts.afterScan = () => change(scene);
+      await alone.time.sleep(1_500);
+      expect((await alone.store.get(key)) ? 'keeps' : 'removes').toBe(expected);
+    }),
+  );
+
+  it.each([{ backedUp: 0 }, { isKept: true }])(
+    'reads a page that waits (%j) once, and removes it when the wait is over',
+    (wait) =>
+      onStore(async (alone) => {
+        const { collector, facts } = await collecting(alone, 257);
+        Object.assign(facts, wait);
+        await alone.time.sleep(3_500);
+        expect(collector.metrics()).toMatchObject({ removed: 0, waitingKeys: 257 });
+        expect(facts.read).toBeLessThan(300);
+        Object.assign(facts, { backedUp: 257, isKept: false });
+        await alone.time.sleep(1_000);
+        expect(collector.metrics()).toMatchObject({ removed: 257, waitingKeys: 0 });
+      }),
+  );
 });

@@ -1,12 +1,17 @@
 import { namespaceIdOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
+import { applied, ballot, proposal, state, value } from '@meridian/core/consensus/paxos/register.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { putRow, storedKey, stub } from '../store/context.testing.ts';
+import { RemovedNotes } from '../store/removed-notes.ts';
+import { onStore } from '../store/store.testing.ts';
 import { isChosenNotice } from '../strong/registers/register-messages.testing.ts';
 import { matching, NODES, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
+import { RegisterGc } from './register-gc.ts';
 
 const MINUTE_MS = 60_000;
 /** A tombstone is removed in this time, if nothing holds it up. */
@@ -143,4 +148,63 @@ describe('deleted and expired registers', () => {
       expect(held(cluster)).toEqual([['key-0'], ['key-0'], ['key-0']]);
       for (const node of NODES) expect(await clients.get(node, 'key-3')).toBeUndefined();
     }));
+});
+
+describe('a tombstone of a strong key', () => {
+  const key = storedKey('a');
+  const deleted = (more = {}) => {
+    const chosen = { ballot: ballot(1), value: value(1, { body: null, ...more }) };
+    return state(ballot(2), chosen, chosen);
+  };
+  const WELL = { row: deleted(), agrees: true, mayRemove: true, disk: 'eu.a', isAgreed: true };
+  const remembering = (timeMs: number) =>
+    deleted({ timeMs, requests: [applied('id', 1, { timeMs, writer: value(1).writer })] });
+
+  it.each<[string, string, Partial<typeof WELL>, Partial<typeof WELL>]>([
+    ['goes', 'its replicas agree', {}, {}],
+    ['stays', 'one refuses', { agrees: false }, {}],
+    ['goes', 'its idempotency key is old', { row: remembering(1) }, {}],
+    ['stays', 'its idempotency key is recent', { row: remembering(Date.UTC(2026, 0, 1)) }, {}],
+    ['stays', 'its idempotency key may only seem old', { row: remembering(1), isAgreed: false }, {}],
+    ['stays', 'a value is accepted meanwhile', {}, { row: state(ballot(2), proposal(2)) }],
+    ['stays', 'a write begins meanwhile', {}, { row: { ...deleted(), promised: ballot(3) } }],
+    ['stays', 'a replica gets a new disk meanwhile', {}, { disk: 'eu.b' }],
+    ['stays', 'removal is stopped meanwhile', {}, { mayRemove: false }],
+  ])('%s if %s', (expected, _name, before, meanwhile) =>
+    onStore(async ({ store, clock }) => {
+      const facts = { ...WELL, ...before };
+      const ask = async () => {
+        await putRow(store, key, encodeRegister(Object.assign(facts, meanwhile).row));
+        return [facts.agrees ? 2 : undefined];
+      };
+      const gc = new RegisterGc(
+        stub({
+          store,
+          clock,
+          clusterClock: { isAgreed: facts.isAgreed, wallMs: () => clock.wallMs() },
+          self: {},
+          peers: { isStoreLive: () => true },
+          links: { isArrivingFromAny: () => false },
+          catalog: { byId: () => ({ mode: 'strong' }), mustHaveSeen: () => [{ store: 'eu' }] },
+          storeChunks: { onRemoved: () => {} },
+          localStore: {
+            update: store.update.bind(store),
+            addChosen: (_key, stored) => stored,
+            removedNotes: new RemovedNotes(),
+          },
+        }),
+        stub({
+          keptMs: 0,
+          brake: { onPage: () => {} },
+          chosenFlags: { onRow: () => {} },
+          removedKeys: { add: () => {} },
+          questions: { membersOf: () => [{ id: facts.disk }], ask },
+        }),
+      );
+      await putRow(store, key, encodeRegister(facts.row));
+      const pass = async () => (await gc.removeFrom([(await store.getRow(key))!], () => facts.mayRemove)).removed;
+      // The first pass only notes the age of the row.
+      expect([await pass(), await pass()]).toEqual([0, expected === 'goes' ? 1 : 0]);
+    }),
+  );
 });
