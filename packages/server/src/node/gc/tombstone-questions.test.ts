@@ -41,7 +41,7 @@ it.each<[string, string, Partial<typeof WELL>]>([
         catalog: {
           layout: { isChanging },
           isHeldHere: () => isHeld,
-          mustHaveSeen: () => [...replicas].map((name) => ({ store: name })),
+          mustHaveSeen: () => replicas.split('').map((name) => ({ store: name })),
         },
         peers: { get: () => ({ protocol }), isAnyGreeted: true },
         bootstrap: { isBootstrapped: () => isFilled },

@@ -10,7 +10,7 @@ it('sends ahead at most 8 KiB of a namespace in a tick, and half a window of all
     ahead.offer('eu-1' as NodeName, [
       { key: storedKey('a', namespace), sequence: NO_SEQUENCE, record: new Uint8Array(5_000) },
     ]);
-  expect([...'aabc'].map(offer)).toEqual([true, false, true, false]);
+  expect('aabc'.split('').map(offer)).toEqual([true, false, true, false]);
   ahead.onTick();
   expect([offer('a'), sent]).toEqual([true, 3]);
 });

@@ -19,5 +19,5 @@ it('keeps the newest base of a key, for the stream that it has crossed', () => {
 it('keeps the latest 32 MiB, and counts a row once for all followers', () => {
   const [bases, row] = [new StreamBases(), new Uint8Array(15 * 1024 * 1024)];
   for (const key of 'abc') for (const name of [EU, AP]) bases.keep(name, storedKey(key), { row, sequence: 1 });
-  expect([...'abc'].filter((key) => bases.get(EU, storedKey(key)))).toEqual(['b', 'c']);
+  expect('abc'.split('').filter((key) => bases.get(EU, storedKey(key)))).toEqual(['b', 'c']);
 });

@@ -13,7 +13,7 @@ async function startsOf(callers: readonly string[]): Promise<unknown[]> {
       return time.nowMs - 10;
     };
     const hold = (keys: string) =>
-      locks.hold({ namespace: 'default', isExclusive: keys < 'a', timeoutMs: 30 }, [...keys.toLowerCase()], work);
+      locks.hold({ namespace: 'default', isExclusive: keys < 'a', timeoutMs: 30 }, keys.toLowerCase().split(''), work);
     starts = await Promise.all(callers.map((keys) => hold(keys).catch(({ code }) => code)));
     expect(await codeOf(hold('AB'))).toBe('no error');
   });

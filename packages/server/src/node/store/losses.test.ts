@@ -24,7 +24,7 @@ it.each<[string, Partial<typeof LOST>, boolean]>([
           catalog: {
             layout,
             byId: () => ({ versionBase }),
-            replicas: () => [...replicas].map((name) => ({ store: name })),
+            replicas: () => replicas.split('').map((name) => ({ store: name })),
           },
         }),
       );

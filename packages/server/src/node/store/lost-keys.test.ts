@@ -35,7 +35,12 @@ it.each([
 ])('at the stage %s and with the placement %j, the keys "%s" count as lost', (stage, placement, expected) =>
   onStore(async ({ store }) => {
     const lost = await salvaged(store, stage, placement);
-    expect([...'abcd'].filter((key) => lost.has(storedKey(key))).join('')).toBe(expected);
+    expect(
+      'abcd'
+        .split('')
+        .filter((key) => lost.has(storedKey(key)))
+        .join(''),
+    ).toBe(expected);
   }),
 );
 

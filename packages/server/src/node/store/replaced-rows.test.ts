@@ -23,5 +23,5 @@ it('no small bases are kept, and of large ones the latest 32 MiB', () => {
   const [rows, large] = [new ReplacedRows(10), new Uint8Array(16 * 1024 * 1024)];
   for (const key of 'abc') rows.onWrite(storedKey(key), large);
   rows.onWrite(storedKey('d'), new Uint8Array(9));
-  expect([...'abcd'].filter((key) => rows.baseOf(commit(rows, key)))).toEqual(['b', 'c']);
+  expect('abcd'.split('').filter((key) => rows.baseOf(commit(rows, key)))).toEqual(['b', 'c']);
 });

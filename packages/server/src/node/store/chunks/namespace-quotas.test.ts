@@ -7,7 +7,7 @@ import { NamespaceQuotas } from './namespace-quotas.ts';
 
 it('reports the sizes that have changed and one more in turn, and all to a new peer', () => {
   const bytes: Record<string, number> = {};
-  const held = () => [...[...'abc'].map((id) => ({ id, quotaBytes: 9 })), { id: 'unlimited' }];
+  const held = () => [...'abc'.split('').map((id) => ({ id, quotaBytes: 9 })), { id: 'unlimited' }];
   const quotas = new NamespaceQuotas(
     stub({ catalog: { held }, storeChunks: { usage: (id) => ({ bytes: bytes[id] ?? 0 }) } }),
   );
