@@ -1,6 +1,17 @@
 import { type Mutation, scenario, seeds } from './mutation.ts';
 
 export const LINK_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'neighbour-finishes-crossing-value': {
+    rule: 'a large proposal is left to its proposer while that is up in the same region',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/chosen/unfinished-proposals.ts',
+        find: ' || this.#isOfLiveNeighbour(key, unsettled)',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('links', 'largeStrongValueLeavesRegionOnce'),
+  },
   'timeout-ignores-progress': {
     rule: 'nothing is sent again while it is still moving',
     edits: [

@@ -51,7 +51,18 @@ export const largeStrongValueCrossesOnce = () => crossWithLargeStrongValue(THREE
 export const largeStrongValueLeavesSharedStoreOnce = () =>
   crossWithLargeStrongValue({ us: { sharing: 2 }, eu: 1, ap: 1 });
 
-/** The same, but its client gives up after a second. */
+/** The proposer's neighbour accepts at once, and must not take the proposal for abandoned while it crosses. */
+export function largeStrongValueLeavesRegionOnce(): Promise<void> {
+  return onLinks(2, { us: 2, eu: 2 }, async (cluster) => {
+    await createNamespace(cluster, LOCKS.in, { mode: 'strong', placement: { us: 2, eu: 2 } });
+    const bytes = await bytesOf(cluster, async () =>
+      ok(await putBytes(cluster, LOCKS.in, 'file', new SeededRandom(1).bytes(MB)), 'the write has failed'),
+    );
+    ok(bytes < 2.2 * MB, `${bytes} bytes have crossed for two copies of ${MB}`);
+  });
+}
+
+/** A large strong value is on its way, and its client gives up after a second. */
 export function abandonedValueLeavesLinksAlone(): Promise<void> {
   return onLinks(2, THREE_REGIONS, async (cluster) => {
     await createLocks(cluster);

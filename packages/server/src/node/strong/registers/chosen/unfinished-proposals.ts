@@ -1,4 +1,4 @@
-import type { RecordKey } from '@meridian/core/base/ids';
+import { type RecordKey, storeNameOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { type Ballot, compareBallots, proposerStoreOf, sameBallot } from '@meridian/core/consensus/paxos/ballot';
@@ -207,7 +207,8 @@ export class UnfinishedProposals {
     const isMoving = this.#unsettled.size > 0 && links.hasLargeCalls;
     for (const [key, unsettled] of this.#unsettled) {
       if (unsettled.seenAtMs > dueMs || this.#running.size >= AT_ONCE || this.#isStopped) break;
-      const mayWait = (isMoving || this.#isOfLiveSibling(unsettled)) && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
+      const mayBeCrossing = isMoving || this.#isOfLiveSibling(unsettled) || this.#isOfLiveNeighbour(key, unsettled);
+      const mayWait = mayBeCrossing && unsettled.seenAtMs > dueMs - ARRIVAL_MS_MAX;
       if (this.#running.has(key) || (mayWait && this.#mayBeLarge(key, unsettled))) continue;
       this.#unsettled.delete(key);
       this.#settle(key, unsettled);
@@ -221,6 +222,15 @@ export class UnfinishedProposals {
     const siblings = peers.sharingStore();
     const haveStayed = siblings.length > 0 && siblings.every((peer) => peers.isLive(peer) && peer.upAtMs <= seenAtMs);
     return haveStayed && !this.#registers.isProposerOf(ballot);
+  }
+
+  /** The same for another store of this region, whose value arrives here long before it has crossed to the other regions. */
+  #isOfLiveNeighbour(key: RecordKey, { ballot, isNew, seenAtMs }: Unsettled): boolean {
+    const { catalog, peers, self } = this.#context;
+    const store = storeNameOf(proposerStoreOf(ballot.proposer));
+    const peer = isNew && store !== self.store ? peers.ofStore(store) : undefined;
+    if (peer?.region !== self.region || !peers.isLive(peer) || peer.upAtMs > seenAtMs) return false;
+    return catalog.isReplicaHere(key) && catalog.replicas(key).some(({ region }) => region !== self.region);
   }
 
   #mayBeLarge(key: RecordKey, { isMissed }: Unsettled): boolean {
