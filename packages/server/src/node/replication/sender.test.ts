@@ -4,7 +4,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import type { ChangesPage, StoredRow } from '../../ports/store.ts';
-import { LINK_LIMITS } from '../runtime/limits.ts';
+import { CACHE_LIMITS, LINK_LIMITS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { StreamSender } from './sender.ts';
 
@@ -53,6 +53,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       store,
       catalog,
       links,
+      cacheLimits: CACHE_LIMITS,
       peers: new Map(),
       clock: new ProcessClock(time, 0),
       clusterClock: { wallMs: () => 1 },

@@ -4,15 +4,17 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
 
-type Parts<Whole> = unknown extends Whole ? unknown : Whole extends (...args: infer Args) => infer Result
-  ? (...args: Args) => Parts<Result>
-  : Whole extends string
-    ? string
-    : Whole extends number
-      ? number
-      : Whole extends Promise<infer Result>
-        ? Promise<Parts<Result>>
-        : { readonly [Name in keyof Whole]?: Parts<Whole[Name]> };
+type Parts<Whole> = unknown extends Whole
+  ? unknown
+  : Whole extends (...args: infer Args) => infer Result
+    ? (...args: Args) => Parts<Result>
+    : Whole extends string
+      ? string
+      : Whole extends number
+        ? number
+        : Whole extends Promise<infer Result>
+          ? Promise<Parts<Result>>
+          : { readonly [Name in keyof Whole]?: Parts<Whole[Name]> };
 
 /** Stands in for the dependencies of a part of the node, with only the members that a test needs. Ids may be plain texts and numbers. */
 export function stub<Whole>(parts: NoInfer<Parts<Whole>>): Whole {
