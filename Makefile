@@ -9,19 +9,27 @@ endif
 
 # `make chaos` checks real processes while they have faults (test/chaos). SHAPE, MIX, REGIONS,
 # SECONDS_EACH and SEED are options.
-.PHONY: run check test test-long lint package bench duel sim bug-seeds soak chaos format clean
+.PHONY: run check test test-ci test-release test-long coverage lint package bench duel sim bug-seeds soak chaos format clean
 run: .stamp-install
 	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE))
-# Lint and the unit tests.
+# Lint and the quick tests.
 check: .stamp-install
 	@npm run --silent check
-# A short run of every kind of test.
+# The quick tests, for each commit. They need no network, root or system package.
 test: .stamp-install
-	@npm run --silent test
-# The long runs: hundreds of simulated clusters, the bugs that they must find, ten times as many cases of the large
-# properties, upgrades and faults of real processes, packages, and the Docker image.
+	@exec npm run --silent test
+# What CI runs besides: slower tests, PostgreSQL, Redis, the browser, the stores of all releases, the upgrade and the package.
+test-ci: .stamp-install
+	@exec npm run --silent test:ci
+# All other tests, and fresh seeds. PART chooses some of its parts.
+test-release: .stamp-install
+	@exec npm run --silent test:release -- $(PART)
+# The long runs of both of these tiers.
 test-long: .stamp-install
-	@npm run --silent test:long
+	@exec npm run --silent test:long
+# What the quick tests reach. With ONLY, only the test files with that text in their path run.
+coverage: .stamp-install
+	@exec npm run --silent coverage -- $(ONLY)
 lint: .stamp-install
 	@npm run --silent lint
 # Builds the packages that users install, as tarballs in dist/.
@@ -35,12 +43,12 @@ duel: .stamp-install
 # Simulated clusters. KIND, SEED, SEEDS, FROM and BUG are options.
 sim: .stamp-install
 	@npm run --silent sim -- $(if $(KIND),--kind $(KIND)) $(if $(SEED),--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FROM),--from $(FROM)) $(if $(BUG),--bug $(BUG))
-# Records the seed that finds each planted bug, which the tests then try first. BUG, MISSING and JOBS are options.
+# Records the seed that finds each planted bug. The tests run these seeds. BUG, MISSING and JOBS are options.
 bug-seeds: .stamp-install
 	@exec npm run --silent bug-seeds -- $(if $(BUG),--bug $(BUG)) $(if $(MISSING),--missing) $(if $(JOBS),--jobs $(JOBS))
-# Random seeds of all simulations. MINUTES, JOBS and KIND are options.
+# 300 fresh seeds of all simulations. SEEDS, MINUTES, JOBS and KIND are options.
 soak: .stamp-install
-	@exec npm run --silent soak -- $(if $(MINUTES),--minutes $(MINUTES)) $(if $(JOBS),--jobs $(JOBS)) $(if $(KIND),--kind $(KIND))
+	@exec npm run --silent soak -- $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(JOBS),--jobs $(JOBS)) $(if $(KIND),--kind $(KIND))
 chaos: .stamp-install
 	@npm run --silent chaos -- $(if $(SHAPE),--shape $(SHAPE)) $(if $(MIX),--mix $(MIX)) $(if $(REGIONS),--regions $(REGIONS)) $(if $(SECONDS_EACH),--seconds $(SECONDS_EACH)) $(if $(SEED),--seed $(SEED))
 format: .stamp-install

@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type Mix, mixOf } from './mixes.ts';

@@ -26,18 +26,20 @@ describeStore(
   { isExclusive: true, propertyRuns: runs(30) },
 );
 
-describeStore(
-  'leveldb with a tiny log',
-  async () => {
-    const path = await temporaryFolder();
-    const limits = { rowsMax: 3, segmentBytes: 8 * 1024 };
-    return {
-      open: () => openEmbeddedStore({ path, storeName: STORE_NAME, random: systemRandom, limits }),
-      dispose: () => rm(path, { recursive: true, force: true }),
-    };
-  },
-  { isExclusive: true, propertyRuns: runs(30) },
-);
+describe('with a tiny log', { tags: 'ci' }, () => {
+  describeStore(
+    'leveldb',
+    async () => {
+      const path = await temporaryFolder();
+      const limits = { rowsMax: 3, segmentBytes: 8 * 1024 };
+      return {
+        open: () => openEmbeddedStore({ path, storeName: STORE_NAME, random: systemRandom, limits }),
+        dispose: () => rm(path, { recursive: true, force: true }),
+      };
+    },
+    { isExclusive: true, propertyRuns: runs(30) },
+  );
+});
 
 describe('opening an embedded store', () => {
   let folder: string;

@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 // The store on PostgreSQL behind PgBouncer in transaction mode, whose sessions other programs use too.
 
 import { setTimeout } from 'node:timers/promises';

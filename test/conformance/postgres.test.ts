@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { setTimeout } from 'node:timers/promises';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';

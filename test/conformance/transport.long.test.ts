@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

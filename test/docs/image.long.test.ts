@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { once } from 'node:events';
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';

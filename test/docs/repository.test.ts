@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import { LONG_PLANS } from './plans.ts';
 import { itFindsBugs, itFindsNoFault } from './searches.testing.ts';
 

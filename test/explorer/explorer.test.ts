@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, it } from 'vitest';
 import { explore, QUICK_PLANS } from './plans.ts';
 import { search } from './search.ts';

@@ -14,7 +14,7 @@ const RIVAL_OFFER = { action: 10, at: 'c', offers: true } as const;
 const DELETE = { action: 'delete', at: 'a', offers: true } as const;
 const READ = { action: 'read', at: 'c' } as const;
 
-/** What `make test` searches. */
+/** What CI searches. */
 export const QUICK_PLANS: Plans = {
   'read-after-missed-delete': { disks: MISSED_DELETE, requests: [READ], removers: ALL },
   'offer-after-missed-delete': { disks: MISSED_DELETE, requests: [RIVAL_OFFER], removers: ['a'] },
@@ -35,7 +35,7 @@ export const QUICK_PLANS: Plans = {
   },
 };
 
-/** What `make test-long` searches besides. */
+/** What `make test-release` searches besides. */
 export const LONG_PLANS: Plans = {
   'four-replicas': { disks: [...MISSED_DELETE, 'deleted'], requests: [{ action: 1, at: 'c' }], removers: ['a', 'b'] },
   'offer-while-all-remove': { disks: MISSED_DELETE, requests: [RIVAL_OFFER], removers: ALL },

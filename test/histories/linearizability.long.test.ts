@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import { describe, expect, it } from 'vitest';
 import { checkLinearizable } from './linearizability.ts';
 import { casRegisterModel } from './model.ts';

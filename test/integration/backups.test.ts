@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { runCommand } from '@meridian/server/cli/command-line.testing';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { createServer, type IncomingMessage, request as passOn, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { MeridianClient } from '@meridian/client/client';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { PortableRecord } from '@meridian/server/node/service/replication';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { contentsOf, differences, type StoreContents } from '../support/changes.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';

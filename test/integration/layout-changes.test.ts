@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster } from '../support/cluster.ts';

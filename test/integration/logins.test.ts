@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyServer, newKey, sign } from '@meridian/server/adapters/jwt/issuer.testing';

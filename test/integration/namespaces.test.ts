@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { LedgerItem, NamespaceInfo } from '@meridian/client/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { comparable, contentsOf } from '../support/changes.ts';

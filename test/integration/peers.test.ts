@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { LAST_WITH_LMDB } from '../released/releases.ts';
 import { itSurvivesPowerLosses, itSurvivesPowerLossesInTakeOver } from './crashes.testing.ts';
 

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';

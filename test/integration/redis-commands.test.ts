@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';

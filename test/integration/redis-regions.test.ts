@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Demo, REGIONS, startDemo } from '../support/demo.ts';
 

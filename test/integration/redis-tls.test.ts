@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';

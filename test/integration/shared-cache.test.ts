@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { BEHIND_MS_MAX, CachedStore } from '@meridian/server/adapters/cache/cached-store';

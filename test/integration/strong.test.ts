@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Receipt } from '@meridian/client/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { NEWEST } from '../released/releases.ts';
 import { itUpgradesFrom } from './upgrade.testing.ts';
 

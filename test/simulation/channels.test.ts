@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { PUBLISHED, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';

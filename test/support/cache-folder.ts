@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { requireDownload } from './requirements.ts';
+import { requireDownload, requireLaterTier } from './requirements.ts';
 
 /** Where the tests keep what they download. It belongs to the user, and serves all checkouts. */
 export function cacheFolder(name: string): string {
@@ -14,6 +14,7 @@ export function cacheFolder(name: string): string {
  * @throws MissingError if the folder is missing, and the tests may download nothing
  */
 export function filledOnce(name: string, fill: (folder: string) => void): string {
+  requireLaterTier(name);
   const folder = cacheFolder(name);
   if (existsSync(folder)) return folder;
   requireDownload(name);

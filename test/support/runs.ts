@@ -2,7 +2,7 @@
 const IS_LONG_RUN = process.env.TEST_RUN === 'long';
 
 /**
- * How many cases a property test tries: all `count` in `make test-long`, and a tenth of them otherwise. A file that
+ * How many cases a property test tries: all `count` in a long run, and a tenth of them otherwise. A file that
  * uses this needs a `*.long.test.ts` beside it that imports it, or nothing runs all cases.
  */
 export function runs(count: number): number {

@@ -4,7 +4,7 @@ import { delimiter, join } from 'node:path';
 import { filledOnce } from './cache-folder.ts';
 import { unpackDebianProgram } from './debian-packages.ts';
 import { MissingError } from './missing-error.ts';
-import { isOffline, requireDownload, requireLinux } from './requirements.ts';
+import { isOffline, requireDownload, requireLaterTier, requireLinux } from './requirements.ts';
 
 interface Source {
   /** The first one is what a user installs. */
@@ -24,8 +24,8 @@ const PROGRAMS = {
   etcd: { debian: ['etcd-server'], conda: 'etcd' },
   faketime: { debian: ['faketime'], mustBeInstalled: true, needsLinux: true },
   go: { debian: ['golang-go'] },
+  jq: { debian: ['jq'], conda: 'jq' },
   nginx: { debian: ['nginx'] },
-  openssl: { debian: ['openssl'] },
   pgbouncer: { debian: ['pgbouncer'] },
   'prometheus-redis-exporter': { debian: ['prometheus-redis-exporter'] },
   promtool: { debian: ['prometheus'] },
@@ -63,6 +63,7 @@ export function setup(): void {
  * @throws MissingError if that is not possible
  */
 export function requireSystemPackage(program: Program): void {
+  requireLaterTier(program);
   const source: Source = PROGRAMS[program];
   if (source.needsLinux) requireLinux(program);
   if (!found.has(program)) found.set(program, canRun(program) || addToPath(program, source));
@@ -119,6 +120,6 @@ function condaPrograms(...packages: readonly string[]): string {
 }
 
 function canRun(program: string): boolean {
-  const version = /\b(?:openssl|go)$/.test(program) ? 'version' : program.endsWith('nginx') ? '-v' : '--version';
+  const version = /\bgo$/.test(program) ? 'version' : program.endsWith('nginx') ? '-v' : '--version';
   return spawnSync(program, [version], { stdio: 'ignore' }).status === 0;
 }

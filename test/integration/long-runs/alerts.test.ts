@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { mkdir } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type AlertReceivers, receiveAlerts } from '../../support/alert-receiver.ts';

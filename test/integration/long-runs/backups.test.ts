@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { spawnSync } from 'node:child_process';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { contentsOf } from '../../support/changes.ts';

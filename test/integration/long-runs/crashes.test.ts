@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { RELEASES } from '../../released/releases.ts';
 import { itSurvivesKills, itSurvivesPowerLosses, itSurvivesPowerLossesInTakeOver } from '../crashes.testing.ts';
 

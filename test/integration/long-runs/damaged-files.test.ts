@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';

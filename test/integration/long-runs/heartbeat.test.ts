@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { GRAPHS } from '../../docs/grafana-board.ts';
 import { type AlertReceivers, RECEIVER_SECRET, receiveAlerts } from '../../support/alert-receiver.ts';

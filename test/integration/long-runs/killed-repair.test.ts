@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it, vi } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';

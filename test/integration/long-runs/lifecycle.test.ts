@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { cp, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';

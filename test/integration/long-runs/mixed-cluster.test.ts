@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { contentsOf, differences } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';

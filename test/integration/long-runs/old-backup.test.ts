@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag release/clients
+
 import { once } from 'node:events';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createServer, request, type Server } from 'node:http';

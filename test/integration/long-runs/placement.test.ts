@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import type { Receipt } from '@meridian/client/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { comparable, contentsOf } from '../../support/changes.ts';

@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';

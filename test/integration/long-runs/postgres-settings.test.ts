@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import {

@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import type { MeridianClient } from '@meridian/client/client';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';

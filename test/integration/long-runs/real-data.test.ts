@@ -1,3 +1,5 @@
+// @module-tag release/clients
+
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release/clients
+
 import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release/clients
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';

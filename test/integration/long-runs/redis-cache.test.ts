@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { readFileSync } from 'node:fs';
 import type { Sequence } from '@meridian/core/base/ids';
 import { RedisCache, type RedisCacheOptions } from '@meridian/server/adapters/redis/redis-cache';

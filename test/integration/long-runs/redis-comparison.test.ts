@@ -1,3 +1,5 @@
+// @module-tag release/clients
+
 import { afterAll, beforeAll, describe } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { RedisServerProcess } from '../../support/redis.ts';

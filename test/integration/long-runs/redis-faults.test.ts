@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordKey, Sequence, StoreName } from '@meridian/core/base/ids';

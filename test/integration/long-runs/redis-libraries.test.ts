@@ -1,3 +1,5 @@
+// @module-tag release/clients
+
 import { spawnSync } from 'node:child_process';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { embeddedEngineOf, NEWEST, RELEASES } from '../../released/releases.ts';
 import { itRestoresBackupsOf } from '../released-backups.testing.ts';
 

@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { readdir } from 'node:fs/promises';
 import type { StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';

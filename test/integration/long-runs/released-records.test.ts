@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { join } from 'node:path';
 import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';

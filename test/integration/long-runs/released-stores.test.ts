@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { NEWEST, RELEASES } from '../../released/releases.ts';
 import { itOpensStoresOf } from '../released-stores.testing.ts';
 

@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { afterEach, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';

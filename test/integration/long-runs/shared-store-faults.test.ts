@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { LinkProbe, type Passage } from '../../chaos/link-probe.ts';

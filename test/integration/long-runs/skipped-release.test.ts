@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
 import { FIRST, OLDEST_PEER } from '../../released/releases.ts';

@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync } from 'node:fs';

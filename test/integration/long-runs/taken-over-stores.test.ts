@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import files, { cp, open as openFile, readdir, readFile, rename, rm, truncate } from 'node:fs/promises';

@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { Collector, SAMPLED } from '../../support/collector.ts';

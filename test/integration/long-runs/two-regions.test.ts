@@ -1,3 +1,5 @@
+// @module-tag release/operations
+
 // The steps of docs/operations/two-regions.md.
 
 import { readFileSync, rmSync } from 'node:fs';

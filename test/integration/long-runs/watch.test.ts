@@ -1,3 +1,5 @@
+// @module-tag release/clients
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';

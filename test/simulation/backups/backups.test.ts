@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, it } from 'vitest';
 import { runSeed as runMonths } from './backup-months.ts';
 import { runSeed } from './backups.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, it } from 'vitest';
 import * as scenes from './lease-scenarios.ts';
 import { runSeed, SHARING_SEEDS } from './leases.ts';

@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import { onCluster } from '@meridian/server/node/cluster.testing';
 import {
   changeTo,

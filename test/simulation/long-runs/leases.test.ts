@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import { describe, expect, it } from 'vitest';
 import { runSeed, SHARING_SEEDS } from '../leases/leases.ts';
 

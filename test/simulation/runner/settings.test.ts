@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { MEMO_LIMITS, memoLimits } from '@meridian/core/base/memo-limits';
 import { expect, it } from 'vitest';
 import { runSeed } from './run.ts';

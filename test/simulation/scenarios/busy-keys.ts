@@ -258,3 +258,12 @@ export function waitersMoveOnWhenTheirNodeStops(): Promise<void> {
     await next;
   });
 }
+
+export const FOR_CI = [
+  busyNamespacesInOtherPlacesLeaveEachOtherAlone,
+  fiveRegionsBeginToWriteOneKey,
+  incrementsCountOnceWhileKeyBecomesHot,
+  transactionsReadInOppositeOrders,
+  transactionsOnlyReadACommonKey,
+  watcherMovesBesideBusyKeys,
+];

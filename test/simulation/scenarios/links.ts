@@ -332,3 +332,5 @@ export function unusedNamespacesCostNoTraffic(): Promise<void> {
     deepStrictEqual(cluster.node('eu-1').metrics().readsByLease, 1);
   });
 }
+
+export const FOR_CI = [unusedNamespacesCostNoTraffic];

@@ -60,3 +60,5 @@ export function conditionalRetryIsRecognized(): Promise<void> {
     deepStrictEqual(again.head.etag, removed.head.etag);
   });
 }
+
+export const FOR_CI = [conditionalRetryIsRecognized, eachOrderCountsOnce];

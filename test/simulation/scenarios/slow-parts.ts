@@ -195,3 +195,9 @@ export function linkThatDropsOnlyFullFragmentsIsNamed(): Promise<void> {
     cluster.simulated.streamLimits = STREAM_LIMITS;
   });
 }
+
+export const FOR_CI = [
+  busyTransactionsRecoverFromHiccup,
+  countsStayExactBesideSlowDecider,
+  transactionsOfTwoRegionsRecoverFromHiccup,
+];

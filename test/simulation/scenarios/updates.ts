@@ -45,3 +45,5 @@ export function updatedKeyStaysSmall(): Promise<void> {
 export function updatedKeyStaysSmallWhereLastWriterWins(): Promise<void> {
   return staysSmall('lww');
 }
+
+export const FOR_CI = [updatedKeyStaysSmallWhereLastWriterWins];

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, it } from 'vitest';
 import { runs } from '../../support/runs.ts';
 import { runSeed } from './twins.ts';

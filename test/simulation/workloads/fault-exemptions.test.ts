@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { StoreFailedError } from '@meridian/server/ports/store';
 import { expect, it } from 'vitest';
 import {

@@ -231,7 +231,7 @@ describe('an invalid message', () => {
     );
   });
 
-  it('never makes the check fail with another error, also if it is almost valid', () => {
+  it('never makes the check fail with another error, also if it is almost valid', { tags: 'ci' }, () => {
     const anything = fc.oneof(
       fc.anything(),
       fc.constantFrom(...each.map(([, message]) => message), vector, rows, bytes, 0, 7, '', null, true),

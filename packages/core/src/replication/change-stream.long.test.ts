@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import { describe, expect, it } from 'vitest';
 import type { Rule } from './stream-model.testing.ts';
 import { type RunOptions, runStreams } from './stream-run.testing.ts';
@@ -62,7 +64,9 @@ function expectFound(rule: Rule, fault: string, options: RunOptions = {}): void 
   const [first, last] = SEEDS_TO_FIND[rule];
   for (let seed = first; seed <= last; seed++) {
     const { faults } = runStreams(seed, { ...options, without: rule });
-    if (faults.some((text) => text.startsWith(fault))) return;
+    if (!faults.some((text) => text.startsWith(fault))) continue;
+    expect(runStreams(seed, options).faults, `seed ${seed} with all rules`).toEqual([]);
+    return;
   }
   expect.fail(`without the rule "${rule}" nothing was ${fault} in the seeds ${first} to ${last}`);
 }

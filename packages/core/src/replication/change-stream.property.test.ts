@@ -19,11 +19,11 @@ function firstBad(seeds: number, options: RunOptions): Bad | undefined {
 }
 
 describe('replication by sequence', () => {
-  it('loses nothing acknowledged, revives nothing, and agrees once all has healed', () => {
+  it('loses nothing acknowledged, revives nothing, and agrees once all has healed', { tags: 'ci' }, () => {
     expect(firstBad(SEEDS, {})).toBeUndefined();
   });
 
-  it('does so while stores are lost and replaced', () => {
+  it('does so while stores are lost and replaced', { tags: 'ci' }, () => {
     expect(firstBad(SEEDS, { wipes: true })).toBeUndefined();
   });
 
@@ -31,7 +31,7 @@ describe('replication by sequence', () => {
     expect(firstBad(SEEDS, { wipes: true, copies: true })).toBeUndefined();
   });
 
-  it('does so where the last writer wins, although a clock is fast', () => {
+  it('does so where the last writer wins, although a clock is fast', { tags: 'ci' }, () => {
     expect(firstBad(SEEDS, { isLww: true, wipes: true, copies: true })).toBeUndefined();
   });
 

@@ -59,7 +59,7 @@ describe('a group commit', () => {
     expect([commits.map(({ rows }) => rows), isClosed]).toEqual([[1, 2], true]);
   });
 
-  it('forgets finished updates while others still wait', async () => {
+  it('forgets finished updates while others still wait', { tags: 'ci' }, async () => {
     const { commits, write } = open(COMMIT_BYTES_MAX);
     const [first] = Array.from({ length: 10 }, (_none, name) => write(name));
     for (let count = 0; count < 3; count++) {

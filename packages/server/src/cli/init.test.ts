@@ -46,14 +46,18 @@ describe('meridian init', () => {
       ['--host', 'us=127.0.0.1', '--alert-webhook', 'http://127.0.0.1/s'],
       ['ca.pem', 'meridian.yaml'],
     ],
-  ])('keeps the secrets of a cluster %s out of git, and what git ignored before', async (_kind, flags, taken) => {
-    const git = (...words: string[]) => execFileSync('git', words, { cwd: folder, encoding: 'utf8' });
-    git('init', '--quiet');
-    writeFileSync(join(folder, '.gitignore'), 'notes.txt');
-    expect((await runCommand(['init', ...flags], { folder })).code).toBe(0);
-    for (const file of ['notes.txt', 'cart.token']) writeFileSync(join(folder, file), 'mine');
-    expect(git('ls-files', '--others', '--exclude-standard').trim().split('\n')).toEqual(['.gitignore', ...taken]);
-  });
+  ])(
+    'keeps the secrets of a cluster %s out of git, and what git ignored before',
+    { tags: 'ci' },
+    async (_kind, flags, taken) => {
+      const git = (...words: string[]) => execFileSync('git', words, { cwd: folder, encoding: 'utf8' });
+      git('init', '--quiet');
+      writeFileSync(join(folder, '.gitignore'), 'notes.txt');
+      expect((await runCommand(['init', ...flags], { folder })).code).toBe(0);
+      for (const file of ['notes.txt', 'cart.token']) writeFileSync(join(folder, file), 'mine');
+      expect(git('ls-files', '--others', '--exclude-standard').trim().split('\n')).toEqual(['.gitignore', ...taken]);
+    },
+  );
 
   it('prints JSON for programs', async () => {
     const { out, err } = await runCommand(['init', '--json'], { folder });

@@ -28,7 +28,7 @@ const limited = (retryAfterSeconds: number) => ({
 const isBatch = (url: URL) => url.pathname.endsWith('/batch');
 
 describe('an import under a limit on requests', () => {
-  it('goes on at the pace of the limit, and says so once', async () => {
+  it('goes on at the pace of the limit, and says so once', { tags: 'ci' }, async () => {
     writeFileSync(join(folder, 'in.ndjson'), ROWS);
     let calls = 0;
     node.intercept = (_method, url) => (isBatch(url) && ++calls % 12 > 0 ? limited(0.001) : undefined);
@@ -41,7 +41,7 @@ describe('an import under a limit on requests', () => {
     ]);
   });
 
-  it('writes the rows beside one that makes the node refuse its whole batch', async () => {
+  it('writes the rows beside one that makes the node refuse its whole batch', { tags: 'ci' }, async () => {
     writeFileSync(join(folder, 'in.ndjson'), ROWS.replace('"value":7}', '"value":"poison"}'));
     let calls = 0;
     node.intercept = (_method, url, body) => {
@@ -90,7 +90,7 @@ describe('an import that has to stop', () => {
   it.each([
     ['the file of --errors', ['--errors', 'later.ndjson'], 'later.ndjson'],
     ['a new file', [], 'in.ndjson.failed'],
-  ])('leaves the other rows in %s, which import reads', async (_name, flags, name) => {
+  ])('leaves the other rows in %s, which import reads', { tags: 'ci' }, async (_name, flags, name) => {
     writeFileSync(join(folder, 'in.ndjson'), ROWS);
     const how = ['--key', 'id', '--value', 'value', '--prefix', 'p:'];
     stopsAtThird();

@@ -119,7 +119,7 @@ step 6 of 6: deleting what has moved
     });
   });
 
-  it('evens out the stores if it gets no file', async () => {
+  it('evens out the stores if it gets no file', { tags: 'ci' }, async () => {
     await node.reset({ regions: { us: 6 } });
     await node.putNamespace('shop', { placement: { us: 2 } });
     await onCluster(async (cluster) => {

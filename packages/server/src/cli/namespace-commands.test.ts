@@ -188,7 +188,7 @@ describe('meridian namespace', () => {
   });
 });
 
-it('doctor names commands that were not atomic, until their namespace refuses them', async () => {
+it('doctor names commands that were not atomic, until their namespace refuses them', { tags: 'ci' }, async () => {
   const run = async (...args: string[]) => (await runCommand(args, { env: { MERIDIAN_ENDPOINT: node.endpoint } })).out;
   await createShop();
   expect(await run('doctor')).not.toContain('atomicity');

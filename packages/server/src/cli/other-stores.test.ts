@@ -1,9 +1,10 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { requireSystemPackage } from '../../../../test/support/system-packages.ts';
 import { runCommand } from './command-line.testing.ts';
 import { ServedNode } from './served-node.testing.ts';
 
@@ -15,8 +16,6 @@ beforeEach(() => {
 afterEach(() => {
   rmSync(folder, { recursive: true });
 });
-
-const hasJq = spawnSync('sh', ['-c', 'command -v jq']).status === 0;
 
 const ITEMS = [
   {
@@ -44,7 +43,7 @@ const PAIR = { key: 'app/name', flags: 0, value: base64('shop') };
 const HTTP_PAIR = { LockIndex: 0, Key: 'app/name', Flags: 0, Value: base64('shop'), CreateIndex: 3, ModifyIndex: 3 };
 
 describe('import names the command that converts an export of', () => {
-  it.each<[string, string, readonly string[], object]>([
+  const EXPORTS: [string, string, readonly string[], object][] = [
     ['a DynamoDB table in S3', ITEMS.map((Item) => JSON.stringify({ Item })).join('\n'), ['--key', 'Id'], DYNAMODB],
     ['aws dynamodb scan', JSON.stringify({ Items: ITEMS, Count: 2 }, null, 4), ['--key', 'Id'], DYNAMODB],
     ['consul kv export', JSON.stringify([PAIR], null, '\t'), [], { 'app/name': 'shop' }],
@@ -69,18 +68,26 @@ describe('import names the command that converts an export of', () => {
       { a: 'shop', b: '' },
     ],
     ['mongoexport', '{"_id":{"$oid":"5f1"},"n":1}\n{"_id":7,"n":2}\n', [], { '5f1': { n: 1 }, 7: { n: 2 } }],
-  ])('%s', async (_name, text, key, expected) => {
+  ];
+
+  async function adviceFor(content: string | Buffer) {
+    writeFileSync(join(folder, 'in'), content);
+    const { code, err } = await runCommand(['import', 'in'], { folder, env: { MERIDIAN_ENDPOINT: node.endpoint } });
+    const [, convert = '', flags = ''] = /Convert it: (.*) \| meridian import(.*)\n$/.exec(err) ?? [];
+    return { code, convert, flags };
+  }
+
+  it.each(EXPORTS)('%s, and writes nothing', async (_name, text) => {
+    for (const content of [text, gzipSync(text)])
+      expect(await adviceFor(content)).toMatchObject({ code: 2, convert: expect.stringMatching('jq -c') });
+    expect((await node.values()).size).toBe(0);
+  });
+
+  it.each(EXPORTS)('%s, and that command works', { tags: 'ci' }, async (_name, text, key, expected) => {
+    requireSystemPackage('jq');
     const env = { MERIDIAN_ENDPOINT: node.endpoint };
     for (const content of [text, gzipSync(text)]) {
-      writeFileSync(join(folder, 'in'), content);
-      const { code, err } = await runCommand(['import', 'in'], { folder, env });
-      const [, convert = '', flags = ''] = /Convert it: (.*) \| meridian import(.*)\n$/.exec(err) ?? [];
-      expect({ code, convert, writes: (await node.values()).size }).toEqual({
-        code: 2,
-        convert: expect.stringMatching('jq -c'),
-        writes: 0,
-      });
-      if (!hasJq) continue;
+      const { convert, flags } = await adviceFor(content);
       const rows = execFileSync('sh', ['-c', convert], { cwd: folder });
       const how = key.length > 0 ? key : flags.split(' ').filter(Boolean);
       expect((await runCommand(['import', ...how], { stdin: rows, env })).code).toBe(0);

@@ -471,7 +471,7 @@ describe('the calls of this test', () => {
 describe.each(READERS)('read by the %s HTTP reader, a client', (_reader, again, byNode) => {
   beforeAll(refill);
 
-  describe.each(Object.entries(CLIENTS))('%s', (_client, credentials) => {
+  describe.each(Object.entries(CLIENTS))('%s', { tags: byNode ? 'ci' : [] }, (_client, credentials) => {
     it('learns nothing from any call', async () => {
       for (const [call, requests] of Object.entries(CALLS)) {
         const [method = ''] = call.split(' ');

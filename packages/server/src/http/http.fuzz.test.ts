@@ -101,7 +101,7 @@ const payload = fc.oneof(
 );
 
 describe('the HTTP server', () => {
-  it('answers any body', async () => {
+  it('answers any body', { tags: 'ci' }, async () => {
     const type = fc.constantFrom(
       'application/json',
       'application/json',
@@ -125,7 +125,7 @@ describe('the HTTP server', () => {
     );
   });
 
-  it('answers any path and query, and returns the key that was sent', async () => {
+  it('answers any path and query, and returns the key that was sent', { tags: 'ci' }, async () => {
     const key = fc
       .string({ minLength: 1, maxLength: 40, unit: 'binary' })
       .map((text) => text.toWellFormed())
@@ -145,7 +145,7 @@ describe('the HTTP server', () => {
     );
   });
 
-  it('answers any header', async () => {
+  it('answers any header', { tags: 'ci' }, async () => {
     const name = fc.constantFrom(
       'meridian-context',
       'meridian-session',

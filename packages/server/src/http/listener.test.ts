@@ -379,7 +379,7 @@ describe('connections', () => {
     }
   });
 
-  it('are limited for each address, and do not count after they are closed', async () => {
+  it('are limited for each address, and do not count after they are closed', { tags: 'ci' }, async () => {
     await listen({ connectionsPerAddressMax: 1 });
     const [first] = await keepBusy(1);
     await client().closed();

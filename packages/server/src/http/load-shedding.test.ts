@@ -24,7 +24,9 @@ afterAll(async () => {
   await opened.http.stop(0);
 });
 
-it('a node refuses some requests if it gets more than it can answer, but no health checks', async () => {
+it('a node refuses some requests if it gets more than it can answer, but no health checks', {
+  tags: 'ci',
+}, async () => {
   const request = 'GET /kv/a HTTP/1.1\r\nHost: a\r\n\r\n';
   const answers = { accepted: 0, refused: 0 };
   let refusal = '';

@@ -115,7 +115,9 @@ describe.each(['eventual', 'strong'] as const)('in a namespace of mode %s', (mod
     expect(replies.slice(-3)).toEqual([['2', '1'], '+OK', 0]);
   });
 
-  it('a script finds many keys that it has not named in few attempts, and gets their true values', async () => {
+  it('a script finds many keys that it has not named in few attempts, and gets their true values', {
+    tags: 'ci',
+  }, async () => {
     const { service, client } = await open();
     await client.send(['MSET', ...times(60, (at) => [`k${at}`, '1']).flat()]);
     const update = vi.fn(service.severalKeys.update.bind(service.severalKeys));

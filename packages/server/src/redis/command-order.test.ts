@@ -48,7 +48,7 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
     expect(await replies).toEqual(['+OK', 2, beginning('-WRONGTYPE'), 1, '2']);
   });
 
-  it('answers and leaves the same as its commands one by one, for each pair of them', async () => {
+  it('answers and leaves the same as its commands one by one, for each pair of them', { tags: 'ci' }, async () => {
     const { client } = await open();
     const commands = [
       'SET #a 1',

@@ -47,7 +47,7 @@ describe('a pipeline', () => {
     expect(await client().send('GET a')).toBe('2');
   });
 
-  it('may be sent whole before its client reads', async () => {
+  it('may be sent whole before its client reads', { tags: 'ci' }, async () => {
     const client = (await openResp()).connect();
     client.socket.pause();
     const replies = client.pipeline(...Array.from({ length: 300 }, () => ['ECHO', 'v'.repeat(100_000)]));

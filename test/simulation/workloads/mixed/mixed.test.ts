@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { guardedService } from '@meridian/server/node/access/guarded-service';
 import { GROUPS } from '@meridian/server/redis/commands/table';
 import { describe, expect, it } from 'vitest';

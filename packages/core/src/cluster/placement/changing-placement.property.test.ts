@@ -78,7 +78,7 @@ describe('two layouts in force', () => {
     );
   });
 
-  it('so have those of a phase and of the one in which the way back begins', () => {
+  it('so have those of a phase and of the one in which the way back begins', { tags: 'ci' }, () => {
     fc.assert(
       fc.property(layout, layout, placed, (first, second, wanted) => {
         const [before, after] = [tableOf(first), tableOf(second)];

@@ -49,7 +49,9 @@ const affinities = fc
     return Array.from({ length: stores }, () => Float64Array.from({ length: PARTITIONS }, next));
   });
 
-it('the cheapest moves are those of a search from the beginning, also where others are as cheap', () => {
+it('the cheapest moves are those of a search from the beginning, also where others are as cheap', {
+  tags: 'ci',
+}, () => {
   fc.assert(
     fc.property(affinities, fc.array(fc.nat(20), { minLength: 7, maxLength: 7 }), (affinity, shifts) => {
       const stores = affinity.map((_row, store) => store);

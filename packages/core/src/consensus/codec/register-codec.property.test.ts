@@ -180,7 +180,7 @@ function isValid({ promised, accepted, committed, isHearsay }: RegisterState): b
 describe('invalid bytes', () => {
   const drawn = fc.array(fc.tuple(fc.nat({ max: 3 }), fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 3 });
 
-  it('are refused, unless they are a valid state by chance: damaged states', () => {
+  it('are refused, unless they are a valid state by chance: damaged states', { tags: 'ci' }, () => {
     const states = fc.sample(anyState, 300).map(encodeRegister);
     let read = 0;
     fc.assert(

@@ -90,7 +90,7 @@ describe('questions to a replica', () => {
     }
   });
 
-  it('are refused for random bytes, unless these are valid by chance', () => {
+  it('are refused for random bytes, unless these are valid by chance', { tags: 'ci' }, () => {
     const whole = encodeQuestions(questions);
     let read = 0;
     fc.assert(

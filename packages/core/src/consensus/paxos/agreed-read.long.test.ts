@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import { afterAll, describe, expect, it } from 'vitest';
 import { MutatedProcess } from '../../../../../test/simulation/mutations/mutated-process.ts';
 import { everyRead } from './every-read.testing.ts';

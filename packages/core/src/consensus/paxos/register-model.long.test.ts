@@ -1,7 +1,9 @@
+// @module-tag release/models
+
 import { afterAll, describe, expect, it } from 'vitest';
 import { MutatedProcess } from '../../../../../test/simulation/mutations/mutated-process.ts';
 import type { Rule } from './model-acceptor.testing.ts';
-import { type RunOptions, seedWithFault } from './register-run.testing.ts';
+import { type RunOptions, runRegister, seedWithFault } from './register-run.testing.ts';
 // The same properties, with ten times as many cases.
 import './register-model.property.test.ts';
 
@@ -10,6 +12,12 @@ const WRONG_ANSWER = /not linearizable/;
 const FIVE_WIPED = { acceptors: 5, wipes: true };
 const FAR = { removal: true, far: true, wipes: true };
 const WRONG = /not linearizable|two values chosen|gave way/;
+
+/** The seed that has found a fault must have none while all rules hold. */
+function expectPasses(seed: number | undefined, options: RunOptions): void {
+  expect(seed).toBeDefined();
+  expect(runRegister(seed!, options).faults).toEqual([]);
+}
 
 describe('each rule of those who use the core is needed: without it', () => {
   /** What goes wrong, the rule, the seeds within which it must show (of 4,000 it did in so many), options, the fault. */
@@ -30,7 +38,7 @@ describe('each rule of those who use the core is needed: without it', () => {
     ['a change is applied again after the removal', 'requests-remembered', 300, { removal: true }, WRONG], // 146
   ];
   it.each(rules)('%s', (_name, without, seeds, options, fault) => {
-    expect(seedWithFault(seeds, fault, { ...options, without })).toBeDefined();
+    expectPasses(seedWithFault(seeds, fault, { ...options, without }), options);
   });
 });
 
@@ -47,6 +55,6 @@ describe('each rule inside the core is needed: without it', () => {
   ];
   it.each(mutations)('%s', async (_name, mutation, seeds) => {
     const args = [seeds, WRONG_ANSWER, {}];
-    expect(await mutated.call({ mutation, module, name: 'seedWithFault', args })).toBeDefined();
+    expectPasses(await mutated.call({ mutation, module, name: 'seedWithFault', args }), {});
   });
 });

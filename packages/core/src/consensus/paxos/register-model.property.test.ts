@@ -15,20 +15,22 @@ function firstBad(seeds: number, options: RunOptions): object | undefined {
 }
 
 describe.each([3, 5])('registers on %i acceptors', (acceptors) => {
-  it('are linearizable, one value a ballot, whatever the network does', () => {
+  it('are linearizable, one value a ballot, whatever the network does', { tags: 'ci' }, () => {
     expect(firstBad(SEEDS, { acceptors })).toBeUndefined();
   });
 
-  it('are so while acceptors and proposers restart, values expire, and stores are lost and replaced', () => {
+  it('are so while acceptors and proposers restart, values expire, and stores are lost and replaced', {
+    tags: 'ci',
+  }, () => {
     expect(firstBad(SEEDS, { acceptors, ...ALL })).toBeUndefined();
   });
 
-  it('are so while stores remove what was deleted', () => {
+  it('are so while stores remove what was deleted', { tags: 'ci' }, () => {
     expect(firstBad(SEEDS, { acceptors, ...REMOVAL })).toBeUndefined();
     expect(firstBad(SEEDS, { acceptors, ...REMOVAL, wipes: true })).toBeUndefined();
   });
 
-  it('count exactly, also several increments together, repeated and within bounds', () => {
+  it('count exactly, also several increments together, repeated and within bounds', { tags: 'ci' }, () => {
     expect(firstBad(SEEDS / 2, { acceptors, ...ALL, counters: true })).toBeUndefined();
   });
 

@@ -107,7 +107,7 @@ function isWithinLimits({ dot, timeMs, expiresAtMs, contentType, session }: Sibl
 }
 
 describe('invalid bytes', () => {
-  it('are refused, unless they are a valid record by chance: damaged records', () => {
+  it('are refused, unless they are a valid record by chance: damaged records', { tags: 'ci' }, () => {
     const records = fc
       .sample(anyRecord, 300)
       .map(encodeRecord)

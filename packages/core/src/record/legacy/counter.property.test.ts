@@ -3,14 +3,16 @@ import { describe, it } from 'vitest';
 import { play, steps, upgradeTimes } from './counter-model.testing.ts';
 
 describe('a counter of several regions', () => {
-  it('adds up exactly over resets, deletes, merges and removal, with whatever a writer had seen', () => {
+  it('adds up exactly over resets, deletes, merges and removal, with whatever a writer had seen', {
+    tags: 'ci',
+  }, () => {
     fc.assert(
       fc.property(steps, upgradeTimes, (history, upgradeAtMs) => play(history, false, upgradeAtMs)),
       { numRuns: 1_000 },
     );
   });
 
-  it('adds up where the last writer wins', () => {
+  it('adds up where the last writer wins', { tags: 'ci' }, () => {
     fc.assert(
       fc.property(steps, upgradeTimes, (history, upgradeAtMs) => play(history, true, upgradeAtMs)),
       { numRuns: 500 },

@@ -89,14 +89,14 @@ describe('the algebra of merge', () => {
 });
 
 describe('merge and the happened-before oracle', () => {
-  it('agree on which values stand side by side, at every replica', () => {
+  it('agree on which values stand side by side, at every replica', { tags: 'ci' }, () => {
     fc.assert(
       fc.property(history, (steps) => expectAsOracle(play(steps))),
       { numRuns: 1000 },
     );
   });
 
-  it('agree whatever a namespace keeps in its ledger', () => {
+  it('agree whatever a namespace keeps in its ledger', { tags: 'ci' }, () => {
     fc.assert(
       fc.property(history, (steps) => expectAsOracle(play(steps, KEEP_FOR_EVER))),
       RUNS,

@@ -11,7 +11,9 @@ const replica = fc.constantFrom(...ALL);
 const step = fc.tuple(fc.constantFrom(...ACTIONS), replica, replica, fc.constantFrom(...BODIES));
 const numbersIn = (json: unknown) => JSON.stringify(json).match(/\d+/g) ?? [];
 
-it('shows every number that was written, or has it in the ledger, unless somebody who saw it has replaced it', () => {
+it('shows every number that was written, or has it in the ledger, unless somebody who saw it has replaced it', {
+  tags: 'ci',
+}, () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 16, size: 'max' }), (steps) => {
       const replicas = new Replicas(true);

@@ -77,7 +77,7 @@ it('runs a command without a shell, and keeps its answer', async () => {
   expect(existsSync(proof)).toBe(false);
 });
 
-it('runs the command again before its credentials expire', async () => {
+it('runs the command again before its credentials expire', { tags: 'ci' }, async () => {
   const inMinutes = (minutes: number) => new Date(Date.now() + minutes * 60_000).toISOString();
   for (const [minutes, expected] of [
     [60, 1],
@@ -89,7 +89,7 @@ it('runs the command again before its credentials expire', async () => {
   }
 });
 
-it('never shows what a failed command printed', async () => {
+it('never shows what a failed command printed', { tags: 'ci' }, async () => {
   const messages = [
     ['fail', 'The credentials command failed (code 3).'],
     [SECRET, 'The credentials command did not print JSON with "Version": 1.'],

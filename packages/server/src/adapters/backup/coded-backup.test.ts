@@ -30,7 +30,9 @@ describe('a coded segment', () => {
     }
   });
 
-  it('shares its header with a limited number of others, and any reader of age opens each of them alone', async () => {
+  it('shares its header with a limited number of others, and any reader of age opens each of them alone', {
+    tags: 'ci',
+  }, async () => {
     const writer = new CodedBackup(new SimulatedTarget(), { publicKey });
     const all: Buffer[] = [];
     for (let at = 0; at < 362; at++) all.push(Buffer.from(await writer.encode(Buffer.from('the same'))));

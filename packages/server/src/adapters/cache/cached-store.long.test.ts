@@ -1,2 +1,4 @@
+// @module-tag release/models
+
 // The same properties, with ten times as many cases.
 import './cached-store.property.test.ts';

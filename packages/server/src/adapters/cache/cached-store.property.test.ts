@@ -354,6 +354,7 @@ describe('reads through the cache, whatever happens to the cache and the nodes',
     ['with a cache that works, but loses entries', true],
   ])(
     'return only values that the store had, recent enough for the session and no older than reported: %s',
+    { tags: 'ci' },
     async (_, isCacheWell) => {
       const sum = { hits: 0, staleRefusals: 0, writeThroughs: 0, fillsRefused: 0, timeouts: 0, reads: 0 };
       for (let seed = 1; seed <= SEEDS; seed++) {

@@ -35,7 +35,7 @@ describe('the compressor', () => {
     expect(await compressor.compress(LARGE, 'zstd')).toBeInstanceOf(Uint8Array);
   });
 
-  it('takes none of the threads that read and sync files', async () => {
+  it('takes none of the threads that read and sync files', { tags: 'ci' }, async () => {
     const frame = frameOf(LARGE);
     let done = 0;
     const jobs = Array.from({ length: 12 }, async () => {

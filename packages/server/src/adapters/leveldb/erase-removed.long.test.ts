@@ -1,3 +1,5 @@
+// @module-tag release/storage
+
 import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';

@@ -312,7 +312,7 @@ describe('a queue that is closed', () => {
 });
 
 describe('a queue that grows while a transaction hangs', () => {
-  it('refuses at once what exceeds its limit, and says that nothing was written', async () => {
+  it('refuses at once what exceeds its limit, and says that nothing was written', { tags: 'ci' }, async () => {
     const { outcomes, put, drain } = setting();
     put(TOO_MANY);
     await settled();
@@ -340,7 +340,7 @@ describe('a queue that grows while a transaction hangs', () => {
     expect(outcomes.failures.length).toBeGreaterThan(700);
   });
 
-  it('still accepts notes, ids and positions', async () => {
+  it('still accepts notes, ids and positions', { tags: 'ci' }, async () => {
     const { outcomes, put, note, claim, drain } = setting();
     put(TOO_MANY);
     await settled();
@@ -355,7 +355,9 @@ describe('a queue that grows while a transaction hangs', () => {
     expect([outcomes.failures.length, outcomes.made]).toEqual([refused, TOO_MANY + FULL_TRANSACTION - refused + 2]);
   });
 
-  it('has its whole room again after writes were divided into large transactions or failed', async () => {
+  it('has its whole room again after writes were divided into large transactions or failed', {
+    tags: 'ci',
+  }, async () => {
     const { clock, database, outcomes, put, drain } = setting();
     put(TOO_MANY);
     await settled();

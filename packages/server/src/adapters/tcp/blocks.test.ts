@@ -60,7 +60,9 @@ it('compresses for nodes of other regions only, also for those that have joined'
   await until(() => send() && savedBytes() > 0);
 });
 
-it('closes the connection if a compressed message is damaged, or expands to more than a block', async () => {
+it('closes the connection if a compressed message is damaged, or expands to more than a block', {
+  tags: 'ci',
+}, async () => {
   const b = await start(B);
   const message = new Packr({ useRecords: false }).pack(carrying(1, JSON.stringify(VERSIONS).repeat(20)));
   const whole = zstdCompressSync(framed(message), { params: { [constants.ZSTD_c_checksumFlag]: 1 } });

@@ -97,7 +97,9 @@ describe('the scan before the decoder', () => {
     expect(isPlain(Buffer.concat([packed, Buffer.from([0])]))).toBe(false);
   });
 
-  it('refuses lists that are nested too deep, however they are written, before they are decoded', () => {
+  it('refuses lists that are nested too deep, however they are written, before they are decoded', {
+    tags: 'ci',
+  }, () => {
     for (const opening of [[0x91], [0xdc, 0, 1], [0xdd, 0, 0, 0, 1]]) {
       const bomb = Buffer.concat([...Array.from({ length: 200_000 }, () => Buffer.from(opening)), Buffer.from([0xc0])]);
       expect(isPlain(bomb)).toBe(false);
@@ -115,7 +117,7 @@ describe('the scan before the decoder', () => {
     expect(isPlain(many)).toBe(false);
   });
 
-  it('accepts nothing that makes the decoder fail', () => {
+  it('accepts nothing that makes the decoder fail', { tags: 'ci' }, () => {
     const tokens = fc.constantFrom(
       0x91,
       0x92,

@@ -97,7 +97,9 @@ describe('the tcp transport', () => {
       expect(b.transport.metrics().rejected.crowded).toBe(13);
     });
 
-    it('survives thousands of random and almost valid frames, delivers none, and keeps its peer', async () => {
+    it('survives thousands of random and almost valid frames, delivers none, and keeps its peer', {
+      tags: 'ci',
+    }, async () => {
       const a = await start(A);
       const b = await start(B);
       await until(() => a.transport.isUp(B) && b.transport.isUp(A));

@@ -176,22 +176,26 @@ it('the end of the input is handed over as null', async () => {
   expect(await ended).toBeNull();
 });
 
-it.each(['without', 'with'])('the handle says how much of a write the system has not taken, %s TLS', async (how) => {
-  const { client, socket } = await (how === 'with' ? openTls() : open(createTcpServer()));
-  expect(unsentBytes(socket)).toBe(0);
-  // More than the buffers of the operating system hold.
-  const bytes = 40_000_000;
-  socket.write(Buffer.alloc(bytes));
-  const unsent = new Set<number>();
-  let received = 0;
-  client.on('data', (part: string) => {
-    received += part.length;
-    unsent.add(unsentBytes(socket));
-  });
-  await expect.poll(() => received).toBe(bytes);
-  expect(unsent.size).toBeGreaterThan(5);
-  await expect.poll(() => unsentBytes(socket)).toBe(0);
-});
+it.each(['without', 'with'])(
+  'the handle says how much of a write the system has not taken, %s TLS',
+  { tags: 'ci' },
+  async (how) => {
+    const { client, socket } = await (how === 'with' ? openTls() : open(createTcpServer()));
+    expect(unsentBytes(socket)).toBe(0);
+    // More than the buffers of the operating system hold.
+    const bytes = 40_000_000;
+    socket.write(Buffer.alloc(bytes));
+    const unsent = new Set<number>();
+    let received = 0;
+    client.on('data', (part: string) => {
+      received += part.length;
+      unsent.add(unsentBytes(socket));
+    });
+    await expect.poll(() => received).toBe(bytes);
+    expect(unsent.size).toBeGreaterThan(5);
+    await expect.poll(() => unsentBytes(socket)).toBe(0);
+  },
+);
 
 it('no other file of the server uses these names', () => {
   const root = join(import.meta.dirname, '..');

@@ -99,7 +99,7 @@ describe('large answers that clients do not receive', () => {
     expect([await status(), unpacked]).toEqual([429, 0]);
   });
 
-  it('allow a single answer of any size', async () => {
+  it('allow a single answer of any size', { tags: 'ci' }, async () => {
     await opened.call('PUT', '/kv/larger', {
       headers: { 'content-type': 'a/b' },
       payload: Buffer.alloc(5 * VALUE_BYTES),

@@ -95,7 +95,7 @@ describe('the JSON scanner and reader', () => {
     );
   });
 
-  it('read an envelope with only a value, or a value and a lifetime, in the same way as others', () => {
+  it('read an envelope with only a value, or a value and a lifetime, in the same way as others', { tags: 'ci' }, () => {
     const lifetimes = [
       ',"ttl":1}',
       ', "ttl": 3600}',

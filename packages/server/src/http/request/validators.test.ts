@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { parseQuery, UNDECODABLE } from './validators.ts';
 
 describe('parseQuery', () => {
-  it('reads queries written by URLSearchParams', () => {
+  it('reads queries written by URLSearchParams', { tags: 'ci' }, () => {
     fc.assert(
       fc.property(fc.dictionary(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' })), (sent) => {
         const fields = Object.entries(sent).map(([name, value]) => [name.toWellFormed(), value.toWellFormed()]);

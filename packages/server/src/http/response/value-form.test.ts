@@ -109,7 +109,7 @@ describe('the value in an envelope', () => {
     expect(answer.json()).toMatchObject({ status: 400, code: 'INVALID_BODY', detail: expect.stringContaining(reason) });
   });
 
-  it('can be large, even if all of it needs escapes', async () => {
+  it('can be large, even if all of it needs escapes', { tags: 'ci' }, async () => {
     const text = '"\n'.repeat(4 * 1024 * 1024);
     await keep('text/plain', text);
     const answer = await opened.call('GET', '/kv/a');

@@ -167,7 +167,7 @@ describe('/openapi.json', () => {
       for (const operation of Object.values(operations)) expect(operation.summary).toBeTruthy();
   });
 
-  it('has a valid schema for every parameter and JSON body', () => {
+  it('has a valid schema for every parameter and JSON body', { tags: 'ci' }, () => {
     const ajv = new Ajv2020({ strictTypes: false, validateFormats: false });
     // Ajv's own `discriminator` refuses a mapping.
     ajv.addVocabulary(['components', 'discriminator']);

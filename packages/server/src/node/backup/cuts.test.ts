@@ -45,7 +45,7 @@ async function cutTimesIn(target: SimulatedTarget): Promise<readonly number[]> {
   return [...times.values()].sort((a, b) => a - b);
 }
 
-it('restores the same total at every moment, although messages are lost', async () => {
+it('restores the same total at every moment, although messages are lost', { tags: 'ci' }, async () => {
   // Keys have different replicas, so no store sees all of a transaction. Two nodes share one of the stores.
   const regions = { us: 3, eu: 2, ap: { sharing: 2 } };
   const target = await targetAfter(regions, async (cluster) => {

@@ -53,13 +53,14 @@ describe('quorum reads of one turn', () => {
       expect(await Promise.all(reads.slice(1))).toEqual([[], []]);
     }));
 
-  it('get values that are too large for one answer', () =>
+  it('get values that are too large for one answer', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const large = Array.from({ length: 100_000 }, (_none, at) => (at * at).toString(36)).join();
       for (const key of KEYS.slice(0, 12)) await cluster.put('eu-1', key, large, { level: 'quorum', timeoutMs: 5_000 });
       const found = await getAll(cluster, { level: 'quorum', timeoutMs: 5_000 });
       expect(found.filter(([value]) => value === large)).toHaveLength(12);
-    }));
+    }),
+  );
 });
 
 describe('quorum writes', () => {

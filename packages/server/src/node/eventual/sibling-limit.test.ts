@@ -63,7 +63,7 @@ describe('a client that sends an old context with every write', () => {
 });
 
 describe('a key with more siblings than a write may add', () => {
-  it('has all that regions wrote while they were cut off, and takes every write that adds none', () =>
+  it('has all that regions wrote while they were cut off, and takes every write that adds none', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const context = await oldContext(cluster, 'us-1');
       cluster.split('us-1', 'eu-1');
@@ -75,7 +75,8 @@ describe('a key with more siblings than a write may add', () => {
       const { head } = await cluster.node('ap-1').service.keyValues.get('default', 'key', optionsOf());
       await cluster.put('ap-1', 'key', 'merged', { context: head.context });
       expect(await cluster.get('ap-1', 'key')).toEqual(['merged']);
-    }));
+    }),
+  );
 
   it('takes a write without a context, and a delete with an old one', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -41,7 +41,7 @@ async function proposedAgain(cluster: TestCluster, node: string, proposer: Propo
 }
 
 describe('deleted and expired registers', () => {
-  it('are gone within a minute, also if thousands expire at once on distant stores', () =>
+  it('are gone within a minute, also if thousands expire at once on distant stores', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       cluster.simulated.network.delayMs = () => 150;
       for (let from = 0; from < 3_000; from += 500) {
@@ -50,7 +50,8 @@ describe('deleted and expired registers', () => {
       }
       await cluster.time.sleep(5_000 + REMOVED_MS);
       expect(held(cluster).map(({ length }) => length)).toEqual([0, 0, 0]);
-    }));
+    }),
+  );
 
   it('can be written again at the first attempt, after a busier key has raised the floor', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -121,7 +122,7 @@ describe('deleted and expired registers', () => {
       expect(held(cluster)).toEqual([[], [], []]);
     }));
 
-  it('stay while they remember an idempotency key', () =>
+  it('stay while they remember an idempotency key', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       const conditions = { idempotencyKey: 'once' };
       await clients.put('us-1', 'key', 'x', conditions);
@@ -131,7 +132,8 @@ describe('deleted and expired registers', () => {
       expect(await clients.get('us-1', 'key')).toBeUndefined();
       await cluster.time.sleep(20 * MINUTE_MS + REMOVED_MS);
       expect(held(cluster)).toEqual([[], [], []]);
-    }));
+    }),
+  );
 
   it('do not come back with a disk that is restored from a copy', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {

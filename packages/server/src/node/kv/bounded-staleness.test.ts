@@ -71,34 +71,39 @@ describe.each(['eventual', 'strong'] as const)('a read with a bound on its stale
       expect(await read(cluster, 'ap-1', { maxStalenessMs: 60_000 })).toMatchObject({ values: ['0'], rounds: 0 });
     }));
 
-  it.each([1, 2, 3])('misses no older write while links break and nodes start anew, with seed %i', (seed) =>
-    onNamespace(mode, async (cluster) => {
-      const random = new SeededRandom(seed);
-      const anyNode = () => NODES[random.below(NODES.length)] as string;
-      const acknowledgedAtMs = new Map([[0, 0]]);
-      let answered = 0;
-      for (let step = 1; step <= 300; step++) {
-        const [one, other, dice] = [anyNode(), anyNode(), random.share()];
-        if (dice < 0.08 && one !== other) cluster.split(one, other);
-        else if (dice > 0.94) cluster.heal();
-        else if (dice > 0.93) {
-          cluster.crash(one);
-          await cluster.start(one);
-        } else if (dice < 0.4)
-          await cluster.put('us-1', 'key', `${step}`, { in: 'prices' }).then(
-            () => acknowledgedAtMs.set(step, cluster.time.nowMs),
-            () => undefined,
+  it.each([1, 2, 3])(
+    'misses no older write while links break and nodes start anew, with seed %i',
+    { tags: 'ci' },
+    (seed) =>
+      onNamespace(mode, async (cluster) => {
+        const random = new SeededRandom(seed);
+        const anyNode = () => NODES[random.below(NODES.length)] as string;
+        const acknowledgedAtMs = new Map([[0, 0]]);
+        let answered = 0;
+        for (let step = 1; step <= 300; step++) {
+          const [one, other, dice] = [anyNode(), anyNode(), random.share()];
+          if (dice < 0.08 && one !== other) cluster.split(one, other);
+          else if (dice > 0.94) cluster.heal();
+          else if (dice > 0.93) {
+            cluster.crash(one);
+            await cluster.start(one);
+          } else if (dice < 0.4)
+            await cluster.put('us-1', 'key', `${step}`, { in: 'prices' }).then(
+              () => acknowledgedAtMs.set(step, cluster.time.nowMs),
+              () => undefined,
+            );
+          await cluster.time.sleep(300);
+          const due = [...acknowledgedAtMs].filter(([, atMs]) => atMs < cluster.time.nowMs - BOUND_MS);
+          const found = await (step % 3 === 0 ? list : read)(cluster, other).catch(() => undefined);
+          if (!found) continue;
+          answered += 1;
+          expect(Math.max(...found.values.map(Number))).toBeGreaterThanOrEqual(
+            Math.max(...due.map(([value]) => value)),
           );
-        await cluster.time.sleep(300);
-        const due = [...acknowledgedAtMs].filter(([, atMs]) => atMs < cluster.time.nowMs - BOUND_MS);
-        const found = await (step % 3 === 0 ? list : read)(cluster, other).catch(() => undefined);
-        if (!found) continue;
-        answered += 1;
-        expect(Math.max(...found.values.map(Number))).toBeGreaterThanOrEqual(Math.max(...due.map(([value]) => value)));
-        expect(found.stalenessMs).toBeLessThanOrEqual(BOUND_MS);
-      }
-      expect(answered).toBeGreaterThan(100);
-    }),
+          expect(found.stalenessMs).toBeLessThanOrEqual(BOUND_MS);
+        }
+        expect(answered).toBeGreaterThan(100);
+      }),
   );
 });
 

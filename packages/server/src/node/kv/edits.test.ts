@@ -46,7 +46,7 @@ describe('a counter in an eventual namespace', () => {
       expect(await everywhere(cluster)).toEqual([['7'], ['7'], ['7']]);
     }));
 
-  it('is gone once it is deleted, leaves the disks, and begins again', () =>
+  it('is gone once it is deleted, leaves the disks, and begins again', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const node of NODES) await add(cluster, node);
       await cluster.settle();
@@ -58,7 +58,8 @@ describe('a counter in an eventual namespace', () => {
       expect(await add(cluster, 'ap-1', 3)).toBe('3');
       await cluster.settle();
       expect(await everywhere(cluster)).toEqual([['3'], ['3'], ['3']]);
-    }));
+    }),
+  );
 
   it('has the lifetime that it was given last, also in the answers', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -145,7 +146,7 @@ describe.each(['siblings', 'lww'] as const)('a new lifetime in a namespace with 
       await play(cluster);
     });
 
-  it('keeps the value, again and again', () =>
+  it('keeps the value, again and again', { tags: 'ci' }, () =>
     onSessions(async (cluster) => {
       await cluster.put('us-1', 'key', 'cart', { in: name });
       await cluster.settle();
@@ -160,7 +161,8 @@ describe.each(['siblings', 'lww'] as const)('a new lifetime in a namespace with 
       expect(await codeOf(edit(cluster, 'us-1', { kind: 'touch', ttlMs: 1 }, { in: name }))).toBe('KEY_NOT_FOUND');
       await cluster.time.sleep(10 * 60_000);
       expect(cluster.disk('us-1').durableRecord('sessions.1\0key' as never)).toBeUndefined();
-    }));
+    }),
+  );
 
   it('brings no old value back if another region writes a new one meanwhile', () =>
     onSessions(async (cluster) => {

@@ -44,7 +44,7 @@ describe('a session that changes its region with every request', () => {
     }));
 });
 
-it('keeps the token of a session short in a cluster of many stores, and every node reads it', () =>
+it('keeps the token of a session short in a cluster of many stores, and every node reads it', { tags: 'ci' }, () =>
   onCluster({ 'us-east': 18, 'eu-central': 1 }, async (cluster) => {
     let session: string | undefined;
     const writeEverywhere = async (value: string) => {
@@ -58,4 +58,5 @@ it('keeps the token of a session short in a cluster of many stores, and every no
     expect(session?.length).toBeLessThan(18 * 17 + 24);
     expect(await codeOf(cluster.get('eu-central-1', 'key-1', { session, level: 'session' }))).not.toBe('no error');
     expect(await cluster.get('us-east-2', 'key-1', { session, level: 'session' })).toEqual(['second']);
-  }));
+  }),
+);

@@ -82,38 +82,41 @@ describe('a strong namespace', () => {
   it.each([
     ['under idempotency keys', true],
     ['without them', false],
-  ])('lets ten writers increment a counter at once, and counts each increment once, %s', (_how, isNamed) =>
-    onStrongCluster({ us: 4, eu: 3, ap: 3 }, { placement: { us: 4, eu: 3, ap: 3 } }, async (clients, cluster) => {
-      const nodes = cluster.simulated.members.map(({ name }) => name as string);
-      expect(nodes).toHaveLength(10);
-      const more = { timeoutMs: 20_000 };
-      await clients.put('us-1', 'counter', '0');
-      const codes: string[] = [];
-      const count = (code: string) => codes.filter((one) => one === code).length;
-      const addTwice = async (node: string): Promise<void> => {
-        for (let added = 0; added < 2; ) {
-          const read = await clients.read(node, 'counter', more);
-          const value = Number(new TextDecoder().decode(read.values[0]?.body));
-          const named = isNamed ? { idempotencyKey: `${node} ${codes.length}` } : {};
-          const conditions = { ...matching(read), ...named };
-          const code = await codeOf(clients.put(node, 'counter', String(value + 1), conditions, more));
-          codes.push(code);
-          if (code === 'no error') added += 1;
-        }
-      };
-      await Promise.all(nodes.map(addTwice));
-      expect(count('CONDITION_FAILED')).toBeGreaterThan(0);
-      // Who was long in doubt, while many others wrote, cannot find out what became of a change that has no name.
-      const unknown = isNamed ? 0 : count('OUTCOME_UNKNOWN');
-      expect(codes).toHaveLength(20 + count('CONDITION_FAILED') + unknown);
-      const value = Number(await clients.get('us-2', 'counter'));
-      expect(value).toBeGreaterThanOrEqual(20);
-      expect(value).toBeLessThanOrEqual(20 + unknown);
-      for (const node of ['eu-3', 'ap-1']) expect(await clients.get(node, 'counter')).toBe(String(value));
-    }),
+  ])(
+    'lets ten writers increment a counter at once, and counts each increment once, %s',
+    { tags: 'ci' },
+    (_how, isNamed) =>
+      onStrongCluster({ us: 4, eu: 3, ap: 3 }, { placement: { us: 4, eu: 3, ap: 3 } }, async (clients, cluster) => {
+        const nodes = cluster.simulated.members.map(({ name }) => name as string);
+        expect(nodes).toHaveLength(10);
+        const more = { timeoutMs: 20_000 };
+        await clients.put('us-1', 'counter', '0');
+        const codes: string[] = [];
+        const count = (code: string) => codes.filter((one) => one === code).length;
+        const addTwice = async (node: string): Promise<void> => {
+          for (let added = 0; added < 2; ) {
+            const read = await clients.read(node, 'counter', more);
+            const value = Number(new TextDecoder().decode(read.values[0]?.body));
+            const named = isNamed ? { idempotencyKey: `${node} ${codes.length}` } : {};
+            const conditions = { ...matching(read), ...named };
+            const code = await codeOf(clients.put(node, 'counter', String(value + 1), conditions, more));
+            codes.push(code);
+            if (code === 'no error') added += 1;
+          }
+        };
+        await Promise.all(nodes.map(addTwice));
+        expect(count('CONDITION_FAILED')).toBeGreaterThan(0);
+        // Who was long in doubt, while many others wrote, cannot find out what became of a change that has no name.
+        const unknown = isNamed ? 0 : count('OUTCOME_UNKNOWN');
+        expect(codes).toHaveLength(20 + count('CONDITION_FAILED') + unknown);
+        const value = Number(await clients.get('us-2', 'counter'));
+        expect(value).toBeGreaterThanOrEqual(20);
+        expect(value).toBeLessThanOrEqual(20 + unknown);
+        for (const node of ['eu-3', 'ap-1']) expect(await clients.get(node, 'counter')).toBe(String(value));
+      }),
   );
 
-  it('lets one of ten concurrent creates through', () =>
+  it('lets one of ten concurrent creates through', { tags: 'ci' }, () =>
     onStrongCluster({ us: 4, eu: 3, ap: 3 }, { placement: { us: 4, eu: 3, ap: 3 } }, async (clients, cluster) => {
       const nodes = cluster.simulated.members.map(({ name }) => name as string);
       const more = { timeoutMs: 20_000 };
@@ -124,7 +127,8 @@ describe('a strong namespace', () => {
       expect(codes.filter((code) => code === 'no error')).toHaveLength(1);
       expect(codes.filter((code) => code === 'CONDITION_FAILED')).toHaveLength(9);
       for (const node of nodes) expect(await clients.get(node, 'lock')).toBe(winner);
-    }));
+    }),
+  );
 
   it('shows every later reader the value for which it refused a write', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {

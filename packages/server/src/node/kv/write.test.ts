@@ -33,7 +33,7 @@ describe('an eventual write', () => {
       expect(await cluster.get('eu-1', 'key')).toEqual(['value']);
     }));
 
-  it('is refused while too many others wait for the disk', () =>
+  it('is refused while too many others wait for the disk', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.member('us-1').disk.slowness = 2_000;
       await cluster.time.sleep(1);
@@ -45,7 +45,8 @@ describe('an eventual write', () => {
       cluster.member('us-1').disk.slowness = 1;
       expect(new Set(await Promise.all(waiting))).toEqual(new Set(['no error']));
       expect(await codeOf(cluster.put('us-1', 'key', 'again'))).toBe('no error');
-    }));
+    }),
+  );
 
   it('fails while the disk is full, and writes nothing', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -78,7 +78,7 @@ describe('a store', () => {
     });
   });
 
-  it('comes back although it has a write that another store lost with its disk', async () => {
+  it('comes back although it has a write that another store lost with its disk', { tags: 'ci' }, async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       // The disk of ap-1 is slow, and takes the write only after eu-1 has been bootstrapped from it.
       const slowDisk = holdBack(cluster, 'ap-1', 'update', (keys) => keys.endsWith('young'));
@@ -129,6 +129,7 @@ describe('a cluster of three that loses a disk while another store is retired', 
 
   it.each(Object.entries(losses))(
     'has a quorum again once the retired store starts empty, if the disk %s',
+    { tags: 'ci' },
     async (_name, lose) => {
       await onCluster(THREE_REGIONS, async (cluster) => {
         await retireAndLose(cluster, lose);
@@ -174,7 +175,7 @@ describe('a cluster of three that loses a disk while another store is retired', 
 });
 
 describe('a store with several nodes', () => {
-  it('comes back with one new id', async () => {
+  it('comes back with one new id', { tags: 'ci' }, async () => {
     await onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, async (cluster) => {
       await cluster.put('eu-2', 'key', 'value');
       for (const other of ['us-1', 'ap-1']) for (const node of ['eu-1', 'eu-2']) cluster.split(other, node);
@@ -230,29 +231,35 @@ describe('deletions', () => {
     });
   });
 
-  it.each([[[]], [['eu-1']]])('never show while the retired store learns that it was, with %j down', async (down) => {
-    await onCluster(THREE_REGIONS, async (cluster) => {
-      const session = await removeWithoutAp(cluster);
-      for (const node of down) cluster.crash(node);
-      cluster.heal();
-      const shown = new Set<string>();
-      const look = (node: string, more: Partial<RequestOptions>) =>
-        cluster.get(node, 'gone', { timeoutMs: 300, ...more }).then(
-          (values) => values.forEach((value) => void shown.add(`${node} shows ${value} at level ${more.level}`)),
-          () => undefined,
-        );
-      for (let waitedMs = 0; waitedMs < 20_000; waitedMs += 20) {
-        for (const node of NODES.filter((name) => !down.includes(name))) {
-          void look(node, { level: 'quorum' });
-          void look(node, { level: 'session', session });
+  it.each([[[]], [['eu-1']]])(
+    'never show while the retired store learns that it was, with %j down',
+    { tags: 'ci' },
+    async (down) => {
+      await onCluster(THREE_REGIONS, async (cluster) => {
+        const session = await removeWithoutAp(cluster);
+        for (const node of down) cluster.crash(node);
+        cluster.heal();
+        const shown = new Set<string>();
+        const look = (node: string, more: Partial<RequestOptions>) =>
+          cluster.get(node, 'gone', { timeoutMs: 300, ...more }).then(
+            (values) => values.forEach((value) => void shown.add(`${node} shows ${value} at level ${more.level}`)),
+            () => undefined,
+          );
+        for (let waitedMs = 0; waitedMs < 20_000; waitedMs += 20) {
+          for (const node of NODES.filter((name) => !down.includes(name))) {
+            void look(node, { level: 'quorum' });
+            void look(node, { level: 'session', session });
+          }
+          await cluster.time.sleep(20);
         }
-        await cluster.time.sleep(20);
-      }
-      expect([...shown]).toEqual([]);
-    });
-  });
+        expect([...shown]).toEqual([]);
+      });
+    },
+  );
 
-  it('are not shown by a store that came back, and reaches too few others to be bootstrapped', async () => {
+  it('are not shown by a store that came back, and reaches too few others to be bootstrapped', {
+    tags: 'ci',
+  }, async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       await removeWithoutAp(cluster);
       cluster.heal();

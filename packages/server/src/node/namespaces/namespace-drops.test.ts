@@ -155,7 +155,7 @@ describe('a dropped namespace', () => {
       await expectWhole(cluster);
     }));
 
-  it('is restored completely or not at all, however close to the end of its retention', () =>
+  it('is restored completely or not at all, however close to the end of its retention', { tags: 'ci' }, () =>
     onDroppingCluster(async (cluster) => {
       const ends = new Set<string>();
       for (let race = 0; race < 12; race++) {
@@ -172,7 +172,8 @@ describe('a dropped namespace', () => {
         expect([code, ...left]).toEqual(code === 'no error' ? [code, 3, 3, 3] : ['NAMESPACE_NOT_FOUND', 0, 0, 0]);
       }
       expect(ends.size).toBe(2);
-    }));
+    }),
+  );
 
   it('can be restored by its id after a newer namespace of the same name was dropped', () =>
     onDroppingCluster(async (cluster) => {

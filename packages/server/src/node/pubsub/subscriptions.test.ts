@@ -16,7 +16,7 @@ function subscribe(subscriptions: Subscriptions, name: string, count: number) {
   return sink.fail;
 }
 
-it('takes subscriptions of a full node from the namespace with most, until each has its share', () => {
+it('takes subscriptions of a full node from the namespace with most, until each has its share', { tags: 'ci' }, () => {
   const node = new Subscriptions(systemClock);
   const busy = [QUARTER, QUARTER, QUARTER, QUARTER - 2, 2].map((count) => subscribe(node, 'busy', count));
   expect(() => subscribe(node, 'busy', 1)).toThrow(LIMITED);

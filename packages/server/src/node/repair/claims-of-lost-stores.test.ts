@@ -33,7 +33,7 @@ describe('after a disk was lost', () => {
       expect(held.filter((key) => key.startsWith('default.'))).toEqual([]);
     }));
 
-  it('a store claims no write that it may still get from one that it was compared with before', () =>
+  it('a store claims no write that it may still get from one that it was compared with before', { tags: 'ci' }, () =>
     onCluster({ us: 1, eu: 1, ap: 1, af: 1 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('three', { placement: { us: 1, eu: 1, af: 1 } }, optionsOf());
       await replaceDisk(cluster, 'ap-1');
@@ -51,11 +51,12 @@ describe('after a disk was lost', () => {
       await cluster.time.sleep(3 * MINUTE_MS);
       for (const node of ['us-1', 'eu-1', 'af-1'])
         expect(await cluster.get(node, 'key', { in: 'three' })).toEqual(['value']);
-    }));
+    }),
+  );
 });
 
 describe('a store that has left the layout', () => {
-  it('does not keep deleted records from being removed, although a lost disk alone had some keys', () =>
+  it('does not keep deleted records from being removed, although a lost disk alone had some keys', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const [name, placement] of Object.entries({ pair: { us: 1, eu: 1 }, single: { us: 1 } }))
         await cluster.node('us-1').service.namespaces.put(name, { placement }, optionsOf());
@@ -76,11 +77,12 @@ describe('a store that has left the layout', () => {
       await cluster.time.sleep(2 * MINUTE_MS);
       const held = ['us-1', 'eu-1', 'ap-1'].flatMap((node) => [...cluster.disk(node).durableKeys()]);
       expect(held.filter((key) => key.startsWith('default.'))).toEqual([]);
-    }));
+    }),
+  );
 });
 
 describe('two new stores that are the only ones with some keys', () => {
-  it('claim what a store had written that has left before, so deleted records are removed', () =>
+  it('claim what a store had written that has left before, so deleted records are removed', { tags: 'ci' }, () =>
     onCluster({ us: 1, eu: 1, ap: 2 }, async (cluster) => {
       await changeTo(cluster, { us: 1, eu: 1, ap: 2, af: 1 });
       await cluster.put('af-1', 'key', 'value');
@@ -101,7 +103,8 @@ describe('two new stores that are the only ones with some keys', () => {
       await cluster.time.sleep(2 * MINUTE_MS);
       const held = ['us-1', 'eu-1', 'ap-1', 'ap-2'].flatMap((node) => [...cluster.disk(node).durableKeys()]);
       expect(held.filter((key) => key.startsWith('default.'))).toEqual([]);
-    }));
+    }),
+  );
 });
 
 describe('a store that was retired', () => {

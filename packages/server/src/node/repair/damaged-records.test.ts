@@ -81,7 +81,7 @@ describe('a damaged record', () => {
       expect(await cluster.get('eu-1', 'key')).toEqual([]);
     }));
 
-  it('is replaced in a strong namespace once no round from before can be under way', () =>
+  it('is replaced in a strong namespace once no round from before can be under way', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'value');
       await cluster.time.sleep(20_000);
@@ -95,7 +95,8 @@ describe('a damaged record', () => {
       cluster.crash('ap-1');
       await clients.put('us-1', 'key', 'next');
       expect(await clients.get('eu-1', 'key')).toBe('next');
-    }));
+    }),
+  );
 });
 
 describe('a damaged register', () => {

@@ -52,7 +52,7 @@ describe('what only one region has of a region that stays down', () => {
       expect(await cluster.get('ap-1', 'key')).toEqual(['value']);
     }));
 
-  it('is compared once for each time that the region is down', () =>
+  it('is compared once for each time that the region is down', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const scans = countComparisons(cluster);
       await leaveWithEuOnly(cluster, () => cluster.put('us-1', 'key', 'value'));
@@ -61,9 +61,10 @@ describe('what only one region has of a region that stays down', () => {
       expect(first).toBeGreaterThan(0);
       await cluster.time.sleep(5 * MINUTES_MS);
       expect(scans()).toBe(first);
-    }));
+    }),
+  );
 
-  it('is not compared again and again while one region can still reach it', () =>
+  it('is not compared again and again while one region can still reach it', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const scans = countComparisons(cluster);
       cluster.split('us-1', 'ap-1');
@@ -72,5 +73,6 @@ describe('what only one region has of a region that stays down', () => {
         await cluster.time.sleep(5_000);
       }
       expect(scans()).toBeLessThan(10);
-    }));
+    }),
+  );
 });

@@ -25,16 +25,17 @@ function watchComparisons(cluster: TestCluster): () => readonly string[] {
 }
 
 describe('a store', () => {
-  it('is compared with all others every hour', () =>
+  it('is compared with all others every hour', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const compared = watchComparisons(cluster);
       await cluster.time.sleep(50 * MINUTES_MS);
       expect(compared()).toEqual([]);
       await cluster.time.sleep(20 * MINUTES_MS);
       expect(compared()).toHaveLength(6);
-    }));
+    }),
+  );
 
-  it('is compared by the others when it returns after a while', () =>
+  it('is compared by the others when it returns after a while', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.time.sleep(2 * MINUTES_MS);
       cluster.crash('ap-1');
@@ -50,9 +51,10 @@ describe('a store', () => {
       await cluster.start('ap-1');
       await cluster.time.sleep(5 * MINUTES_MS);
       expect(compared()).toEqual([]);
-    }));
+    }),
+  );
 
-  it('is not compared key by key while only the last writes differ', () =>
+  it('is not compared key by key while only the last writes differ', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('ap-1');
       await cluster.time.sleep(2 * MINUTES_MS);
@@ -73,7 +75,8 @@ describe('a store', () => {
       }
       expect(compared()).toBe(before + 1);
       expect([differences > 0, scans]).toEqual([true, 0]);
-    }));
+    }),
+  );
 });
 
 describe('a regular comparison', () => {

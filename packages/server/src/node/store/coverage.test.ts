@@ -137,7 +137,7 @@ describe('a session with writes of an unknown store id', () => {
   const read = (cluster: TestCluster, node: string, session: string, timeoutMs: number): Promise<string> =>
     codeOf(cluster.get(node, 'key', { level: 'session', session, timeoutMs }));
 
-  it('waits, because a store that is cut off may have taken that id', () =>
+  it('waits, because a store that is cut off may have taken that id', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('eu-1', 'key', 'old');
       await cluster.settle();
@@ -154,7 +154,8 @@ describe('a session with writes of an unknown store id', () => {
       cluster.heal();
       await cluster.time.sleep(20_000);
       expect(await cluster.get('us-1', 'key', { level: 'session', session: head.session })).toEqual(['new']);
-    }));
+    }),
+  );
 
   it('is served as soon as all other nodes have reported that the id is not theirs', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

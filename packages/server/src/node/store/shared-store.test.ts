@@ -38,24 +38,28 @@ describe('two nodes on one store', () => {
       expect(read.head.receipt.store).toBe(written.head.receipt.store);
     }));
 
-  it('know that they have missed no commit while the database is away, as long as they reach each other', () =>
-    onCluster(ONE_SHARED, async (cluster) => {
-      const unheardMs = () => {
-        const { store, clock } = cluster.member('eu-1').process ?? {};
-        return (clock?.monotonicMs() ?? 0) - (store?.shared?.caughtUpAsOfMs ?? 0);
-      };
-      await cluster.put('eu-2', 'key', 'one');
-      database(cluster).stop();
-      await cluster.time.sleep(10_000);
-      expect(unheardMs()).toBeLessThan(2_000);
-      cluster.split('eu-1', 'eu-2');
-      await cluster.time.sleep(5_000);
-      expect(unheardMs()).toBeGreaterThan(4_000);
-      cluster.heal();
-      database(cluster).isDown = false;
-      await cluster.time.sleep(8_000);
-      expect(unheardMs()).toBeLessThan(2_000);
-    }));
+  it(
+    'know that they have missed no commit while the database is away, as long as they reach each other',
+    { tags: 'ci' },
+    () =>
+      onCluster(ONE_SHARED, async (cluster) => {
+        const unheardMs = () => {
+          const { store, clock } = cluster.member('eu-1').process ?? {};
+          return (clock?.monotonicMs() ?? 0) - (store?.shared?.caughtUpAsOfMs ?? 0);
+        };
+        await cluster.put('eu-2', 'key', 'one');
+        database(cluster).stop();
+        await cluster.time.sleep(10_000);
+        expect(unheardMs()).toBeLessThan(2_000);
+        cluster.split('eu-1', 'eu-2');
+        await cluster.time.sleep(5_000);
+        expect(unheardMs()).toBeGreaterThan(4_000);
+        cluster.heal();
+        database(cluster).isDown = false;
+        await cluster.time.sleep(8_000);
+        expect(unheardMs()).toBeLessThan(2_000);
+      }),
+  );
 
   /** Writes one key after another until the database takes one again, while it hears nothing from other regions for a time. */
   async function expectOrderAfter(cluster: TestCluster, recover: () => unknown): Promise<void> {

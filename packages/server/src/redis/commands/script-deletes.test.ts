@@ -30,7 +30,7 @@ describe('a script that deletes more than a step can hold', () => {
     ['bytes', 'eventual', 20, 1024 * 1024],
     ['keys', 'strong', 120, 3],
     ['bytes', 'strong', 5, 1024 * 1024],
-  ] as const)('deletes and counts them: too many %s, %s', async (_what, mode, count, bytes) => {
+  ] as const)('deletes and counts them: too many %s, %s', { tags: 'ci' }, async (_what, mode, count, bytes) => {
     const { client, server } = await openTagged(mode, count, 'v'.repeat(bytes));
     const replies = await client.pipeline('SET user ada', INVALIDATE, 'SET page:0 new', 'KEYS *');
     expect(replies).toEqual(['+OK', count, '+OK', ['page:0', 'user']]);

@@ -61,7 +61,7 @@ describe('evening out the stores of a region', () => {
     expect(layoutFingerprint({ regions: evened(after, group) })).toBe(layoutFingerprint({ regions }));
   });
 
-  it('leaves stores as they are that are even, that cannot be, or that have no data', () => {
+  it('leaves stores as they are that are even, that cannot be, or that have no data', { tags: 'ci' }, () => {
     const fingerprintsOf = (capacities: readonly number[], group: PlacementGroup) => {
       const table = tableOf(regionWith(capacities));
       return [table.layout, { regions: evened(table, group) }].map(layoutFingerprint);

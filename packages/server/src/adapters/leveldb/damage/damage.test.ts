@@ -192,7 +192,9 @@ describe('a store that was damaged while it was closed', () => {
     expect([lost.length, files]).toEqual([KEYS.length, ['commits-0.log']]);
   });
 
-  it('loses nothing if a batch in the log of LevelDB is damaged, and the state behind it is whole', async () => {
+  it('loses nothing if a batch in the log of LevelDB is damaged, and the state behind it is whole', {
+    tags: 'ci',
+  }, async () => {
     const store = await open({ limits: { rowsMax: 10_000, segmentBytes: 1 << 20 } });
     const keys = Array.from({ length: 4_600 }, (_none, at) => `later-${at}` as RecordKey);
     await write(store, keys, textOf);

@@ -153,7 +153,9 @@ describe.each(VERSIONS)('a store that requires protocol %i', (version) => {
   });
 });
 
-it('finds a wrong row in a table with right checksums, as a compaction just before a crash leaves it', async () => {
+it('finds a wrong row in a table with right checksums, as a compaction just before a crash leaves it', {
+  tags: 'ci',
+}, async () => {
   const path = await copyOf(PROTOCOL_VERSION_MIN);
   await damage(path, changeValue);
   const level = new ClassicLevel(rowsIn(path));

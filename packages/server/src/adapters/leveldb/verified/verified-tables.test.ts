@@ -35,7 +35,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true });
 });
 
-it('finds what was written last, on all levels and while compactions delete its tables', async () => {
+it('finds what was written last, on all levels and while compactions delete its tables', { tags: 'ci' }, async () => {
   const keys = Array.from({ length: 1_500 }, (_none, at) => `k${'\u00e4\n'.repeat(at % 4)}${at}`);
   const written = new Map<string, Buffer | undefined>();
   const tables = reader();

@@ -29,7 +29,7 @@ const requests = fc.array(fc.oneof({ weight: 4, arbitrary: plain }, { weight: 1,
   maxLength: 6,
 });
 
-it('answers each request once and in order, however its bytes are split', async () => {
+it('answers each request once and in order, however its bytes are split', { tags: 'ci' }, async () => {
   const ways = new Set<boolean>();
   started = await startPlainFirst((request, response, body) => {
     ways.add(request instanceof PlainRequest);

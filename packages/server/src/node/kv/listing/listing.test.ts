@@ -273,7 +273,7 @@ describe('a listing', () => {
       });
     }));
 
-  it('at level strong reads no key on its own if the pages of a majority agree on it', () =>
+  it('at level strong reads no key on its own if the pages of a majority agree on it', { tags: 'ci' }, () =>
     onCluster(
       THREE_REGIONS,
       async (cluster) => {
@@ -295,7 +295,8 @@ describe('a listing', () => {
         expect([reads, scans]).toEqual([0, 6]);
       },
       keepDeleted,
-    ));
+    ),
+  );
 
   it('at level strong shows nothing that a later listing could miss', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -48,6 +48,7 @@ const range = fc.record({
 describe('a listing in reverse', () => {
   it.each(['eventual', 'strong'] as const)(
     'has the items of one in order, with deleted and expired keys in several stores, in a namespace of mode %s',
+    { tags: 'ci' },
     (mode) =>
       onCluster({ us: 2, eu: 1 }, async (cluster) => {
         await cluster.node('us-1').service.namespaces.put('random', { mode }, optionsOf({ timeoutMs: 5_000 }));
@@ -82,7 +83,6 @@ describe('a listing in reverse', () => {
         );
         expect(most).toBeGreaterThan(7);
       }),
-    30_000,
   );
 
   it('takes only the cursors of listings in reverse', () =>

@@ -65,7 +65,7 @@ describe('the rows of a range without deleted ones', () => {
     );
   });
 
-  it('end after many deleted ones, so that a listing can end in time', async () => {
+  it('end after many deleted ones, so that a listing can end in time', { tags: 'ci' }, async () => {
     const isLive = Array.from({ length: 100_000 }, (_none, at) => at === 90_000);
     const parts = { store: storeOf(isLive, true), clock };
     const first = await rowsWithout(isDeleted, parts, { from: keyOf(0), to: END }, { rowsMax: 10, bytesMax: 1_000 });

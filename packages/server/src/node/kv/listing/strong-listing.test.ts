@@ -138,7 +138,7 @@ describe('a listing of a strong namespace', () => {
       },
     ));
 
-  it('reads past thousands of deleted keys in one round, without reading any on its own', () =>
+  it('reads past thousands of deleted keys in one round, without reading any on its own', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await forEach(2_000, (at) => clients.put('us-1', nameOf(at), 'value'));
       await forEach(2_000, (at) => clients.delete('us-1', nameOf(at)));
@@ -156,7 +156,8 @@ describe('a listing of a strong namespace', () => {
         expect(page.receipt.rounds).toBe(1);
         expect(tookMs).toBeLessThan(500);
       }
-    }));
+    }),
+  );
 
   it('takes one round for keys on which a majority agrees', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -190,7 +191,7 @@ describe('a listing of a strong namespace', () => {
       expect(counted.questions).toBeLessThan(10);
     }));
 
-  it('that runs out of time returns what it has, and its cursors lead to the rest', () =>
+  it('that runs out of time returns what it has, and its cursors lead to the rest', { tags: 'ci' }, () =>
     onStrongCluster(
       THREE_REGIONS,
       {},
@@ -221,7 +222,8 @@ describe('a listing of a strong namespace', () => {
       ({ simulated }) => {
         simulated.linkLimits = { urgentBytesMax: Number.POSITIVE_INFINITY };
       },
-    ));
+    ),
+  );
 
   it('that loses its majority returns what it has, and the next one fails and names the missing regions', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -277,7 +279,7 @@ describe('a listing of a strong namespace', () => {
       }
     }));
 
-  it('reads all rows where many keys were left out by one replica, and are still open in another', () =>
+  it('reads all rows where many keys were left out by one replica, and are still open in another', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await forEach(1_000, (at) => clients.put('us-1', nameOf(at), 'value'));
       await cluster.settle();
@@ -292,7 +294,8 @@ describe('a listing of a strong namespace', () => {
         expect(page.items.map(({ key }) => key)).toEqual([nameOf(700)]);
         expect(counted.questions).toBe(0);
       }
-    }));
+    }),
+  );
 
   it('tells the session what had been seen by those who deleted keys', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -346,7 +349,7 @@ describe('a listing of a strong namespace', () => {
       expect(await listed(clients, 'eu-1')).toEqual(['key=two']);
     }));
 
-  it('is linearizable for each key while keys are deleted and created and messages are lost', () =>
+  it('is linearizable for each key while keys are deleted and created and messages are lost', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       const random = new SeededRandom(7);
       cluster.passes = (_from, _to, message) =>
@@ -368,7 +371,8 @@ describe('a listing of a strong namespace', () => {
       isOver = true;
       await Promise.all(writing);
       expect(keys.reduce((sum, { isAtLeast }) => sum + isAtLeast, 0)).toBeGreaterThan(200);
-    }));
+    }),
+  );
 });
 
 /** A key with one writer: its changes are numbered, the odd ones put their number, the even ones delete. */

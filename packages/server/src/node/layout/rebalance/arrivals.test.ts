@@ -108,7 +108,7 @@ describe('a store that gains keys', () => {
       await expectAll(cluster, ['us-1'], ' two');
     }));
 
-  it('counts in them only once it has what it had counted before', () =>
+  it('counts in them only once it has what it had counted before', { tags: 'ci' }, () =>
     onCluster(REGIONS, async (cluster) => {
       const countAll = async (node: string, by: number) => {
         const { keyValues } = cluster.node(node).service;
@@ -129,7 +129,8 @@ describe('a store that gains keys', () => {
       await cluster.settle();
       for (const node of ['us-1', 'us-2', 'eu-1'])
         for (const key of KEYS) expect(await cluster.get(node, key), `${key} at ${node}`).toEqual(['113']);
-    }));
+    }),
+  );
 
   it('reads many of them from its database at a time', () =>
     onCluster({ us: { sharing: 2 }, eu: 1 }, async (cluster) => {

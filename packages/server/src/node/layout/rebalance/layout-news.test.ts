@@ -17,7 +17,7 @@ function isNews(from: string, to: string, message: Message): boolean {
   return from === 'eu-2' && call?.[0] === REGISTER && call[1].includes(definitionKey(LAYOUT_NAME));
 }
 
-it('a new phase is sent by the node that begins it, not by every node to all others', () =>
+it('a new phase is sent by the node that begins it, not by every node to all others', { tags: 'ci' }, () =>
   onCluster({ us: 2, eu: 2, ap: 2 }, async (cluster) => {
     let sent = 0;
     cluster.passes = (_from, _to, message) => {
@@ -28,10 +28,11 @@ it('a new phase is sent by the node that begins it, not by every node to all oth
     await changeTo(cluster, { us: 2, eu: 2, ap: 3 });
     // Seven phases, each for seven nodes.
     expect(sent).toBeLessThan(100);
-  }));
+  }),
+);
 
 describe('a node that is more than one phase behind', () => {
-  it('gets no answer from the old replicas, which do not decide any more', () =>
+  it('gets no answer from the old replicas, which do not decide any more', { tags: 'ci' }, () =>
     onCluster({ ...SHARED_EU, ap: 1 }, async (cluster) => {
       const strong = { in: 'locks', timeoutMs: 3_000 };
       await cluster.node('us-1').service.namespaces.put('locks', { mode: 'strong' }, optionsOf());
@@ -60,5 +61,6 @@ describe('a node that is more than one phase behind', () => {
       await cluster.settle();
       const value = await cluster.get('eu-1', 'key', { ...strong, level: 'strong' });
       expect([code, value]).toEqual(['QUORUM_UNAVAILABLE', ['old']]);
-    }));
+    }),
+  );
 });

@@ -69,14 +69,15 @@ describe('a request for another layout', () => {
       expect(cluster.node('us-1').service.layout.status().copied.keys).toBe(60);
     }));
 
-  it('may follow right after another one', () =>
+  it('may follow right after another one', { tags: 'ci' }, () =>
     onCluster(THREE, async (cluster) => {
       await changeTo(cluster, regionsOf({ us: 1, eu: 1 }));
       while (cluster.node('us-1').service.layout.status().phase !== 'stable') await cluster.time.sleep(1);
       expect(await changeTo(cluster, regionsOf({ us: 1 }))).toMatchObject({ phase: 'announced' });
-    }));
+    }),
+  );
 
-  it('evens out the stores of a region if it names none', () =>
+  it('evens out the stores of a region if it names none', { tags: 'ci' }, () =>
     onCluster({ us: 6 }, async (cluster) => {
       const us = cluster.node('us-1');
       await us.service.namespaces.put('shop', { placement: { us: 2 } }, OPTIONS);
@@ -105,7 +106,8 @@ describe('a request for another layout', () => {
       await cluster.start('us-2');
       await cluster.settle();
       expect(await cluster.node('us-2').service.status.health()).toMatchObject({ store: { isFilled: true } });
-    }));
+    }),
+  );
 
   it('is refused if it would lose data, and after a later change', () =>
     onCluster(FOUR, async (cluster) => {

@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';

@@ -1,3 +1,5 @@
+// @module-tag release/models
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';

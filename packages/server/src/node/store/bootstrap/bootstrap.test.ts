@@ -98,7 +98,7 @@ describe('a store that must hold more keys after a change of the cluster file', 
         expect(await cluster.get(node, MOVED)).toEqual(['of one store only']);
     }));
 
-  it('never counts as bootstrapped before it has them, wherever it is stopped', () =>
+  it('never counts as bootstrapped before it has them, wherever it is stopped', { tags: 'ci' }, () =>
     onCluster(FOUR_STORES, async (cluster) => {
       await stopWithWriteUnseenBy(cluster, 'us-2');
       cluster.changeClusterFile(growSecondStore);
@@ -118,7 +118,8 @@ describe('a store that must hold more keys after a change of the cluster file', 
       }
       expect(lives).toBeGreaterThan(5);
       expect(await cluster.get('us-2', MOVED)).toEqual(['acknowledged']);
-    }));
+    }),
+  );
 });
 
 describe('a store that is started again', () => {
@@ -159,7 +160,7 @@ describe('a wiped store', () => {
 const FIVE_STORES = { us: 1, eu: 1, ap: 1, sa: 1, af: 1 };
 
 describe('a wiped store of five, three of which hold a namespace', () => {
-  it('waits for every store that may have been in a majority of three', () =>
+  it('waits for every store that may have been in a majority of three', { tags: 'ci' }, () =>
     onCluster(FIVE_STORES, async (cluster) => {
       await cluster
         .node('us-1')
@@ -184,7 +185,8 @@ describe('a wiped store of five, three of which hold a namespace', () => {
       cluster.crash('eu-1');
       for (const node of ['us-1', 'ap-1', 'sa-1'])
         expect(await cluster.get(node, 'deed', { in: 'west', level: 'strong' })).toEqual(['signed']);
-    }));
+    }),
+  );
 
   it('need not wait for one store if every key has five replicas', () =>
     onCluster(FIVE_STORES, async (cluster) => {
@@ -201,6 +203,7 @@ describe('a wiped store of five, three of which hold a namespace', () => {
 describe('two wiped stores of five', () => {
   it.each([false, true])(
     'take in once more what the other had, once that is bootstrapped; restarted meanwhile: %s',
+    { tags: 'ci' },
     (isRestarted) =>
       onCluster(FIVE_STORES, async (cluster) => {
         const untouched = ['sa-1', 'af-1'];
@@ -231,7 +234,7 @@ describe('two wiped stores of five', () => {
 });
 
 describe('a wiped store of five, four of which hold a namespace', () => {
-  it('does not take over claims from a store that holds no key of the namespace', () =>
+  it('does not take over claims from a store that holds no key of the namespace', { tags: 'ci' }, () =>
     onCluster(FIVE_STORES, async (cluster) => {
       const others = ['us-1', 'eu-1', 'ap-1'];
       await cluster
@@ -251,7 +254,8 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       await cluster.start('af-1');
       await cluster.settle();
       for (const node of others) expect(await cluster.get(node, 'deed', { in: 'four' })).toEqual(['signed']);
-    }));
+    }),
+  );
 
   it('waits for every store that is up, although fewer would be enough', () =>
     onCluster(FIVE_STORES, async (cluster) => {

@@ -191,7 +191,7 @@ describe('an acceptor', () => {
       expect(['a', 'b', 'c'].map((name) => acceptor.durable(key(name)) !== undefined)).toEqual([false, false, true]);
     }));
 
-  it('leaves out replies that do not fit into one frame', () =>
+  it('leaves out replies that do not fit into one frame', { tags: 'ci' }, () =>
     onAcceptor(async (acceptor) => {
       greet(acceptor, EU.id);
       const large = writtenValue(3, new Uint8Array(33 * 1024 * 1024));
@@ -206,7 +206,8 @@ describe('an acceptor', () => {
       expect(await told(keys, query())).toEqual(['held', 'held', undefined, 'held']);
       expect(await told(keys, prepare(5))).toEqual(['promised', 'promised', undefined, 'promised']);
       expect(await told(keys.slice(2), query())).toEqual(['held', 'held']);
-    }));
+    }),
+  );
 
   it('refuses questions that name a replaced store, and names the new one', () =>
     onAcceptor(async (acceptor) => {

@@ -133,6 +133,7 @@ describe('a wiped store that comes back in a strong namespace', () => {
 
   it.each(['get', 'quorum'] as const)(
     'takes no other that was wiped with it for one that has all, while a third is away: read by %s',
+    { tags: 'ci' },
     (how) =>
       onStrongCluster({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, {}, async (clients, cluster) => {
         const read = (node: string) =>
@@ -172,7 +173,7 @@ describe('a wiped store that comes back in a strong namespace', () => {
       expect((await clients.read('eu-1', 'key')).head.etag).toBe(later.head.etag);
     }));
 
-  it('can be each of three in turn, and no write is lost', () =>
+  it('can be each of three in turn, and no write is lost', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       const written = new Map<string, string>();
       for (let turn = 0; turn < 6; turn++) {
@@ -191,5 +192,6 @@ describe('a wiped store that comes back in a strong namespace', () => {
         expect(cluster.node(wiped).metrics().isFilled).toBe(true);
         for (const [key, value] of written) expect(await clients.get(wiped, key)).toBe(value);
       }
-    }));
+    }),
+  );
 });

@@ -116,7 +116,7 @@ describe('a transaction', () => {
       expect(await valuesRead()).toEqual([0, 1, 0]);
     }));
 
-  it('fills the quota with its idempotency records', () =>
+  it('fills the quota with its idempotency records', { tags: 'ci' }, () =>
     inBank(
       async (cluster) => {
         const codes: string[] = [];
@@ -129,7 +129,8 @@ describe('a transaction', () => {
         expect([codes[1], codes.at(-1)]).toEqual(['no error', 'QUOTA_EXCEEDED']);
       },
       { quotaBytes: 1_500 },
-    ));
+    ),
+  );
 
   it('is finished by the others if its coordinator dies', () =>
     inBank(async (cluster) => {

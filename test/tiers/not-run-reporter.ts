@@ -1,16 +1,7 @@
-import { writeSync } from 'node:fs';
 import type { Reporter, TestModule } from 'vitest/node';
 
-export const NOT_RUN_HEADING = '\nThese tests did not run:\n';
-
-/** Says which tests `SkippingRunner` has skipped, and what to install. With a file descriptor, it writes there, without a heading. */
+/** Says which tests `SkippingRunner` has skipped, and what to install. */
 export class NotRunReporter implements Reporter {
-  readonly #fd: number | undefined;
-
-  constructor(fd: number | undefined) {
-    this.#fd = fd;
-  }
-
   onTestRunEnd(modules: readonly TestModule[]): void {
     const skipped = modules
       .flatMap((module) => [module, ...module.children.allSuites(), ...module.children.allTests()])
@@ -21,8 +12,6 @@ export class NotRunReporter implements Reporter {
       );
       return `  ${missing}\n${names.map((name) => `    ${name}\n`).join('')}`;
     });
-    if (groups.length === 0) return;
-    if (this.#fd === undefined) process.stdout.write(NOT_RUN_HEADING + groups.join(''));
-    else writeSync(this.#fd, groups.join(''));
+    if (groups.length > 0) process.stdout.write(`\nThese tests did not run:\n${groups.join('')}`);
   }
 }

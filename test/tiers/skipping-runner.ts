@@ -1,5 +1,5 @@
 import { type RunnerTask, type RunnerTestSuite, TestRunner } from 'vitest';
-import { MissingError } from './missing-error.ts';
+import { MissingError } from '../support/missing-error.ts';
 
 declare module 'vitest' {
   interface TaskMeta {

@@ -1,0 +1,109 @@
+// Runs a tier of the tests for the Makefile: `quick`, `ci`, `long`, `coverage [FILES]` or `release [PART,PART]`.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { constants } from 'node:os';
+import { join } from 'node:path';
+import { refuse } from '../simulation/arguments.ts';
+import {
+  ciTests,
+  filesMatching,
+  LONG_FILES,
+  quickTests,
+  RELEASE_PARTS,
+  ROOT,
+  releaseTests,
+  type Selection,
+} from './tiers.ts';
+
+const OTHER_TIERS =
+  '"make test-ci" adds slower tests, PostgreSQL, Redis, the browser and upgrades; "make test-release" the long runs.';
+/** The same cache as in `bin/meridian`, which makes processes start faster. */
+const COMPILE_CACHE = join(ROOT, 'node_modules/.cache/meridian');
+
+const PARTS = [
+  ...Object.entries(RELEASE_PARTS).map(([name, about]) => ({ name, about, passes: () => vitest(releaseTests(name)) })),
+  { name: 'soak', about: 'fresh seeds of all simulations', passes: () => soak('--minutes=15') },
+  { name: 'engine', about: 'fresh seeds of the real storage engine', passes: () => soak('--kind=engine', '--seeds=4') },
+];
+
+let child: ChildProcess | undefined;
+let stoppedBy: number | undefined;
+for (const signal of ['SIGINT', 'SIGTERM'] as const)
+  process.on(signal, () => {
+    stoppedBy = constants.signals[signal];
+    child?.kill(signal);
+  });
+
+const [tier, only] = process.argv.slice(2);
+process.exitCode = (await tierPasses()) ? 0 : 1;
+
+async function tierPasses(): Promise<boolean> {
+  switch (tier) {
+    case 'quick':
+      return quick(quickTests()).finally(() => console.log(OTHER_TIERS));
+    case 'coverage':
+      return coverage(only ?? '');
+    case 'ci':
+      return vitest(ciTests());
+    case 'long':
+      return vitest({ files: filesMatching(LONG_FILES) });
+    case 'release':
+      return release(only?.split(',') ?? PARTS.map(({ name }) => name));
+    default:
+      return refuse(`There is no tier called "${tier}".`);
+  }
+}
+
+/** These tests hardly wait, and each further process would have to load and optimize the node's code again. */
+function quick(tests: Selection, ...options: readonly string[]): Promise<boolean> {
+  return vitest(tests, ['--maxWorkers=2', ...options], { TEST_TIER: 'quick' });
+}
+
+async function coverage(inPath: string): Promise<boolean> {
+  const tests = quickTests();
+  const files = tests.files.filter((file) => file.includes(inPath));
+  if (files.length === 0) refuse(`No file of "make test" has "${inPath}" in its path.`);
+  const hasPassed = await quick({ ...tests, files }, '--coverage');
+  console.log('coverage/index.html shows what no test has reached, and coverage/lines.txt lists those lines.');
+  return hasPassed;
+}
+
+async function release(names: readonly string[]): Promise<boolean> {
+  const list = PARTS.map(({ name, about }) => `  ${name.padEnd(12)}${about}`).join('\n');
+  const parts = names.map(
+    (name) =>
+      PARTS.find((part) => part.name === name) ?? refuse(`There is no part called "${name}". The parts are:\n${list}`),
+  );
+  const results = [];
+  for (const [at, { name, about, passes }] of parts.entries()) {
+    console.log(`\nPart ${at + 1} of ${parts.length}, ${name}: ${about}.`);
+    const startedAtMs = performance.now();
+    results.push({ name, hasPassed: await passes(), minutes: (performance.now() - startedAtMs) / 60_000 });
+  }
+  for (const { name, hasPassed, minutes } of results)
+    console.log(`${name.padEnd(12)}${hasPassed ? 'passed' : 'FAILED'} in ${minutes.toFixed(1)} min`);
+  const failed = results.filter(({ hasPassed }) => !hasPassed).map(({ name }) => name);
+  if (failed.length > 0) console.log(`again: make test-release PART=${failed.join()}`);
+  return failed.length === 0;
+}
+
+function vitest({ files, tagsFilter }: Selection, options: readonly string[] = [], env = {}): Promise<boolean> {
+  const filter = tagsFilter === undefined ? [] : [`--tags-filter=${tagsFilter}`];
+  return node(['node_modules/vitest/vitest.mjs', 'run', ...files, ...filter, ...options], env);
+}
+
+function soak(...options: readonly string[]): Promise<boolean> {
+  return node(['test/simulation/soak/main.ts', ...options]);
+}
+
+async function node(args: readonly string[], env = {}): Promise<boolean> {
+  child = spawn(process.execPath, args, {
+    cwd: ROOT,
+    stdio: 'inherit',
+    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, ...env },
+  });
+  const [code] = await once(child, 'exit');
+  if (stoppedBy !== undefined) process.exit(128 + stoppedBy);
+  return code === 0;
+}
