@@ -1,4 +1,5 @@
-import { describe } from 'vitest';
-import { itFindsMutations } from '../mutations/finding.testing.ts';
+// @module-tag release/bugs
 
-describe('the simulator finds the mutation', () => itFindsMutations(0));
+import { halfOfMutations, itFindsMutations } from '../mutations/finding.testing.ts';
+
+itFindsMutations(halfOfMutations(0));

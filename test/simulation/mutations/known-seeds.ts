@@ -5,7 +5,7 @@ import { MUTATIONS } from './table.ts';
 /** `make bug-seeds` writes it. */
 const FILE = join(import.meta.dirname, 'known-seeds.json');
 
-/** The seed that last found each bug. One that is missing or out of date costs only time. */
+/** The seed that last found each bug. A search tries it first, and `without-bugs.test.ts` runs it. */
 export function knownSeeds(): Readonly<Record<string, number>> {
   return JSON.parse(readFileSync(FILE, 'utf8')) as Record<string, number>;
 }
