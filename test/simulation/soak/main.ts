@@ -1,13 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { availableParallelism, constants } from 'node:os';
-import { kindCalled, positiveNumber, readOptions, wholeNumber } from '../arguments.ts';
+import { kindCalled, positiveNumber, readOptions, refuse, wholeNumber } from '../arguments.ts';
 import { CLUSTER, replayCommand } from '../kinds.ts';
 import { describeJudged, judgedIn } from './judged.ts';
 import { type Failure, Soak } from './soak.ts';
 
-/** The other kinds have only a fixed number of cases. */
-const KINDS = [CLUSTER, 'laws', 'leases', 'slow-parts', 'backups', 'backup-months', 'restores', 'engine'];
+/** One seed of `engine` takes minutes, and the other kinds have only a fixed number of cases. */
+const KINDS = [CLUSTER, 'laws', 'leases', 'slow-parts', 'backups', 'backup-months', 'restores'];
+/** These find a fault that one seed in a hundred has, with a probability of 95%. */
+const USUAL_SEEDS = 300;
 const SEED_MAX = 1_000_000;
 const { isTTY } = process.stderr;
 /** A terminal has one line that changes. A log gets a new line each time. */
@@ -15,7 +17,8 @@ const PROGRESS_MS = isTTY ? 1_000 : 60_000;
 const CLEAR_LINE = isTTY ? '\r\u001b[K' : '';
 
 const values = readOptions({
-  minutes: { type: 'string', default: '10' },
+  seeds: { type: 'string' },
+  minutes: { type: 'string' },
   jobs: { type: 'string', default: String(availableParallelism()) },
   kind: { type: 'string', default: KINDS.join() },
   limit: { type: 'string', default: '300' },
@@ -26,9 +29,10 @@ const values = readOptions({
 if (values.help) {
   console.log(`Runs random seeds of all simulations, and says how to replay each that fails.
 
-  npm run soak -- --minutes 30      for how long it begins new seeds (default: 10)
+  npm run soak -- --seeds 1500      how many (default: ${USUAL_SEEDS})
+  npm run soak -- --minutes 30      instead, for how long it begins new seeds
   npm run soak -- --jobs 1          how many run at once (default: one for each processor)
-  npm run soak -- --kind a,b        these kinds, such as laws or watch+lost-disks
+  npm run soak -- --kind a,b        these kinds, such as engine or watch+lost-disks
   npm run soak -- --limit 600       after how many seconds a seed counts as hanging (default: 300)
   npm run soak -- --json            the result as JSON
 
@@ -36,7 +40,10 @@ By default it runs ${KINDS.join(', ')}. \`npm run sim -- --help\` lists all kind
   process.exit(0);
 }
 
-const minutes = positiveNumber('minutes', values.minutes);
+if (values.seeds !== undefined && values.minutes !== undefined) refuse('Give either --seeds or --minutes.');
+const minutes = values.minutes === undefined ? undefined : positiveNumber('minutes', values.minutes);
+const seeds = values.seeds === undefined ? USUAL_SEEDS : wholeNumber('seeds', values.seeds);
+const goal = minutes === undefined ? `${seeds} fresh seeds` : `fresh seeds for ${minutes} min`;
 const threads = wholeNumber('jobs', values.jobs);
 const kinds = Object.fromEntries(
   await Promise.all(values.kind.split(',').map(async (name) => [name, await kindCalled(name)] as const)),
@@ -48,20 +55,23 @@ const minutesSoFar = (): number => (performance.now() - startedAtMs) / 60_000;
 const soak: Soak = new Soak(kinds, {
   threads,
   seedLimitMs: 1000 * positiveNumber('limit', values.limit),
-  // Even the shortest soak tries each kind once.
-  goesOn: () => minutesSoFar() < minutes || soak.tallies.some(({ running, ended }) => running + ended === 0),
+  goesOn,
   drawSeed: () => randomInt(1, SEED_MAX),
   onFailure,
 });
 
-console.error(`Running random seeds at commit ${commit} for ${minutes} min, ${threads} at a time.`);
-setInterval(
-  () => process.stderr.write(`${CLEAR_LINE}${progress()} of ${minutes}${isTTY ? '' : '\n'}`),
-  PROGRESS_MS,
-).unref();
+console.error(`Running ${goal} at commit ${commit}, ${threads} at a time.`);
+setInterval(() => process.stderr.write(`${CLEAR_LINE}${progress()}${isTTY ? '' : '\n'}`), PROGRESS_MS).unref();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => end(128 + constants.signals[signal]));
 await soak.run();
 end(0);
+
+function goesOn(): boolean {
+  const begun = soak.tallies.map(({ running, ended }) => running + ended);
+  if (minutes === undefined) return begun.reduce((sum, count) => sum + count) < seeds;
+  // However short the time is, each kind is tried once.
+  return minutesSoFar() < minutes || begun.includes(0);
+}
 
 function commitHere(): string {
   const options = ['--always', '--exclude=*', '--dirty= with changes'];
@@ -70,8 +80,8 @@ function commitHere(): string {
 }
 
 function progress(): string {
-  const seeds = soak.tallies.reduce((sum, { ended }) => sum + ended, 0);
-  return `${seeds} seeds, ${failures.length} failed, ${minutesSoFar().toFixed(1)} min`;
+  const done = soak.tallies.reduce((sum, { ended }) => sum + ended, 0);
+  return `${done} seeds, ${failures.length} failed, ${minutesSoFar().toFixed(1)} min`;
 }
 
 function onFailure(failure: Failure): void {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -62,13 +64,13 @@ describe('a soak', () => {
   const soakWith = (...options: readonly string[]) =>
     spawnSync(process.execPath, [join(import.meta.dirname, 'main.ts'), ...options], { encoding: 'utf8' });
 
-  it('prints how to replay a failure, and exits with 1', () => {
+  it('runs as many seeds as asked, prints how to replay a failure, and exits with 1', () => {
     // No seed ends within a millisecond.
-    const { status, stdout } = soakWith('--minutes=0.0001', '--jobs=1', '--kind=backups', '--limit=0.001');
+    const { status, stdout } = soakWith('--seeds=3', '--jobs=2', '--kind=backups', '--limit=0.001');
     expect(stdout).toMatch(
       /^backups, seed (\d+), commit .+: it has not ended .+\n {2}again: make sim KIND=backups SEED=\1\n/,
     );
-    expect(stdout).toMatch(/\nbackups +(\d+) +\1 +\d+\n/);
+    expect(stdout).toMatch(/\nbackups +3 +3 +\d+\n/);
     expect(status).toBe(1);
   });
 
