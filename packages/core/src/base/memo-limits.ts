@@ -18,7 +18,7 @@ export const MEMO_LIMITS: MemoLimits = {
 };
 
 /** The limits in force. Like the memos, they belong to the process and not to a node. */
-export let memoLimits = MEMO_LIMITS;
+export let memoLimits: MemoLimits = { ...MEMO_LIMITS };
 
 /** For the simulator, whose values are small. Each `Memo` forgets what it holds. */
 export function setMemoLimits(limits: MemoLimits): void {

@@ -16,7 +16,7 @@ beforeEach(async () => {
 
 const importing = (flags = '', options: CommandOptions = {}) =>
   node.run(`import ${etcd.url} ${flags}`, { folder, ...options });
-const stored = async () => [...(await node.values())].map(([key, { bytes }]) => `${key}=${bytes}`);
+const stored = async () => [...(await node.values())].map(([key, { bytes }]) => `${key}=${bytes.toString()}`);
 const putOld = (...keys: readonly string[]) => Promise.all(keys.map((key) => node.put(key, 'old', 'text/plain')));
 const failure = (text: string) => ({ code: 1, err: expect.stringContaining(text) });
 const rowRefused = (status: number, code: string): Reply => ({ status: 200, body: { results: [{ status, code }] } });
