@@ -1,0 +1,127 @@
+import { namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
+import { majorityOf } from '@meridian/core/cluster/placement/quorum';
+import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
+import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
+import { REMOVED } from '@meridian/core/protocol/calls';
+import { describe, expect, it, vi } from 'vitest';
+import type { Store } from '../../ports/store.ts';
+import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { putRow, storedKey, stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { floorOf } from '../store/register-floors.ts';
+import { RemovedNotes, untracedRemovalMs } from '../store/removed-notes.ts';
+import { replicasOn } from '../store/replicas.testing.ts';
+import { onStore } from '../store/store.testing.ts';
+import { writtenValue } from '../strong/registers/registers.testing.ts';
+import { learnRemovals } from './removed-elsewhere.ts';
+
+const KEY = storedKey('lock');
+const FLOOR = { round: 10, version: 3 };
+const ballot = (round: number) => ({ round, proposer: 'us-1.aaaa/a' as ProposerId });
+const register = (round: number, value = writtenValue(7)) => chosenRow(KEY, ballot(round), value).bytes;
+
+/** Of the two other replicas, eu always lacks the register. */
+interface Situation {
+  readonly ap?: 'lacks' | 'holds' | 'claims nothing' | 'bootstraps' | 'is away';
+  readonly row?: Uint8Array;
+  readonly wasRetired?: boolean;
+  readonly isBootstrapped?: boolean;
+  readonly isOnlyReplica?: boolean;
+  readonly writtenMeanwhile?: Uint8Array;
+  readonly mayLack?: boolean;
+}
+
+async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = true, ...given }: Situation) {
+  const stateOf = (name: string) => (name === 'ap' ? ap : 'lacks');
+  const [addLoss, onRemoved] = [vi.fn(), vi.fn()];
+  const context = stub<NodeContext>({
+    self: { store: 'us' },
+    bootstrap: { isBootstrapped: () => given.isBootstrapped ?? false },
+    clusterClock: { wallMs: () => 1_234 },
+    localStore: { removedNotes: new RemovedNotes() },
+    losses: { add: addLoss },
+    lostKeys: { isWithoutReplica: () => given.isOnlyReplica ?? false },
+    storeChunks: { onRemoved },
+    catalog: {
+      held: () => [{ id: namespaceIdOf(KEY), mode: 'strong' }],
+      replicas: () => replicasOn('us', 'eu', 'ap'),
+      quorum: () => majorityOf(3),
+      isHeldBy: () => true,
+      layout: { wasRetired: (name: StoreName) => name === 'us' && given.wasRetired === true },
+    },
+    peers: {
+      otherStores: () => [['eu'], ['ap']],
+      ofStore: (name) => ({ node: name, sequence: 1, isFilled: stateOf(name) !== 'bootstraps' }),
+      isStoreServing: (name) => stateOf(name) !== 'is away',
+      returning: () => undefined,
+    },
+    calls: {
+      call: async (node, _id, _timeout, call) => {
+        const claims = stateOf(node) === 'claims nothing' ? [] : [['eu.a', 9]];
+        if (call[0] === REMOVED) return [node, [[[FLOOR.round, FLOOR.version], claims]]];
+        if (given.writtenMeanwhile) await putRow(store, KEY, given.writtenMeanwhile);
+        return [node, claims, [stateOf(node) !== 'holds']];
+      },
+    },
+  });
+  await putRow(store, KEY, row);
+  await learnRemovals({ ...context, store }, () => mayLack);
+  return { isKept: (await store.getRow(KEY)) !== undefined, losses: addLoss.mock.calls, onRemoved };
+}
+
+describe('a store at the end of its bootstrap', () => {
+  it('removes a register that the others lack, keeps its promise, and needs a full backup', () =>
+    onStore(async ({ store }) => {
+      const { onRemoved, ...outcome } = await learn(store, { row: register(12) });
+      expect(outcome).toEqual({ isKept: false, losses: [] });
+      expect(floorOf(store, KEY)).toEqual({ round: 12, version: 7 });
+      expect(untracedRemovalMs(store)).toBe(1_234);
+      expect(onRemoved).toHaveBeenCalledWith([KEY]);
+    }));
+
+  it.each<[string, Situation]>([
+    ['another replica holds', { ap: 'holds', wasRetired: true }],
+    ['a replica without claims lacks', { ap: 'claims nothing' }],
+    ['a bootstrapping replica lacks', { ap: 'bootstraps' }],
+    ['has no other replica', { isOnlyReplica: true }],
+    ['was written meanwhile', { writtenMeanwhile: register(13) }],
+    ['its shared store already serves', { isBootstrapped: true }],
+    ['is above the floor of the one that lacks it', { ap: 'bootstraps', wasRetired: true, row: register(11) }],
+  ])('keeps a register that %s', (_name, situation) =>
+    onStore(async ({ store }) => {
+      expect(await learn(store, situation)).toMatchObject({ isKept: true, losses: [] });
+      expect(untracedRemovalMs(store)).toBe(0);
+    }),
+  );
+
+  it('replaces a bare promise with the floor of the others', () =>
+    onStore(async ({ store }) => {
+      const row = encodeRegister({ ...EMPTY_REGISTER, promised: ballot(2) });
+      expect(await learn(store, { ap: 'holds', row })).toMatchObject({ isKept: false });
+      expect(floorOf(store, KEY)).toEqual(FLOOR);
+    }));
+
+  it('does not count removed writes as seen if it never merged them', () =>
+    onStore(async ({ store }) => {
+      await learn(store, {});
+      expect(new RemovedNotes().of(store, namespaceIdOf(KEY))).toBeUndefined();
+    }));
+
+  it.each([
+    ['a value, as a loss', writtenValue(7), [[['us', 'ap'], [namespaceIdOf(KEY)]]]],
+    ['a tombstone, as no loss', writtenValue(7, null), []],
+  ])('gives up what may have been removed while it was retired: %s', (_name, value, losses) =>
+    onStore(async ({ store }) => {
+      const outcome = await learn(store, { ap: 'bootstraps', wasRetired: true, row: register(10, value) });
+      expect(outcome).toMatchObject({ isKept: false, losses });
+    }),
+  );
+
+  it.each([
+    [false, 'does not reach ap'],
+    [true, 'until it reaches ap'],
+  ])('waits for an absent replica whose answer decides (may do without its floor: %s)', (mayLack, reason) =>
+    onStore(({ store }) => expect(learn(store, { ap: 'is away', mayLack })).rejects.toThrow(reason)),
+  );
+});

@@ -1,0 +1,66 @@
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { CATALOG_NAMESPACE, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { vector } from '@meridian/core/record/entries/record.testing';
+import { describe, expect, it, vi } from 'vitest';
+import { optionsOf } from '../cluster.testing.ts';
+import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
+import { stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { acceptLoss } from './accept-loss.ts';
+import type { LayoutAgreement } from './layout-agreement.ts';
+
+const MARK = 1e12;
+
+/** Accepts that us, eu and ap have lost their data. Of these, ap is down. */
+async function accept(namespaces: readonly string[], nowMs = 0, lossesAcceptedBelow = 0) {
+  const [learn, warn, changeNamespace, changeLayout] = [vi.fn(), vi.fn(), vi.fn(), vi.fn()];
+  const applied = vector({ 'us.old': 1, 'us.new': 1, 'sa.old': 1 });
+  const context = stub<NodeContext>({
+    store: { id: 'us.new' },
+    log: { warn },
+    clusterClock: { wallMs: () => nowMs },
+    coverage: { allClaims: () => vector({ 'eu.old': 1, 'eu.new': 1, 'ap.old': 1 }) },
+    losses: { learn, open: [1, MARK].map((mark) => ({ mark, namespaces, stores: ['ap', 'eu', 'us'] })) },
+    peers: {
+      all: () => ['eu.new', 'ap.new', 'sa.new'].map((storeId) => ({ storeId, applied })),
+      isLive: ({ storeId }) => storeId !== 'ap.new',
+    },
+  });
+  const agreed = stub<LayoutDefinition>({ version: 1, lossesAcceptedBelow });
+  const accepted = await acceptLoss(
+    context,
+    stub<LayoutAgreement>({ agreed: async () => agreed, change: (_options, next) => changeLayout(next(agreed)) }),
+    stub<DefinitionRegisters>({ change: changeNamespace }),
+    optionsOf(),
+  );
+  return { accepted, learn, warn, changeNamespace, changeLayout };
+}
+
+describe('accepting a loss', () => {
+  it('shuts out only the former disks of those lost stores that are up', async () => {
+    const { learn } = await accept([]);
+    expect(learn.mock.lastCall?.[0][0].shutOut).toEqual(['eu.old', 'us.old']);
+  });
+
+  it('raises the versions of a namespace above all lost ones, and logs it', async () => {
+    const { accepted, warn, changeNamespace, changeLayout } = await accept([
+      namespaceIdFor('locks', 1),
+      namespaceIdFor('locks', 2),
+    ]);
+    expect(accepted).toEqual({ stores: ['ap', 'eu', 'us'], namespaces: ['locks'] });
+    expect(changeNamespace.mock.lastCall?.[2]().versionBase).toBeGreaterThan(MARK);
+    expect(warn).toHaveBeenCalledOnce();
+    expect(changeLayout).not.toHaveBeenCalled();
+  });
+
+  it.each([
+    ['the loss', 0, 0, MARK + 1],
+    ['the present', MARK, 0, versionByClock(MARK)],
+    ['what was accepted before', 0, 2 * MARK, 2 * MARK],
+  ])('of definitions covers %s', async (_name, nowMs, before, lossesAcceptedBelow) => {
+    const { changeLayout, changeNamespace } = await accept([CATALOG_NAMESPACE], nowMs, before);
+    expect(changeLayout).toHaveBeenCalledWith({ version: 2, lossesAcceptedBelow });
+    expect(changeNamespace).not.toHaveBeenCalled();
+  });
+});

@@ -1,0 +1,123 @@
+import { namespaceIdOf, type StoreId } from '@meridian/core/base/ids';
+import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { FETCH, REMOVED } from '@meridian/core/protocol/calls';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
+import type { StreamPosition } from '@meridian/core/replication/change-stream';
+import { describe, expect, it, vi } from 'vitest';
+import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
+import type { AbsentRecords } from '../../eventual/absent-records.ts';
+import { putRow, storedKey, stub } from '../../store/context.testing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { changePositions } from '../../store/positions.ts';
+import { floorOf } from '../../store/register-floors.ts';
+import { replicasOn } from '../../store/replicas.testing.ts';
+import { onStore, type StoreAlone } from '../../store/store.testing.ts';
+import { Arrivals } from './arrivals.ts';
+
+const KEY = storedKey('cart');
+const BYTES = encodeRecord(record([sibling(dot('eu.a', 1), 1)]));
+
+/** A store that gains a key from eu, while ap is retired. */
+function gaining(
+  { store, clock }: StoreAlone,
+  { phase = 'copying', isCancelled = false, mode = 'eventual', holder = 'eu' } = {},
+) {
+  const running = stub<RunningLayout>({ epoch: 2, since: 1, phase, isCancelled });
+  const namespace = { id: namespaceIdOf(KEY), mode, partitionBy: 'key' };
+  const eu = {
+    storeName: 'eu',
+    isFilled: true,
+    sequence: 1,
+    unfilledReports: 0,
+    applied: vector({ 'ap.a': 4, 'ap.b': 20 }),
+  };
+  const layout = {
+    epoch: 2,
+    latest: { running },
+    away: vi.fn().mockReturnValue(['ap']),
+    isWithout: (name: string) => name === 'ap',
+  };
+  const [merge, removeAsAt] = [vi.fn(), vi.fn()];
+  const context = stub<NodeContext>({
+    self: { store: 'us' },
+    bootstrap: { isBootstrapped: () => true },
+    localStore: { merge, readAllBytes: async () => [], removedNotes: { after: () => new Map() } },
+    peers: { otherStores: () => [['eu']], ofStore: () => eu, isLive: () => true, isStoreServing: () => true },
+    catalog: {
+      layout,
+      held: () => [namespace],
+      byId: () => namespace,
+      replicas: () => replicasOn(holder),
+      change: { isNew: () => false, isGained: () => true, storesAtFirst: vi.fn().mockReturnValue(['us', 'eu', 'ap']) },
+    },
+    calls: {
+      call: async (node, _id, _timeout, call) => {
+        if (call[0] === REMOVED) return [node, [[[10, 3], []]]];
+        if (call[0] === FETCH) return [[KEY, BYTES]];
+        return [node, call[1] === storedKey('') ? [[KEY, new Uint8Array(8)]] : [], true];
+      },
+    },
+  });
+  const arrivals = new Arrivals({ ...context, store, clock, hashes: xxh3Hashes }, stub<AbsentRecords>({ removeAsAt }));
+  return { eu, layout, merge, removeAsAt, copy: () => arrivals.copy(running), mayLack: () => arrivals.mayLack(KEY) };
+}
+
+describe('a store that gains keys', () => {
+  it.each([
+    [{ phase: 'announced' }, true],
+    [{ phase: 'rewriting' }, false],
+    [{ phase: 'rewriting', isCancelled: true }, true],
+  ])('may lack them at %j: %s', (change, mayLack) =>
+    onStore(async (alone) => expect(gaining(alone, change).mayLack()).toBe(mayLack)),
+  );
+
+  it('has them once it has copied the records and the floor', () =>
+    onStore(async (alone) => {
+      const { copy, mayLack, merge } = gaining(alone);
+      expect([mayLack(), await copy(), mayLack()]).toEqual([true, true, false]);
+      expect(merge.mock.calls).toEqual([[[{ key: KEY, bytes: BYTES }]]]);
+      expect(floorOf(alone.store, KEY)).toEqual({ round: 10, version: 3 });
+    }));
+
+  it('does not trust a copy during which the phase changed', () =>
+    onStore(async (alone) => {
+      const { copy, mayLack, merge, layout } = gaining(alone);
+      merge.mockImplementationOnce(() => layout.epoch++);
+      expect([await copy(), mayLack()]).toEqual([false, true]);
+    }));
+
+  it('starts over if its source was bootstrapped meanwhile', () =>
+    onStore(async (alone) => {
+      const { copy, merge, eu } = gaining(alone);
+      merge.mockImplementationOnce(() => eu.unfilledReports++);
+      await expect(copy()).rejects.toThrow('filled again');
+      await copy();
+      expect(merge).toHaveBeenCalledTimes(2);
+    }));
+
+  it('claims no more writes of a retired store than its source had', () =>
+    onStore(async (alone) => {
+      const ids = ['ap.a', 'ap.b', 'eu.a'] as StoreId[];
+      await changePositions(alone.store, () =>
+        ids.map((id) => [id, stub<StreamPosition>({ cursor: 9, applied: 9 })] as const),
+      );
+      await gaining(alone).copy();
+      expect(ids.map((id) => alone.store.positions.get(id))).toMatchObject(
+        [4, 9, 9].map((at) => ({ cursor: at, applied: at })),
+      );
+    }));
+
+  it.each([
+    [{}, 1],
+    [{ mode: 'strong' }, 0],
+    [{ holder: 'ap' }, 0],
+  ])('takes only records for removed, and only on the word of their replica: %j', (situation, times) =>
+    onStore(async (alone) => {
+      const { copy, removeAsAt } = gaining(alone, situation);
+      await putRow(alone.store, KEY, BYTES);
+      await copy();
+      expect(removeAsAt).toHaveBeenCalledTimes(times);
+    }),
+  );
+});

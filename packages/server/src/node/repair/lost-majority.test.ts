@@ -1,0 +1,94 @@
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { vector } from '@meridian/core/record/entries/record.testing';
+import { describe, expect, it, vi } from 'vitest';
+import { stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { replicasOn } from '../store/replicas.testing.ts';
+import { onStore } from '../store/store.testing.ts';
+import { noteLostMajority } from './lost-majority.ts';
+
+/** The disks of us and eu were replaced, and ap remembers the former one of us. */
+const REPLACED = {
+  empty: ['eu'],
+  knownAs: 'us.old',
+  holders: ['us', 'eu', 'ap'],
+  voters: [] as string[],
+  isDamaged: false,
+  isBootstrapped: false,
+  haveReported: true,
+  reportedAtMs: Number.POSITIVE_INFINITY,
+};
+type Situation = Partial<typeof REPLACED>;
+
+async function lossesOf(situation: Situation) {
+  const given = { ...REPLACED, ...situation };
+  const [add, save] = [vi.fn(), vi.fn()];
+  const peerOf = (storeName: string) => ({
+    storeName,
+    lacksFormerData: given.empty.includes(storeName),
+    reportedAtMs: given.reportedAtMs,
+    applied: vector({ [given.knownAs]: 1, 'ap.a': 1 }),
+    ...(given.haveReported && { layout: {} }),
+  });
+  const context = stub<NodeContext>({
+    self: { store: 'us' },
+    store: { id: 'us.new', positions: { has: (id) => id === 'us.renamed' } },
+    losses: { add, save },
+    lostKeys: { salvage: { stage: 'filling' } },
+    bootstrap: { isBootstrapped: () => given.isBootstrapped, isNeverBootstrapped: !given.isDamaged },
+    peers: {
+      all: () => ['eu', 'ap'].map(peerOf),
+      otherStores: () => [['eu'], ['ap']],
+      ofStore: peerOf,
+      isLive: () => true,
+    },
+    catalog: {
+      held: () => [{ id: 'locks' }],
+      quorum: () => ({}),
+      replicas: () => replicasOn('us', 'eu', 'ap'),
+      replicasAt: () => replicasOn(...given.holders),
+      layout: { latest: { regions: [{ stores: given.voters.map((name) => ({ name })) }] } },
+    },
+  });
+  await onStore(({ clock }) => noteLostMajority({ ...context, clock }));
+  expect(save).toHaveBeenCalledOnce();
+  return add.mock.lastCall;
+}
+
+describe('a store that is being bootstrapped', () => {
+  const forgotten = { knownAs: 'us.new', voters: ['us', 'eu', 'ap'] };
+
+  it.each<[string, Situation]>([
+    ['a peer knows its former disk', {}],
+    ['it was damaged', { knownAs: 'us.new', isDamaged: true }],
+    ['the layout needed the vote of an empty store', forgotten],
+  ])('records that a majority is lost if %s', async (_name, situation) => {
+    expect(await lossesOf(situation)).toEqual([
+      ['us', 'eu'],
+      [CATALOG_NAMESPACE, 'locks'],
+    ]);
+  });
+
+  it('records only the namespaces of which it was part of the lost majority', async () => {
+    expect(await lossesOf({ empty: [], holders: ['us'] })).toEqual([['us'], ['locks']]);
+    expect((await lossesOf({ holders: ['eu'] }))?.[1]).toEqual([CATALOG_NAMESPACE]);
+  });
+
+  it.each<[string, Situation]>([
+    ['it alone is empty', { empty: [] }],
+    ['it has its data', { isBootstrapped: true }],
+    ['the cluster is new', { knownAs: 'us.new' }],
+    ['its disk has only changed its id', { knownAs: 'us.renamed' }],
+    ['just half of the voters are empty', { ...forgotten, voters: ['us', 'ap'] }],
+    ['it knows which keys the damage took', { empty: [], holders: ['us'], isDamaged: true }],
+  ])('records no loss if %s', async (_name, situation) => {
+    expect(await lossesOf(situation)).toBeUndefined();
+  });
+
+  it.each<[string, Situation]>([
+    ['missing', { haveReported: false }],
+    ['old', { ...forgotten, reportedAtMs: -1 }],
+  ])('decides nothing while reports are %s', (_name, situation) =>
+    expect(lossesOf(situation)).rejects.toThrow('have not said yet'),
+  );
+});

@@ -1,0 +1,100 @@
+import { namespaceIdOf } from '@meridian/core/base/ids';
+import { RESOLVE } from '@meridian/core/protocol/calls';
+import { describe, expect, it, vi } from 'vitest';
+import type { Clock } from '../../../ports/clock.ts';
+import { Deadline } from '../../runtime/deadline.ts';
+import { noReplicaHere } from '../../runtime/errors.ts';
+import { SILENT_LOG, storedKey, stub } from '../../store/context.testing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { onStore } from '../../store/store.testing.ts';
+import type { HotKeys } from '../busy-keys/hot-keys.ts';
+import { IntentResolver } from './intent-resolver.ts';
+import type { IntentParts } from './parts.ts';
+import type { StatusNotices } from './status-notices.ts';
+import { ATTEMPT, CLEAN, chosenState, WITH_INTENT, WITH_MARKER } from './traces.testing.ts';
+
+const KEY = storedKey('a');
+const USUAL = {
+  status: 'committed',
+  held: chosenState(WITH_INTENT),
+  leftInB: CLEAN,
+  isHot: false,
+  isStopping: false,
+  isReplica: true,
+};
+
+function resolving(clock: Clock, situation: Partial<typeof USUAL> = {}) {
+  const { status, held, leftInB, isHot, isStopping, isReplica } = { ...USUAL, ...situation };
+  const steps: string[] = [];
+  const decide = vi.fn().mockResolvedValue(status);
+  const resolver = new IntentResolver(
+    stub<NodeContext>({
+      clock,
+      log: SILENT_LOG,
+      shedding: {},
+      lifecycle: { isStopping },
+      catalog: { isReplicaHere: () => isReplica },
+    }),
+    stub<IntentParts>({
+      decisions: { decide },
+      acceptor: { held: vi.fn().mockResolvedValue(held) },
+      statusCache: { learn: vi.fn().mockImplementation((_id, learnt) => steps.push(learnt)) },
+      intentProposer: { resolveTraces: async ({ key }) => (key === KEY ? CLEAN : leftInB) },
+    }),
+    stub<StatusNotices>({ tell: (_key, _id, told) => void steps.push(`tell ${told}`) }),
+    stub<HotKeys>({ isLeftToOthers: (key) => isHot && key === KEY }),
+  );
+  return { resolver, steps, decide, resolve: () => resolver.resolveTraces(namespaceIdOf(KEY), ATTEMPT) };
+}
+
+describe('the clean-up after a transaction of two keys', () => {
+  const all = ['committed', 'committed', 'tell resolved', 'resolved', 'resolved'];
+  it.each<[string, Partial<typeof USUAL>, string[]]>([
+    ['removes the intents, and then the commit markers', {}, all],
+    ['keeps the commit markers while one intent is left', { leftInB: WITH_INTENT }, all.slice(0, 2)],
+    ['only discards the intents if it was aborted', { status: 'aborted' }, ['aborted', 'aborted']],
+    ['skips intents that are already resolved', { held: chosenState(WITH_MARKER) }, all.slice(2)],
+    ['does not take an older value for resolved', { held: chosenState(CLEAN, 4) }, all],
+    ['leaves a busy key to others', { isHot: true }, []],
+    ['does nothing on a node that stops', { isStopping: true }, []],
+  ])('%s', (_name, situation, expected) =>
+    onStore(async ({ clock }) => {
+      const { resolve, steps, decide } = resolving(clock, situation);
+      await resolve();
+      expect(steps).toEqual(expected);
+      expect(decide).toHaveBeenCalledTimes(expected.length > 0 ? 1 : 0);
+    }),
+  );
+
+  it('runs once at a time, and again after a failure', () =>
+    onStore(async ({ clock }) => {
+      const { resolve, steps, decide } = resolving(clock);
+      decide.mockRejectedValueOnce(new Error('no majority'));
+      await resolve();
+      await Promise.all([resolve(), resolve()]);
+      expect(steps).toEqual(all);
+    }));
+
+  it.each([
+    [true, ['tell committed']],
+    [false, []],
+  ])('announces a commit at once, and nothing else (committed: %s)', (hasCommitted, told) =>
+    onStore(async ({ clock }) => {
+      const { resolver, steps } = resolving(clock);
+      resolver.onEnded(namespaceIdOf(KEY), ATTEMPT, hasCommitted);
+      expect(steps).toEqual(told);
+    }),
+  );
+
+  it('is done for another node only by a replica that knows the status', () =>
+    onStore(async ({ clock }) => {
+      const ask = (status: string, isReplica = true) =>
+        resolving(clock, { isReplica }).resolver.onResolve(
+          [RESOLVE, KEY, ATTEMPT.id, status],
+          'id',
+          new Deadline(clock, 100),
+        );
+      expect([await ask('committed'), await ask('postponed')]).toEqual([true, false]);
+      await expect(ask('committed', false)).rejects.toThrow(noReplicaHere().message);
+    }));
+});

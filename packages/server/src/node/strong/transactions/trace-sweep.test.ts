@@ -1,0 +1,81 @@
+import { setImmediate } from 'node:timers/promises';
+import { NO_SEQUENCE, namespaceIdOf } from '@meridian/core/base/ids';
+import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { describe, expect, it, vi } from 'vitest';
+import { manualClock, SILENT_LOG, storedKey, stub } from '../../store/context.testing.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { IntentResolver } from './intent-resolver.ts';
+import type { IntentParts } from './parts.ts';
+import { TraceSweep } from './trace-sweep.ts';
+import { ATTEMPT, CLEAN, chosenState, WITH_INTENT, WITH_MARKER } from './traces.testing.ts';
+
+const KEY = storedKey('a');
+const rowOf = (value: RegisterValue, key = KEY) => ({
+  key,
+  sequence: NO_SEQUENCE,
+  record: encodeRegister(chosenState(value)),
+});
+
+function sweeping(value: RegisterValue, { isHeld = true, isStopping = false } = {}) {
+  const clock = manualClock();
+  const [resolveTraces, learn, held] = [vi.fn(), vi.fn(), vi.fn().mockResolvedValue(chosenState(value))];
+  const sweep = new TraceSweep(
+    stub<NodeContext>({ clock, log: SILENT_LOG, lifecycle: { isStopping }, catalog: { isHeldHere: () => isHeld } }),
+    stub<IntentParts>({ acceptor: { held }, statusCache: { learn } }),
+    stub<IntentResolver>({ resolveTraces }),
+    () => {},
+  );
+  sweep.onRows([rowOf(value)]);
+  const pass = async (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      clock.nowMs += 1_000;
+      sweep.onTick();
+      await setImmediate();
+    }
+  };
+  return { sweep, clock, pass, resolveTraces, learn, held };
+}
+
+describe('the sweep of traces', () => {
+  it.each<[string, number, RegisterValue, string[] | undefined]>([
+    ['an intent', 4, WITH_INTENT, undefined],
+    ['a commit marker', 12, WITH_MARKER, [ATTEMPT.id, 'committed']],
+  ])('leaves %s to its coordinator for %i seconds', async (_name, seconds, value, learnt) => {
+    const { pass, resolveTraces, learn } = sweeping(value);
+    await pass(seconds - 1);
+    expect(resolveTraces).not.toHaveBeenCalled();
+    await pass(1);
+    expect(resolveTraces.mock.calls).toEqual([[namespaceIdOf(KEY), ATTEMPT]]);
+    expect(learn.mock.lastCall).toEqual(learnt);
+  });
+
+  it('follows a row from its intent until it is clean', () => {
+    const { sweep } = sweeping(WITH_INTENT);
+    const isTidied = sweep.watchPresent();
+    expect([...sweep.keysWithIntents()]).toEqual([KEY]);
+    sweep.onRows([rowOf(WITH_MARKER)]);
+    expect([[...sweep.keysWithIntents()], isTidied()]).toEqual([[], false]);
+    sweep.onRows([rowOf(CLEAN), rowOf(WITH_INTENT, storedKey('b'))]);
+    expect([sweep.count, isTidied()]).toEqual([1, true]);
+  });
+
+  it.each([
+    [{ isHeld: false }, 0],
+    [{ isStopping: true }, 1],
+  ])('reads nothing with %j', async (situation, tracked) => {
+    const { sweep, pass, held } = sweeping(WITH_INTENT, situation);
+    await pass(4);
+    expect([held.mock.calls, sweep.count]).toEqual([[], tracked]);
+  });
+
+  it('reads 256 rows at a time, and goes on without waiting for a tick', async () => {
+    const { sweep, clock, held } = sweeping(WITH_INTENT);
+    sweep.onRows(Array.from({ length: 256 }, (_none, at) => rowOf(WITH_INTENT, storedKey(`key-${at}`))));
+    clock.nowMs = 2_000;
+    sweep.onTick();
+    expect(held).toHaveBeenCalledTimes(256);
+    await setImmediate();
+    expect(held).toHaveBeenCalledTimes(257);
+  });
+});

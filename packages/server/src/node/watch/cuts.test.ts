@@ -1,0 +1,70 @@
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { describe, expect, it } from 'vitest';
+import { UNFLAGGED_MS } from '../runtime/limits.ts';
+import { manualClock, stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { Cuts } from './cuts.ts';
+
+const USUAL = {
+  mode: 'eventual',
+  own: {},
+  unstreamed: {},
+  isUp: true,
+  isFilled: true,
+  isBootstrapped: true,
+  freshAtMs: 1,
+};
+
+/** A peer reports the sequence 5 at the time 0, and later 6. By then, this store has all writes up to `freshAtMs`. */
+function tracking(situation: Partial<typeof USUAL>) {
+  const { mode, own, isBootstrapped, ...given } = { ...USUAL, ...situation };
+  const peer = { ...given, storeId: 'eu.a', sequence: 5, registersFreshAtMs: given.freshAtMs };
+  const [clock, store] = [manualClock(), { id: 'us.a' }];
+  const cuts = new Cuts(
+    stub<NodeContext>({
+      clock,
+      store,
+      unstreamed: () => own,
+      catalog: { all: () => [] },
+      localStore: { isSurelyBootstrapped: () => isBootstrapped },
+      placement: { layout: { regions: [{ name: 'eu' }] } },
+      peers: { all: () => [peer], otherStores: () => [['eu', [peer]]], ofStore: () => peer },
+    }),
+  );
+  cuts.onTick();
+  [clock.nowMs, peer.sequence] = [2 * UNFLAGGED_MS, 6];
+  cuts.onTick();
+  return { cuts, store, sequences: () => [...cuts.of(stub<Namespace>({ mode, placement: 'all' })).values()] };
+}
+
+describe('the point from which a watcher can go on at another store', () => {
+  const strong = { mode: 'strong', freshAtMs: UNFLAGGED_MS + 1 };
+
+  it.each<Partial<typeof USUAL>>([
+    {},
+    strong,
+    { own: { registers: true } },
+    { unstreamed: { records: true }, isUp: false },
+  ])('is the last report that this store has caught up with: %j', (situation) => {
+    expect(tracking(situation).sequences()).toEqual([5]);
+  });
+
+  it.each<Partial<typeof USUAL>>([
+    { freshAtMs: 0 },
+    { ...strong, freshAtMs: UNFLAGGED_MS },
+    { ...strong, own: { registers: true } },
+    { unstreamed: { records: true } },
+    { isBootstrapped: false },
+    { isFilled: false },
+  ])('does not move while writes may be missing: %j', (situation) => {
+    expect(tracking(situation).sequences()).toEqual([]);
+  });
+
+  it('is forgotten when this store takes a new id', () => {
+    const { cuts, store, sequences } = tracking({});
+    store.id = 'us.b';
+    expect(sequences()).toEqual([]);
+    cuts.onTick();
+    expect(sequences()).toEqual([]);
+  });
+});
