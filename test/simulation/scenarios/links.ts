@@ -51,6 +51,19 @@ export const largeStrongValueCrossesOnce = () => crossWithLargeStrongValue(THREE
 export const largeStrongValueLeavesSharedStoreOnce = () =>
   crossWithLargeStrongValue({ us: { sharing: 2 }, eu: 1, ap: 1 });
 
+/** One row takes eight seconds to cross. The node that does not get it sees a stream that stands still. */
+export function largeValueReachesSharedStoreOnce(): Promise<void> {
+  return onLinks(1, { us: 1, eu: { sharing: 2 } }, async (cluster) => {
+    const body = new SeededRandom(1).bytes(MB);
+    const bytes = await bytesOf(cluster, async () => {
+      await putBytes(cluster, 'default', 'file', body);
+      await cluster.time.sleep(10_000);
+    });
+    ok(bytes < 1.15 * MB, `${bytes} bytes have crossed for one copy of ${MB}`);
+    ok(await shows(cluster, 'eu-1', 'default', 'file', body), 'the shared store lacks the value');
+  });
+}
+
 /** The proposer's neighbour accepts at once, and must not take the proposal for abandoned while it crosses. */
 export function largeStrongValueLeavesRegionOnce(): Promise<void> {
   return onLinks(2, { us: 2, eu: 2 }, async (cluster) => {

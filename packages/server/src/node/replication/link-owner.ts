@@ -10,6 +10,10 @@ type Dependencies = Pick<NodeContext, 'clock' | 'bootstrap' | 'hashes' | 'peers'
  * peer. After this time, each that can reach the peer does.
  */
 const STANDSTILL_MS = 5_000;
+/** The same while the peer's link to one of these nodes is full. A large row is probably crossing, and a second copy would slow it down. */
+const FULL_LINK_STANDSTILL_MS = 30_000;
+/** A peer reports for how long its link has been full in whole seconds, and only with its next ping. */
+const REPORT_LAG_MS = 2_000;
 
 /**
  * Divides work among the nodes that share one store: which node replicates from which other store (the origin), and which node runs a
@@ -75,7 +79,19 @@ export class LinkOwner {
     if (applied >= peer.sequence) this.#behindSinceMs.delete(origin);
     else if (since?.cursor !== cursor || since.applied !== applied)
       this.#behindSinceMs.set(origin, { cursor, applied, atMs: clock.monotonicMs() });
-    else return clock.monotonicMs() - since.atMs > STANDSTILL_MS;
+    else return this.#isTooLong(origin, clock.monotonicMs() - since.atMs);
     return false;
+  }
+
+  /** Only a link that has been full all the time explains a standstill. One that carries nothing fills up too, but is soon connected anew. */
+  #isTooLong(origin: StoreName, stillMs: number): boolean {
+    if (stillMs <= STANDSTILL_MS) return false;
+    const { peers } = this.#context;
+    const serving = peers.sharingStore().filter((peer) => peer.isServing && peers.isLive(peer));
+    const isLinkFull = peers
+      .nodesOf(origin)
+      .flatMap(({ troubledLinks }) => troubledLinks)
+      .some(([to, seconds]) => seconds * 1_000 + REPORT_LAG_MS >= stillMs && serving.some(({ node }) => node === to));
+    return !isLinkFull || stillMs > FULL_LINK_STANDSTILL_MS;
   }
 }

@@ -240,8 +240,7 @@ export class StreamSender {
       this.#parts.onOwnWriteMissing(seen, true);
     if (this.#context.store.shared && seen > this.#context.store.sequence) this.#parts.onOwnWriteMissing(seen, false);
     this.#served.add(storeName);
-    // The follower would drop these batches, and the new stream would wait behind them.
-    for (const { transfer } of former?.inFlight ?? []) transfer.cancel();
+    if (former) this.#cancelBatches(former);
     const follower: Follower = {
       node,
       storeName,
@@ -289,7 +288,13 @@ export class StreamSender {
   onUnfollow(node: NodeName, [, origin, followerId, stream]: Unfollow): void {
     const follower = this.#followers.get(node);
     if (origin !== this.#context.store.id || follower?.storeId !== followerId || follower.stream !== stream) return;
+    this.#cancelBatches(follower);
     this.#followers.delete(node);
+  }
+
+  /** The follower would drop the batches of a stream that has ended, and the next stream would wait behind them. */
+  #cancelBatches({ inFlight }: Follower): void {
+    for (const { transfer } of inFlight) transfer.cancel();
   }
 
   /**
