@@ -1,6 +1,7 @@
 // Slow disks and starved processes, in orders of events that the twin runs of `../slow-parts` do not have.
 
 import { deepStrictEqual, ok } from 'node:assert';
+import type { NodeName } from '@meridian/core/base/ids';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
@@ -163,6 +164,36 @@ export function countsStayInTheirRegion(): Promise<void> {
     while (numbers.length < 30)
       numbers.push(...(await Promise.all(['us-1', 'us-2'].map(count))).map(({ counter }) => counter));
     deepStrictEqual(new Set(numbers).size, numbers.length, 'a number was given twice');
+  });
+}
+
+/** The decider is cut off, and its next connections end before any tick has seen them. Then it comes back for a moment. */
+export function briefConnectionsCountAsOutages(): Promise<void> {
+  return onCluster({ us: 3 }, async (cluster) => {
+    const { time, simulated } = cluster;
+    const { network } = simulated;
+    await createNamespace(cluster, 'counts', { placement: { us: 3 } });
+    const options = optionsOf({ isOrderedWithUpdates: true, timeoutMs: 5_000 });
+    const count = (node: string) =>
+      cluster.node(node).service.keyValues.edit('counts', 'key', { kind: 'increment', by: 1 }, options);
+    const decider = cluster.member((await count('us-1')).head.receipt.node).name;
+    const others = simulated.members.map(({ name }) => name).filter((name) => name !== decider);
+    const connect = (other: NodeName): Promise<void> => {
+      network.mend(decider, other);
+      return until(cluster, 'they are connected', () => network.link(decider, other).isUp);
+    };
+    for (const other of [...others, ...others]) {
+      await connect(other);
+      cluster.split(decider, other);
+      network.breakConnection(decider, other);
+      await time.sleep(1_500);
+    }
+    await Promise.all(others.map(connect));
+    await time.sleep(100);
+    network.isLost = (from, to) => from === decider || to === decider;
+    const atMs = time.nowMs;
+    await Promise.all(others.map(count));
+    ok(time.nowMs - atMs < 200, `an increment has taken ${time.nowMs - atMs} ms`);
   });
 }
 

@@ -30,6 +30,11 @@ export class LinkWatch {
     this.#isNewConnection = true;
   }
 
+  /** The end of a connection is an outage even if no tick has seen it work. */
+  onDown(): void {
+    this.#wasWorking ||= this.#isNewConnection;
+  }
+
   /** Forgets what has happened since the last tick, as for a peer that has announced its stop. */
   excuse(): void {
     [this.#wasWorking, this.#lateMs] = [false, 0];

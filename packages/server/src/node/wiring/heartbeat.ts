@@ -78,6 +78,7 @@ export class Heartbeat {
 
   onDown(peer: Peer, reason: string, isStopping: boolean): void {
     peer.isUp = false;
+    peer.link.onDown();
     if (!isStopping) this.#context.log.warn({ peer: peer.node, peerRegion: peer.region, reason }, 'peer disconnected');
   }
 
