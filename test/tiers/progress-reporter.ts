@@ -22,8 +22,12 @@ export class ProgressReporter implements Reporter {
   }
 
   onTestCaseResult(test: TestCase): void {
-    const { state } = test.result();
+    const { state, errors } = test.result();
     if (state === 'passed' || state === 'failed') this.#counts[state] += 1;
+    if (state !== 'failed') return;
+    // The details follow at the end of the run, which may be many minutes away.
+    const [reason] = String(errors[0]?.message).split('\n');
+    process.stderr.write(`${CLEAR_LINE}Failed: ${test.module.relativeModuleId} > ${test.fullName}\n  ${reason}\n`);
   }
 
   onTestModuleEnd(module: TestModule): void {
