@@ -28,7 +28,7 @@ it.each(Object.keys(EXEMPTIONS) as Exemption[])('needs the exemption %s for its 
 });
 
 describe('the text of a history', () => {
-  it('plays as the history does', () => {
+  it('plays as the history does', { tags: 'ci' }, () => {
     for (let seed = 1; seed <= 100; seed++) {
       const history = historyOf(seed);
       const text = printHistory(history);

@@ -260,6 +260,9 @@ export function waitersMoveOnWhenTheirNodeStops(): Promise<void> {
 }
 
 export const FOR_CI = [
+  plainWritesOfOneKeyShareRounds,
+  twentyClientsUpdateOneKey,
+  refusedCreatesDoNotHoldUpRenewals,
   busyNamespacesInOtherPlacesLeaveEachOtherAlone,
   fiveRegionsBeginToWriteOneKey,
   incrementsCountOnceWhileKeyBecomesHot,

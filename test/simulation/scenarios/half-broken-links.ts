@@ -146,3 +146,5 @@ export function badlyLinkedNodePutsOffUnfinishedProposal(): Promise<void> {
     equal(cluster.node('us-3').metrics().unsettled, 0);
   });
 }
+
+export const FOR_CI = [busyKeysMeetAwayFromBadLink];

@@ -497,7 +497,7 @@ describe.each(READERS)('read by the %s HTTP reader, a client', (_reader, again, 
       }
     });
 
-    it('learns nothing from the headers of any call', async () => {
+    it('learns nothing from the headers of any call', { tags: 'ci' }, async () => {
       for (const call of Object.keys(CALLS).filter((one) => one.startsWith('GET ')))
         for (const asked of CALLS[call] as readonly Asked[]) {
           const [held, nothing] = await Promise.all(

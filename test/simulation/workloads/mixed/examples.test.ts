@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, it } from 'vitest';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { EXAMPLES } from './examples.ts';

@@ -139,7 +139,9 @@ describe('an embedded store', () => {
     expect(bytesUsed - bytesPreallocated).toBeLessThan(200_000);
   });
 
-  it('flushes early when the index of dead rows lists only removed ones, but not for each such page', async () => {
+  it('flushes early when the index of dead rows lists only removed ones, but not for each such page', {
+    tags: 'ci',
+  }, async () => {
     const limits = { rowsMax: 100_000, segmentBytes: 4 * MEBIBYTE };
     const keys = Array.from({ length: 2_100 }, (_, at) => `key-${at}` as RecordKey);
     const writeAll = (store: Store, bytes: Uint8Array | null) =>
@@ -213,7 +215,7 @@ describe('an embedded store', () => {
     await store.close();
   });
 
-  it('takes writes as long as there is room, however many rows LevelDB has still to take', async () => {
+  it('takes writes as long as there is room, however many rows LevelDB has still to take', { tags: 'ci' }, async () => {
     // Room for some thousand rows by the most that each may take; on the disk they take next to nothing.
     disk.free = 128 * MEBIBYTE;
     const limits = { rowsMax: 1_000_000, segmentBytes: 8 * MEBIBYTE };
@@ -384,7 +386,7 @@ describe('an embedded store', () => {
     await again.close();
   });
 
-  it('can be read and takes removals while the disk has no room to open LevelDB anew', async () => {
+  it('can be read and takes removals while the disk has no room to open LevelDB anew', { tags: 'ci' }, async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 3 } });
     await putAndFlush(store, ['a', 'b', 'c']);
     const written = vi.spyOn(Batch.prototype, 'write').mockRejectedValueOnce(new Error('No space left on device'));
@@ -463,7 +465,7 @@ describe('an embedded store', () => {
     await again.close();
   });
 
-  it('finishes scans before it closes', async () => {
+  it('finishes scans before it closes', { tags: 'ci' }, async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 100 } });
     await Promise.all(Array.from({ length: 2_000 }, (_none, at) => put(store, `k${at}`)));
     await store.close();
@@ -513,7 +515,7 @@ describe('an embedded store', () => {
   it.each([
     [MEBIBYTE, { rowsMax: 100, bytesMax: 2 * MEBIBYTE }],
     [20, { rowsMax: 2, bytesMax: MEBIBYTE }],
-  ])('reads no more records of %i bytes than a page of changes needs', async (bytes, limits) => {
+  ])('reads no more records of %i bytes than a page of changes needs', { tags: 'ci' }, async (bytes, limits) => {
     const store = await open();
     for (let at = 0; at < 20; at++) await put(store, `k${at}`, bytes);
     await store.close();
@@ -527,6 +529,7 @@ describe('an embedded store', () => {
 
   it.each([false, true])(
     'fails a page if LevelDB leaves out rows that it cannot read (reverse: %s)',
+    { tags: 'ci' },
     async (isReverse) => {
       // LevelDB writes small files for a small disk.
       disk.free = 512 * MEBIBYTE;
@@ -609,7 +612,7 @@ describe('an embedded store', () => {
     await store.close();
   });
 
-  it('does not depend on the log of LevelDB, of which damage goes unnoticed', async () => {
+  it('does not depend on the log of LevelDB, of which damage goes unnoticed', { tags: 'ci' }, async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 100 } });
     for (let at = 0; at < 1_000; at++) await put(store, `k${at}`, 100);
     await store.close();

@@ -152,7 +152,7 @@ describe('a link that drops only large packets', () => {
   it.each([
     ['out', 'bulk'],
     ['back', 'urgent'],
-  ] as const)('is avoided until it is mended (%s, %s)', async (direction, lane) => {
+  ] as const)('is avoided until it is mended (%s, %s)', { tags: 'ci' }, async (direction, lane) => {
     const { a, firewall, passesLarge } = await start();
     firewall.narrow[direction] = true;
     await passesLarge(direction, lane);

@@ -108,26 +108,30 @@ describe('two new stores that are the only ones with some keys', () => {
 });
 
 describe('a store that was retired', () => {
-  it('brings back what only it has, although a store that does not hold the key had seen later writes', () =>
-    onCluster(THREE_REGIONS, async (cluster) => {
-      await cluster.node('us-1').service.namespaces.put('pair', { placement: { us: 1, eu: 1 } }, optionsOf());
-      await cluster.settle();
-      streamOnlyTo(cluster, 'ap-1');
-      await cluster.put('us-1', 'key', 'only here', { in: 'pair' });
-      await cluster.put('us-1', 'later', 'value');
-      await cluster.time.sleep(1_000);
-      cluster.crash('us-1');
-      cluster.passes = () => true;
-      await cluster.settle();
-      await cluster.node('eu-1').service.layout.retire('us-1', optionsOf());
-      await cluster.time.sleep(MINUTE_MS);
-      await cluster.start('us-1');
-      await cluster.time.sleep(MINUTE_MS);
-      for (const node of ['us-1', 'eu-1'])
-        expect(await cluster.get(node, 'key', { in: 'pair' })).toEqual(['only here']);
-    }));
+  it(
+    'brings back what only it has, although a store that does not hold the key had seen later writes',
+    { tags: 'ci' },
+    () =>
+      onCluster(THREE_REGIONS, async (cluster) => {
+        await cluster.node('us-1').service.namespaces.put('pair', { placement: { us: 1, eu: 1 } }, optionsOf());
+        await cluster.settle();
+        streamOnlyTo(cluster, 'ap-1');
+        await cluster.put('us-1', 'key', 'only here', { in: 'pair' });
+        await cluster.put('us-1', 'later', 'value');
+        await cluster.time.sleep(1_000);
+        cluster.crash('us-1');
+        cluster.passes = () => true;
+        await cluster.settle();
+        await cluster.node('eu-1').service.layout.retire('us-1', optionsOf());
+        await cluster.time.sleep(MINUTE_MS);
+        await cluster.start('us-1');
+        await cluster.time.sleep(MINUTE_MS);
+        for (const node of ['us-1', 'eu-1'])
+          expect(await cluster.get(node, 'key', { in: 'pair' })).toEqual(['only here']);
+      }),
+  );
 
-  it('brings back what only it has of a namespace that moves', () =>
+  it('brings back what only it has of a namespace that moves', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const options = optionsOf({ timeoutMs: 5_000 });
       await cluster.node('us-1').service.namespaces.put('pair', { placement: { us: 1, eu: 1 } }, options);
@@ -147,5 +151,6 @@ describe('a store that was retired', () => {
       await cluster.start('us-1');
       await cluster.time.sleep(MINUTE_MS);
       expect(await cluster.get('eu-1', 'key', { in: 'pair' })).toEqual(['only here']);
-    }));
+    }),
+  );
 });

@@ -40,7 +40,7 @@ describe('a store that was restored from an older disk', () => {
       expect(cluster.node('us-1').metrics().isFilled).toBe(true);
     }));
 
-  it('gets back a write that only one peer has, although it merged changes of others first', () =>
+  it('gets back a write that only one peer has, although it merged changes of others first', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
       await cluster.start('us-1');
@@ -49,7 +49,8 @@ describe('a store that was restored from an older disk', () => {
       cluster.heal();
       await cluster.time.sleep(30_000);
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
-    }));
+    }),
+  );
 
   it('gets back a write that only one peer has, although it stored quorum writes of others first', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -65,7 +66,7 @@ describe('a store that was restored from an older disk', () => {
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
     }));
 
-  it('gets back a write that only one peer has, although it was restarted in between', () =>
+  it('gets back a write that only one peer has, although it was restarted in between', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
       await cluster.start('us-1');
@@ -80,7 +81,8 @@ describe('a store that was restored from an older disk', () => {
       cluster.heal();
       await cluster.time.sleep(30_000);
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
-    }));
+    }),
+  );
 
   it.each([500, 1_500, 5_000])(
     'gets back a write that only one peer has, if that is reached after %i ms and copies cannot be recognized',

@@ -287,7 +287,7 @@ describe('a store that is damaged while it is open', () => {
     expect(missing.length).toBeLessThan(100);
   });
 
-  it('takes no compaction for damage', async () => {
+  it('takes no compaction for damage', { tags: 'ci' }, async () => {
     const errors: unknown[] = [];
     const store = await open({ watchLimits: SOON, onError: (error) => errors.push(error) });
     for (let round = 0; round < 3; round++) {
@@ -301,21 +301,25 @@ describe('a store that is damaged while it is open', () => {
 it.each([
   [PROTOCOL_VERSION_MIN, 6],
   [SOUND_STORES_SINCE, 7],
-])('a store that needs version %i keeps format %i through later writes and a salvage', async (version, format) => {
-  const store = await open();
-  await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);
-  await store.close();
-  // A compaction that ends while the store closes leaves its old tables behind, so the largest one may be unused.
-  for (const name of await readdir(inRows()))
-    if (TABLE.test(name) && (await blocksOf(name)).length > 4) await zeroBlock(name);
-  const salvaged = await expectSalvaged();
-  await write(salvaged.store, KEYS, textOf);
-  await salvaged.store.close();
-  const level = new ClassicLevel<string, StoredHead>(inRows(), { valueEncoding: 'json' });
-  const head = await level.get(HEAD_KEY);
-  await level.close();
-  expect(head?.format).toBe(format);
-});
+])(
+  'a store that needs version %i keeps format %i through later writes and a salvage',
+  { tags: 'ci' },
+  async (version, format) => {
+    const store = await open();
+    await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);
+    await store.close();
+    // A compaction that ends while the store closes leaves its old tables behind, so the largest one may be unused.
+    for (const name of await readdir(inRows()))
+      if (TABLE.test(name) && (await blocksOf(name)).length > 4) await zeroBlock(name);
+    const salvaged = await expectSalvaged();
+    await write(salvaged.store, KEYS, textOf);
+    await salvaged.store.close();
+    const level = new ClassicLevel<string, StoredHead>(inRows(), { valueEncoding: 'json' });
+    const head = await level.get(HEAD_KEY);
+    await level.close();
+    expect(head?.format).toBe(format);
+  },
+);
 
 it('a report of damage that cannot be read still keeps a store closed', async () => {
   await writeFile(join(path, 'leveldb', 'damage.json'), '[{"name":');

@@ -188,7 +188,7 @@ describe('a wiped store of five, three of which hold a namespace', () => {
     }),
   );
 
-  it('need not wait for one store if every key has five replicas', () =>
+  it('need not wait for one store if every key has five replicas', { tags: 'ci' }, () =>
     onCluster(FIVE_STORES, async (cluster) => {
       await cluster.put('us-1', 'deed', 'signed', { level: 'quorum' });
       cluster.crash('eu-1');
@@ -197,7 +197,8 @@ describe('a wiped store of five, three of which hold a namespace', () => {
       await cluster.settle();
       expect(isBootstrapped(cluster, 'us-1')).toBe(true);
       expect(await cluster.get('us-1', 'deed', { level: 'quorum' })).toEqual(['signed']);
-    }));
+    }),
+  );
 });
 
 describe('two wiped stores of five', () => {
@@ -257,7 +258,7 @@ describe('a wiped store of five, four of which hold a namespace', () => {
     }),
   );
 
-  it('waits for every store that is up, although fewer would be enough', () =>
+  it('waits for every store that is up, although fewer would be enough', { tags: 'ci' }, () =>
     onCluster(FIVE_STORES, async (cluster) => {
       // The catalog, which all five hold, may lack one of them; so may keys with four replicas.
       let silent = ['eu-1', 'ap-1', 'sa-1', 'af-1'];
@@ -274,9 +275,10 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       cluster.crash('af-1');
       await cluster.settle();
       expect(isBootstrapped(cluster, 'us-1')).toBe(true);
-    }));
+    }),
+  );
 
-  it('takes over what all stores of the namespace claim', () =>
+  it('takes over what all stores of the namespace claim', { tags: 'ci' }, () =>
     onCluster(FIVE_STORES, async (cluster) => {
       await cluster
         .node('us-1')
@@ -291,7 +293,8 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       for (const node of ['eu-1', 'ap-1', 'sa-1']) cluster.crash(node);
       const session = written.head.session;
       expect(await cluster.get('us-1', 'deed', { in: 'four', level: 'session', session })).toEqual(['signed']);
-    }));
+    }),
+  );
 });
 
 describe('a new cluster', () => {
