@@ -8,6 +8,8 @@ import { ALL_FILES, LIBRARIES, LONG_FILES, TAGS } from './test/tiers/tiers.ts';
 // The folder or the suffix of a test file says how it runs. Its tag says when: see test/tiers.
 const MOCKED = ['packages/*/src/**/*.mocked.test.ts'];
 const INTEGRATION = ['test/integration/**/*.test.ts'];
+/** No request may fail here while nodes restart. A node that other tests starve would be a second fault. */
+const ALONE = ['test/integration/long-runs/upgrade.test.ts'];
 
 /** How long a test may take, and how long it may wait for one thing in `expect.poll` or `eventually`. */
 interface Limits {
@@ -42,13 +44,15 @@ const WITHOUT_VITE = { experimental: { viteModuleRunner: false, nodeLoader: fals
  */
 const FEWER_COLLECTIONS = ['--external-memory-accounted-in-global-limit', '--initial-old-space-size=512'];
 
+const LONG = { ...WITHOUT_VITE, ...within(GENEROUS, { TEST_RUN: 'long' }) };
+
 const projects = [
   {
     name: 'long',
     include: LONG_FILES,
+    exclude: [LIBRARIES, ...ALONE],
     globalSetup: 'test/support/system-packages.ts',
-    ...WITHOUT_VITE,
-    ...within(GENEROUS, { TEST_RUN: 'long' }),
+    ...LONG,
   },
   { name: 'integration', include: INTEGRATION, exclude: LONG_FILES, ...WITHOUT_VITE, ...within(USUAL) },
   // Each file has a process of its own, because a mock has no effect on modules that an earlier file has loaded.
@@ -62,6 +66,7 @@ const projects = [
     ...WITHOUT_VITE,
     ...within(USUAL),
   },
+  { name: 'alone', include: ALONE, sequence: { groupOrder: 1 }, ...LONG },
 ];
 
 export default defineConfig({

@@ -2,7 +2,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** The slowest files. Each starts first in its project, so that none runs alone at the end while a processor is idle. */
 const SLOW = [
-  ...['upgrade', 'package', 'lifecycle', 'shared-store-faults', 'postgres-faults', 'redis-applications'].map(
+  ...['package', 'lifecycle', 'shared-store-faults', 'postgres-faults', 'redis-applications'].map(
     (name) => `test/integration/long-runs/${name}.test.ts`,
   ),
   'packages/server/src/cli/demo/demo.long.test.ts',
