@@ -8,7 +8,7 @@ import { LinkOwner } from './link-owner.ts';
 const NODES = ['us-1', 'us-2', 'us-3'];
 const ORIGINS = Array.from({ length: 20 }, (_none, at) => `eu-${at}`);
 
-function sharing({ live = NODES, isBootstrapped = true, isUp = true, sequence = 9 } = {}) {
+function sharing({ live = NODES, isBootstrapped = true, isUp = true, sequence = 9, fullSeconds = 0 } = {}) {
   const [clock, position] = [manualClock(), { cursor: 1, applied: 1 }];
   const owners = live.map((node) => {
     const context = stub<NodeContext>({
@@ -16,7 +16,8 @@ function sharing({ live = NODES, isBootstrapped = true, isUp = true, sequence = 
       bootstrap: { isBootstrapped: () => isBootstrapped },
       store: { positions: { get: () => position } },
       peers: {
-        sharingStore: () => NODES.filter((other) => other !== node).map((other) => ({ node: other })),
+        sharingStore: () => NODES.filter((other) => other !== node).map((other) => ({ node: other, isServing: true })),
+        nodesOf: () => [{ troubledLinks: NODES.map((to) => [to, fullSeconds] as const) }],
         isLive: (peer) => live.includes(peer.node),
         ofStore: () => ({ isUp, sequence, storeId: 'eu.a' }),
       },
@@ -46,6 +47,11 @@ describe('nodes that share a store', () => {
     expect([0, 5_000, 5_001].map((ms) => followers('eu', ms).length)).toEqual([1, 1, 3]);
     position[part] += 1;
     expect(followers('eu', 5_002)).toHaveLength(1);
+  });
+
+  it('wait for thirty seconds instead, while the link of the sender has been full throughout', () => {
+    const { followers } = sharing({ fullSeconds: 30 });
+    expect([0, 30_000, 30_001].map((ms) => followers('eu', ms).length)).toEqual([1, 1, 3]);
   });
 
   it.each([{ sequence: 1 }, { isUp: false }])('do not step in if there is nothing to get: %j', (situation) => {
