@@ -57,44 +57,38 @@ function keepDeleted({ simulated }: TestCluster): void {
 }
 
 describe('a listing', () => {
-  it(
-    'returns page by page what a naive scan of all writes returns, with two stores in a region',
-    () =>
-      onCluster({ us: 2, eu: 1 }, async (cluster) => {
-        const expected = new Map<string, string>();
-        await fc.assert(
-          fc.asyncProperty(writes, fc.array(range, { minLength: 1, maxLength: 4 }), async (script, ranges) => {
-            for (const [at, [written, kind]] of script.entries()) {
-              if (kind === 'put') {
-                await cluster.put('us-1', written, `${at}`);
-                expected.set(written, `${at}`);
-              } else {
-                await cluster.node('us-1').service.keyValues.delete('default', written, undefined, optionsOf());
-                expected.delete(written);
-              }
+  it('returns page by page what a naive scan of all writes returns, with two stores in a region', () =>
+    onCluster({ us: 2, eu: 1 }, async (cluster) => {
+      const expected = new Map<string, string>();
+      await fc.assert(
+        fc.asyncProperty(writes, fc.array(range, { minLength: 1, maxLength: 4 }), async (script, ranges) => {
+          for (const [at, [written, kind]] of script.entries()) {
+            if (kind === 'put') {
+              await cluster.put('us-1', written, `${at}`);
+              expected.set(written, `${at}`);
+            } else {
+              await cluster.node('us-1').service.keyValues.delete('default', written, undefined, optionsOf());
+              expected.delete(written);
             }
-            for (const { prefix, start, end, limit } of ranges) {
-              const wanted = [...expected]
-                .filter(([one]) => one.startsWith(prefix))
-                .filter(([one]) => start === undefined || compareKeys(one, start) >= 0)
-                .filter(([one]) => end === undefined || compareKeys(one, end) < 0)
-                .sort(([left], [right]) => Buffer.compare(Buffer.from(left), Buffer.from(right)));
-              for (const [node, level] of [
-                ['us-1', 'eventual'],
-                ['us-2', 'eventual'],
-                ['us-2', 'quorum'],
-              ]) {
-                expect(await listAll(cluster, node as string, { prefix, start, end, limit }, { level })).toEqual(
-                  wanted,
-                );
-              }
+          }
+          for (const { prefix, start, end, limit } of ranges) {
+            const wanted = [...expected]
+              .filter(([one]) => one.startsWith(prefix))
+              .filter(([one]) => start === undefined || compareKeys(one, start) >= 0)
+              .filter(([one]) => end === undefined || compareKeys(one, end) < 0)
+              .sort(([left], [right]) => Buffer.compare(Buffer.from(left), Buffer.from(right)));
+            for (const [node, level] of [
+              ['us-1', 'eventual'],
+              ['us-2', 'eventual'],
+              ['us-2', 'quorum'],
+            ]) {
+              expect(await listAll(cluster, node as string, { prefix, start, end, limit }, { level })).toEqual(wanted);
             }
-          }),
-          { numRuns: 20 },
-        );
-      }),
-    20_000,
-  );
+          }
+        }),
+        { numRuns: 20 },
+      );
+    }));
 
   it('lets other requests run while it reads past many deleted keys', () =>
     onCluster({ us: 1 }, async (cluster) => {
