@@ -6,7 +6,7 @@ import { runInNewContext } from 'node:vm';
 import { build } from 'rolldown';
 import { expect, it, onTestFinished } from 'vitest';
 
-it('works in a context without `fetch` and `TextEncoder`, as Jest makes one with jsdom', { tags: 'ci' }, async () => {
+it('works in a context without `fetch` and `TextEncoder`, as Jest makes one with jsdom', async () => {
   const { output } = await build({
     input: join(import.meta.dirname, 'index.ts'),
     write: false,

@@ -84,3 +84,9 @@ describe('a node with a certificate', () => {
     expect(reload()).toEqual({ used: 1, days: 30 });
   });
 });
+
+it('does not warn of a node without TLS if no client may log in with a certificate', async () => {
+  const log = new KeptLog();
+  expect(await openTls(settingsWith({}), { clock: systemClock, log }, false)).toBeUndefined();
+  expect(log.warnings()).toEqual([]);
+});

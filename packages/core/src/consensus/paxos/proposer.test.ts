@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import type { CacheEntry } from './cache-entry.ts';
+import { NO_FLOOR } from './floor.ts';
 import type { Accept, Reply } from './messages.ts';
 import type { Attempt, Operation, OperationResult, Proposer, Transition } from './operation.ts';
 import {
@@ -409,5 +410,21 @@ describe('an operation that needs no accept phase', () => {
     const resolving = startIntentOperation(PROPOSER, attempt(6), 'resolve');
     const done = feed(resolving, [B, promised(6, proposal(4))], [C, promised(6, proposal(4))]);
     expect(done).toMatchObject({ kind: 'done', chosen: ballot(4), behind: [a] });
+  });
+});
+
+describe('a change that only the near replica has promised', () => {
+  const near = { members: MEMBERS.slice(0, 1), floor: NO_FLOOR };
+  const after = (promise: Reply) =>
+    feed(startChanges(PROPOSER, [request()], { ...attempt(6), near }, undefined), [A, promise]);
+
+  it('is offered to the others first, with the value that it builds on', () => {
+    expect(after(promised(6, proposal(4), { committed: ballot(4) }))).toMatchObject({
+      send: { to: MEMBERS.slice(1), message: { kind: 'accept', base: { ballot: ballot(4) } } },
+    });
+  });
+
+  it('needs the promises of a majority if that value is not known to be chosen', () => {
+    expect(after(promised(6, proposal(4)))).toMatchObject({ send: { to: MEMBERS, message: { kind: 'prepare' } } });
   });
 });

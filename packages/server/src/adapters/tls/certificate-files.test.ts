@@ -13,6 +13,7 @@ const first = authority.issue('first');
 const second = authority.issue('second');
 const paths: CertificatePaths = { certificate: join(folder, 'node.pem'), key: join(folder, 'node.key') };
 let logged: { level: string; reason: unknown }[];
+let waitedMs: number;
 let look: () => void;
 
 const write = (level: string) => (fields: object) => {
@@ -21,8 +22,11 @@ const write = (level: string) => (fields: object) => {
 const log = { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') };
 const clock: Clock = {
   ...systemClock,
-  timer: (_delayMs, fire) => {
-    look = fire;
+  timer: (delayMs, fire) => {
+    look = () => {
+      waitedMs += delayMs;
+      fire();
+    };
     return () => {
       look = () => undefined;
     };
@@ -39,6 +43,7 @@ const subjectOf = ({ current }: CertificateFiles) => current.expiries[0]?.subjec
 
 beforeEach(() => {
   logged = [];
+  waitedMs = 0;
   install(first);
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -60,6 +65,16 @@ describe('changed certificate files', () => {
     look();
     expect([changes, logged]).toEqual([1, [{ level: 'info', reason: undefined }]]);
     files.stop();
+  });
+
+  it('are used within five seconds', () => {
+    const files = open();
+    files.watch();
+    install(second);
+    look();
+    look();
+    expect(subjectOf(files)).toBe('CN=second');
+    expect(waitedMs).toBeLessThanOrEqual(5_000);
   });
 
   it.each([

@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { OwnNamespace, settingsLike } from './own-namespace.ts';
 
 it.each([
@@ -16,6 +16,17 @@ it.each([
   expect(own.mayExist).toBe(mayExist);
   await own.remove();
   expect(own.mayExist).toBe(false);
+});
+
+it('removes its namespace at the next endpoint if the first one is shutting down', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const dropped: string[] = [];
+  const down = { dropNamespace: () => Promise.reject(new MeridianRequestError(503, 'SHUTTING_DOWN', '')) };
+  const up = { dropNamespace: async (name: string) => dropped.push(name) };
+  const own = new OwnNamespace([down, up] as unknown as [MeridianClient, MeridianClient]);
+  await Promise.all([own.remove(), vi.runAllTimersAsync()]);
+  expect(dropped).toEqual([own.name]);
 });
 
 it('copies the placement of another namespace, and the settings that fit the mode', () => {

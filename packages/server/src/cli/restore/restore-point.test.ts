@@ -3,7 +3,7 @@ import { needlessSince } from '@meridian/core/protocol/backup-names';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Segment } from '../../node/backup/listing.ts';
-import { isWhole, pointAt } from './restore-point.ts';
+import { isWhole, momentsIn, pointAt } from './restore-point.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -36,6 +36,11 @@ describe('a moment to restore', () => {
       ['us', 5, 9, 12],
       ['eu', 7],
     ]);
+  });
+
+  it('may be any from the first to the last segment of a pack', () => {
+    const pack = { ...segment('us.a', 10, 0, 9, 50), pack: { fromMs: 20, segments: 3 } };
+    expect(momentsIn([pack])).toEqual({ fromMs: 20, untilMs: 50, moments: 3 });
   });
 
   it('has the new disk of a store, and not the lost one', () => {

@@ -55,6 +55,16 @@ it('holds messages back for a write that does not arrive, in their order, and no
     expect(got).toEqual([1, 2]);
   }));
 
+it('keeps a shard channel apart from the ordinary one of its name, on other nodes too', () =>
+  onCluster({ us: 1, eu: 1 }, async (cluster) => {
+    const shard: Channel = { ...NEWS, kind: 'shard' };
+    const got = [await subscribe(cluster, 'eu-1', 'default'), await subscribe(cluster, 'eu-1', 'default', shard)];
+    await channelsAt(cluster, 'us-1').publish('default', NEWS, Uint8Array.of(1), OPTIONS);
+    await channelsAt(cluster, 'us-1').publish('default', shard, Uint8Array.of(2), OPTIONS);
+    await cluster.time.sleep(PING_MS);
+    expect(got).toEqual([[1], [2]]);
+  }));
+
 it('refuses a name that is too long', () =>
   onCluster({ us: 1 }, async (cluster) => {
     for (const [more, code] of [

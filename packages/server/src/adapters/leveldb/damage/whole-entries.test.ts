@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
+import { readdirSync, statSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, it, onTestFinished } from 'vitest';
+import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { survey } from './survey.ts';
 import { ALL_KEYS } from './table-file.ts';
 import { wholeEntries } from './whole-entries.ts';
@@ -37,4 +39,25 @@ it('reads the same from overlapping tables as LevelDB does', async () => {
   const found: string[][] = [];
   for await (const { key, value } of wholeEntries(tables, ALL_KEYS)) found.push([key, value.toString('base64')]);
   expect(found).toEqual(expected);
+});
+
+function isOpen(path: string): boolean {
+  const { dev, ino } = statSync(path);
+  return readdirSync('/proc/self/fd').some((descriptor) => {
+    const file = statSync(`/proc/self/fd/${descriptor}`, { throwIfNoEntry: false });
+    return file?.dev === dev && file.ino === ino;
+  });
+}
+
+it('closes its tables if the reader stops early', async () => {
+  const level = new ClassicLevel(temporaryFolder());
+  for (const key of ['a', 'b']) await level.put(key, 'value');
+  await level.compactRange('a', 'b');
+  await level.close();
+  const { tables } = await survey(level.location, []);
+  const entries = wholeEntries(tables, ALL_KEYS);
+  await entries.next();
+  expect(tables.map(({ path }) => isOpen(path))).toEqual([true]);
+  await entries.return(undefined);
+  expect(tables.map(({ path }) => isOpen(path))).toEqual([false]);
 });

@@ -337,7 +337,12 @@ describe('a bootstrap', () => {
   }
 
   /** With both peers greeted, and bootstrapped. */
-  function fillingOf(alone: StoreAlone, log: Log = silent, inherited: VersionVector = new Map()): Bootstrap {
+  function fillingOf(
+    alone: StoreAlone,
+    log: Log = silent,
+    inherited: VersionVector = new Map(),
+    parts: Partial<ConstructorParameters<typeof Bootstrap>[0]> = {},
+  ): Bootstrap {
     const { clock, store } = alone;
     const deciding = [{ sources: placement.allStores().map(({ name }) => name), replicaCounts: [3] }];
     const catalog = { decidingLayouts: () => deciding, change: {}, layout: {} } as unknown as Catalog;
@@ -354,6 +359,7 @@ describe('a bootstrap', () => {
         inheritedClaims: () => inherited,
         noteLosses: async () => {},
         removeAbsent: async () => {},
+        ...parts,
       },
       fingerprint,
     );
@@ -382,6 +388,28 @@ describe('a bootstrap', () => {
       expect(alone.store.note(BOOTSTRAPPED_NOTE)).toMatch(FILLING_ANEW);
       expect(alone.store.positions.size).toBe(0);
     }),
+  );
+
+  it.each([
+    ['ends without', 'stays', undefined, true],
+    ['waits for', 'changes', {}, false],
+  ])(
+    'of a new disk %s an absent store that shares no partition with it while the layout %s',
+    (_does, _how, change, ends) =>
+      onStore(async (alone) => {
+        const catalog = {
+          change,
+          layout: { epoch: 1 },
+          replicaListsOf: () => [[{ store: 'us-1' }, { store: 'eu-1' }]],
+          decidingLayouts: () => [{ sources: ['us-1', 'eu-1', 'ap-1'], replicaCounts: [2] }],
+        } as unknown as Catalog;
+        const peers = greetedPeers(alone, true);
+        peers.isStoreLive = (name) => name !== 'ap-1';
+        const bootstrap = fillingOf(alone, silent, new Map(), { catalog, peers });
+        await takeIn(alone, [eu]);
+        await bootstrap.check();
+        expect(bootstrap.isBootstrapped()).toBe(ends);
+      }),
   );
 
   it('ends once, however often it is checked', () =>
