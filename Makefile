@@ -16,18 +16,19 @@ run: .stamp-install
 check: .stamp-install
 	@npm run --silent check
 # The quick tests, for each commit. They need no network, root or system package.
+# ONLY=text runs just the files with that text in their path, also for test-ci, test-long and coverage.
 test: .stamp-install
-	@exec npm run --silent test
+	@exec npm run --silent test -- $(ONLY)
 # What CI runs besides: slower tests, PostgreSQL, Redis, the browser, the stores of all releases, the upgrade and the package.
 test-ci: .stamp-install
-	@exec npm run --silent test:ci
+	@exec npm run --silent test:ci -- $(ONLY)
 # All other tests, and fresh seeds. PART chooses some of its parts.
 test-release: .stamp-install
 	@exec npm run --silent test:release -- $(PART)
-# The long runs of both of these tiers.
+# All files of long runs, whether CI or the release has them.
 test-long: .stamp-install
-	@exec npm run --silent test:long
-# What the quick tests reach. With ONLY, only the test files with that text in their path run.
+	@exec npm run --silent test:long -- $(ONLY)
+# What the quick tests reach.
 coverage: .stamp-install
 	@exec npm run --silent coverage -- $(ONLY)
 lint: .stamp-install

@@ -1,4 +1,5 @@
-// Runs a tier of the tests for the Makefile: `quick`, `ci`, `long`, `coverage [FILES]` or `release [PART,PART]`.
+// Runs a tier of the tests for the Makefile: `quick`, `ci`, `long`, `coverage` or `release`. Further arguments choose
+// the parts of a release, and otherwise the files that have one of them in their path.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,6 +19,8 @@ import {
 
 const OTHER_TIERS =
   '"make test-ci" adds slower tests, PostgreSQL, Redis, the browser and upgrades; "make test-release" the long runs.';
+const COVERAGE_REPORTS =
+  'These shares are of all source files. coverage/index.html and coverage/lines.txt show what was not reached.';
 /** The same cache as in `bin/meridian`, which makes processes start faster. */
 const COMPILE_CACHE = join(ROOT, 'node_modules/.cache/meridian');
 
@@ -35,38 +38,38 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const)
     child?.kill(signal);
   });
 
-const [tier, only] = process.argv.slice(2);
+const [tier, ...chosen] =
+  process.argv
+    .slice(2)
+    .join()
+    .match(/[^,\s]+/g) ?? [];
 process.exitCode = (await tierPasses()) ? 0 : 1;
 
 async function tierPasses(): Promise<boolean> {
   switch (tier) {
     case 'quick':
-      return quick(quickTests()).finally(() => console.log(OTHER_TIERS));
+      return quick().finally(() => console.log(OTHER_TIERS));
     case 'coverage':
-      return coverage(only ?? '');
+      return quick('--coverage').finally(() => console.log(COVERAGE_REPORTS));
     case 'ci':
-      return vitest(ciTests());
+      return vitest(chosenOf(ciTests()));
     case 'long':
-      return vitest({ files: filesMatching(LONG_FILES) });
+      return vitest(chosenOf({ files: filesMatching(LONG_FILES) }));
     case 'release':
-      return release(only?.split(',') ?? PARTS.map(({ name }) => name));
+      return release(chosen.length > 0 ? chosen : PARTS.map(({ name }) => name));
     default:
       return refuse(`There is no tier called "${tier}".`);
   }
 }
 
 /** These tests hardly wait, and each further process would have to load and optimize the node's code again. */
-function quick(tests: Selection, ...options: readonly string[]): Promise<boolean> {
-  return vitest(tests, ['--maxWorkers=2', ...options], { TEST_TIER: 'quick' });
+function quick(...options: readonly string[]): Promise<boolean> {
+  return vitest(chosenOf(quickTests()), ['--maxWorkers=2', ...options], { TEST_TIER: 'quick' });
 }
 
-async function coverage(inPath: string): Promise<boolean> {
-  const tests = quickTests();
-  const files = tests.files.filter((file) => file.includes(inPath));
-  if (files.length === 0) refuse(`No file of "make test" has "${inPath}" in its path.`);
-  const hasPassed = await quick({ ...tests, files }, '--coverage');
-  console.log('coverage/index.html shows what no test has reached, and coverage/lines.txt lists those lines.');
-  return hasPassed;
+function chosenOf(tests: Selection): Selection {
+  if (chosen.length === 0) return tests;
+  return { ...tests, files: tests.files.filter((file) => chosen.some((text) => file.includes(text))) };
 }
 
 async function release(names: readonly string[]): Promise<boolean> {
@@ -89,8 +92,10 @@ async function release(names: readonly string[]): Promise<boolean> {
 }
 
 function vitest({ files, tagsFilter }: Selection, options: readonly string[] = [], env = {}): Promise<boolean> {
+  // Without any file, vitest would run all of them.
+  if (files.length === 0) refuse(`No test file of this tier matches "${chosen.join()}".`);
   const filter = tagsFilter === undefined ? [] : [`--tags-filter=${tagsFilter}`];
-  return node(['node_modules/vitest/vitest.mjs', 'run', ...files, ...filter, ...options], env);
+  return node(['node_modules/vitest/vitest.mjs', 'run', ...files, ...filter, '--allowOnly=false', ...options], env);
 }
 
 function soak(...options: readonly string[]): Promise<boolean> {
@@ -104,6 +109,7 @@ async function node(args: readonly string[], env = {}): Promise<boolean> {
     env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, ...env },
   });
   const [code] = await once(child, 'exit');
-  if (stoppedBy !== undefined) process.exit(128 + stoppedBy);
-  return code === 0;
+  if (stoppedBy === undefined) return code === 0;
+  console.error('\nThe tests were stopped.');
+  return process.exit(128 + stoppedBy);
 }

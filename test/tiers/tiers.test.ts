@@ -22,6 +22,11 @@ it('every test file is in a tier, and no part of the release is empty', () => {
   expect(parts).not.toContainEqual([]);
 });
 
+it('the tag of a release stands only where it has an effect', () => {
+  const misplaced = ciTests().files.filter((file) => /(?:tags:.*'|module-tag )release\//.test(textOf(file)));
+  expect(misplaced, 'Such a tag holds for a whole file, in a comment that begins with two slashes.').toEqual([]);
+});
+
 it('no long run is among the quick tests', () => {
   const long = filesMatching(LONG_FILES);
   const untagged = quickTests().files.filter((file) => long.includes(file));
