@@ -5,6 +5,9 @@ import type { RespClient, RespReply } from '../../../../test/support/resp-client
 import { lineArguments } from './inline.ts';
 import { type Opening, openResp } from './resp.testing.ts';
 
+/** The node's time can pass between two commands, so a TTL may be this much shorter than the transcript says. */
+const TTL_SLACK_SECONDS = 5;
+
 interface Line {
   readonly command: string;
   readonly expected: string | undefined;
@@ -50,8 +53,10 @@ function compare(lines: readonly Line[], replies: readonly RespReply[], how: str
   expect(wrong, how).toEqual([]);
 }
 
-function isRight({ expected, got }: Line & { readonly got: string }): boolean {
+function isRight({ command, expected, got }: Line & { readonly got: string }): boolean {
   if (expected === undefined) return !/^(?:-[A-Z]|"closed")/.test(got);
+  if (command.startsWith('TTL ') && Number(expected) > TTL_SLACK_SECONDS)
+    return Number(got) <= Number(expected) && Number(got) >= Number(expected) - TTL_SLACK_SECONDS;
   return expected.endsWith('...') ? got.startsWith(expected.slice(0, -3)) : got === expected;
 }
 
