@@ -200,16 +200,17 @@ export class Clients {
     return `v${this.#requests.next()}${padding}`;
   }
 
+  /** Returns the region that acknowledged the write, if one did. */
   async write(
     member: Member,
     namespace: SimulatedNamespace,
     key: string,
     level: Level,
     padding = '',
-  ): Promise<boolean> {
+  ): Promise<string | undefined> {
     const body = this.#newBody(padding);
-    const answer = await this.#put(member, namespace, key, body, level);
-    return answer !== undefined;
+    const written = await this.#put(member, namespace, key, body, level);
+    return written?.answer.head.receipt.region;
   }
 
   async #put(

@@ -198,11 +198,12 @@ export class KeyValueWorkload implements Workload {
     for (const namespace of EVENTUAL_NAMESPACES) {
       for (const level of ['eventual', 'session', 'quorum'] as const) {
         const key = `after-${member.name}`;
-        const isWritten = await clients.write(member, namespace, key, level);
+        const writtenIn = await clients.write(member, namespace, key, level);
         const answer = await clients.read(member, namespace, key, level);
-        // From a region without a replica, a write and an eventual read may go to different ones.
-        const mayMiss = level === 'eventual' && answer !== undefined && answer.head.receipt.region !== member.region;
-        if (!isWritten || !(answer?.values.length || mayMiss)) fail(`${namespace.name} at level ${level}`);
+        // A write and an eventual read may go to different regions if this one has no replica, or one that is still graded as slow.
+        const isLocal = writtenIn === member.region && answer?.head.receipt.region === member.region;
+        const mayMiss = level === 'eventual' && answer !== undefined && !isLocal;
+        if (!writtenIn || !(answer?.values.length || mayMiss)) fail(`${namespace.name} at level ${level}`);
       }
     }
     for (const namespace of ALL_NAMESPACES) {
