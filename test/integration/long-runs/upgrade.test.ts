@@ -36,7 +36,7 @@ describe.each(PEERS)('after an upgrade from %s is finished', (release) => {
   afterAll(() => server?.remove());
 
   const stores = [
-    ['an embedded store', 'written by another version (format 7)', () => 'us-1'],
+    ['an embedded store', 'written by another version (format 8)', () => 'us-1'],
     [
       'a store on PostgreSQL',
       'made by a newer version (0006_protocol_14)',

@@ -13,6 +13,7 @@ import { wireShapes } from './wire-shapes.testing.ts';
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   13: '36cba5b8bdd0ecd2b86142cf7b37aed09bcc8bdd719232d8f5244f088f6a6df1',
   14: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
+  15: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
 };
 
 /** All versions that this program supports. */

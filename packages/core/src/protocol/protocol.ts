@@ -4,8 +4,9 @@
  *
  * 13. Release 0.5.0. Messages can end with extra fields, and receivers skip messages of unknown kinds.
  * 14. Release 0.6.0. Stores that require it refuse 0.5.0, whose use of LevelDB can lose writes.
+ * 15. Release 0.7.0. Stores that require it refuse 0.6.0.
  */
-export const PROTOCOL_VERSION = 14;
+export const PROTOCOL_VERSION = 15;
 
 /** The oldest version that nodes speak: that of release 0.5.0. Its features are always on. */
 export const PROTOCOL_VERSION_MIN = 13;

@@ -50,6 +50,8 @@ const MIGRATIONS_AFTER_UPGRADE: readonly LaterMigration[] = [
   { since: 13, name: '0005_protocol_13', migration: [] },
   // Changes no table. Nodes now rely on rules that release 0.5.0 does not follow.
   { since: 14, name: '0006_protocol_14', migration: [] },
+  // Changes no table. It keeps out release 0.6.0.
+  { since: 15, name: '0007_protocol_15', migration: [] },
 ];
 
 /**
