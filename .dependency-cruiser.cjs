@@ -1,10 +1,10 @@
 /** Which folders may import which (ARCHITECTURE.md, "Where things are"). `test/imports` tests each rule with a forbidden import. */
 const S = '^packages/server/src';
-const only = (name, from, { folders, libraries = false, except = [] }, comment) => ({
+const only = (name, from, { folders, libraries = false }, comment) => ({
   name,
   severity: 'error',
   comment,
-  from: { path: from, pathNot: ['\\.test\\.ts$', '\\.testing\\.ts$', ...except] },
+  from: { path: from, pathNot: ['\\.test\\.ts$', '\\.testing\\.ts$'] },
   to: {
     pathNot: folders,
     ...(libraries ? { dependencyTypesNot: ['core', 'npm', 'npm-dev', 'npm-no-pkg', 'npm-optional'] } : {}),
@@ -142,18 +142,18 @@ module.exports = {
     ),
     only(
       'bulk-imports-client-errors',
-      `${S}/cli/bulk`,
-      { folders: [`${CLIENT}/errors`, `${CORE}/base/backoff`, `${S}/cli/bulk/`] },
+      `${S}/bulk`,
+      { folders: [`${CLIENT}/errors`, `${CORE}/base/backoff`, `${S}/bulk/`] },
       'import and restore share this code, so it knows neither, and its caller supplies the pauses',
     ),
     only(
       'restore-reads-backups',
-      `${S}/cli/restore`,
+      `${S}/restore`,
       {
         folders: [
           CORE,
           `${CLIENT}/types`,
-          `${S}/(ports|cli/restore|cli/bulk)/`,
+          `${S}/(ports|restore|bulk)/`,
           `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|cluster-folders)`,
           CODINGS,
           LEVEL_HANDLE,
@@ -169,7 +169,7 @@ module.exports = {
         folders: [
           CLIENT,
           `${CORE}/base/`,
-          `${S}/(cli|config)/`,
+          `${S}/(cli|config|bulk|restore)/`,
           `${S}/ports/backup-target`,
           `${S}/redis/commands/(table|unsupported)`,
           // An import says ahead which keys and values a node would refuse.
@@ -181,7 +181,6 @@ module.exports = {
           '^packages/server/package.json$',
         ],
         libraries: true,
-        except: [`${S}/cli/restore/`],
       },
       'commands use a node only through the client package',
     ),

@@ -102,12 +102,12 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
     `import { made } from '../node/made.ts';\nexport const shortCut = made;`,
   ],
   'bulk-imports-client-errors': [
-    'packages/server/src/cli/bulk/prints.ts',
-    `import { cli } from '../cli.ts';\nexport const prints = cli;`,
+    'packages/server/src/bulk/prints.ts',
+    `import { cli } from '../cli/cli.ts';\nexport const prints = cli;`,
   ],
   'restore-reads-backups': [
-    'packages/server/src/cli/restore/asks.ts',
-    `import { made } from '../../node/made.ts';\nexport const asks = made;`,
+    'packages/server/src/restore/asks.ts',
+    `import { made } from '../node/made.ts';\nexport const asks = made;`,
   ],
   'client-imports-base': [
     'packages/client/src/deep.ts',

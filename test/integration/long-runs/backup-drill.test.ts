@@ -9,7 +9,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { CodedBackup } from '@meridian/server/adapters/backup/coded-backup';
 import { openFolderTarget } from '@meridian/server/adapters/backup/folder-target';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
-import { writeSegment } from '@meridian/server/cli/restore/segments.testing';
+import { writeSegment } from '@meridian/server/restore/segments.testing';
 import { startNode } from '@meridian/server/serve/assemble-node';
 import { openBackup } from '@meridian/server/serve/open-backup-target';
 import { afterEach, beforeEach, expect, it } from 'vitest';

@@ -1,11 +1,11 @@
 import { type RecordKey, recordKey, type Sequence, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { parseSegmentName, type SegmentName } from '@meridian/core/protocol/backup-names';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
-import { openedAt, pointAt, type StorePoint } from '@meridian/server/cli/restore/restore-point';
 import { listBackup } from '@meridian/server/node/backup/listing';
 import { type StoredSegment, segmentsOfPack } from '@meridian/server/node/backup/pack-file';
 import { segmentRows } from '@meridian/server/node/backup/segment';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
+import { openedAt, pointAt, type StorePoint } from '@meridian/server/restore/restore-point';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';

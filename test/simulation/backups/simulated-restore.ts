@@ -1,10 +1,10 @@
 import { tmpdir } from 'node:os';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { decodePast } from '@meridian/core/consensus/codec/past-codec';
-import { planRestore, type Wanted } from '@meridian/server/cli/restore/plan-restore';
-import { type BackupSource, readBackup } from '@meridian/server/cli/restore/read-backup';
-import { type RestoredNamespace, restore } from '@meridian/server/cli/restore/restore';
-import type { Observer, RestoreCluster, Warning } from '@meridian/server/cli/restore/surroundings';
+import { planRestore, type Wanted } from '@meridian/server/restore/plan-restore';
+import { type BackupSource, readBackup } from '@meridian/server/restore/read-backup';
+import { type RestoredNamespace, restore } from '@meridian/server/restore/restore';
+import type { Observer, RestoreCluster, Warning } from '@meridian/server/restore/surroundings';
 import type { Member } from '../cluster/member.ts';
 import type { Requests } from '../cluster/requests.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';

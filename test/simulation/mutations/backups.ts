@@ -104,7 +104,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore goes on past a damaged object',
     edits: [
       {
-        file: 'packages/server/src/cli/restore/merged-rows.ts',
+        file: 'packages/server/src/restore/merged-rows.ts',
         find: 'if (!found) merged.#noteDamage(storeNameOf(segment.store), segment.upTo);',
         replacement: 'if (!found) break;',
       },

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ReadingCluster } from '../restore/compare-reads.ts';
+import type { RestoreCluster, Time } from '../restore/surroundings.ts';
 import { type ClientFlags, clientOf, findNamespace } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 import { errorLine } from './failure-text.ts';
-import type { ReadingCluster } from './restore/compare-reads.ts';
-import type { RestoreCluster, Time } from './restore/surroundings.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 

@@ -10,9 +10,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CodedBackup } from '../adapters/backup/coded-backup.ts';
 import { openFolderTarget } from '../adapters/backup/folder-target.ts';
 import { SegmentWriter } from '../node/backup/segment.ts';
+import { writeSegment } from '../restore/segments.testing.ts';
 import { runCommand } from './command-line.testing.ts';
 import { freePort } from './demo/free-ports.ts';
-import { writeSegment } from './restore/segments.testing.ts';
 import { ServedNode } from './served-node.testing.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2, 3, 4, 5, 678);

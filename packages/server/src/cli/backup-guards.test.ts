@@ -8,8 +8,8 @@ import { backupOfCluster } from '../node/backup/cluster-folders.ts';
 import { noteSettings } from '../node/backup/copy-notes.ts';
 import { stub } from '../node/store/context.testing.ts';
 import { BackupTargetError } from '../ports/backup-target.ts';
+import { catalogRow, keyRow, namespaceRow, range, textRecord, writeSegment } from '../restore/segments.testing.ts';
 import { runCommand } from './command-line.testing.ts';
-import { catalogRow, keyRow, namespaceRow, range, textRecord, writeSegment } from './restore/segments.testing.ts';
 import { ServedNode } from './served-node.testing.ts';
 
 const DAY_MS = 86_400_000;

@@ -1,14 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
+import type { PlannedNamespace, RestorePlan } from '../restore/plan-restore.ts';
+import { type Refusal, RestoreInterrupted, RestoreRefused } from '../restore/restore-errors.ts';
+import type { Observer, Warning } from '../restore/surroundings.ts';
 import { asFailure, secondText } from './backup-target.ts';
 import type { Dependencies, Output } from './dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from './exit-codes.ts';
 import { errorLine } from './failure-text.ts';
 import { printLine, printNote } from './output/print.ts';
 import { placementText } from './placement.ts';
-import type { PlannedNamespace, RestorePlan } from './restore/plan-restore.ts';
-import { type Refusal, RestoreInterrupted, RestoreRefused } from './restore/restore-errors.ts';
-import type { Observer, Warning } from './restore/surroundings.ts';
 import { NO_PROGRESS, startProgress } from './transfer/progress.ts';
 
 /* The sentences in which the commands tell what `backup/` reports: its warnings, its plans and its errors. */

@@ -4,11 +4,11 @@ import { pathToFileURL } from 'node:url';
 import { readClusterFile } from '../config/cluster-file.ts';
 import { SettingError } from '../config/setting-error.ts';
 import { type Backup, type BackupAddress, BackupTargetError } from '../ports/backup-target.ts';
+import type { BackupSource } from '../restore/read-backup.ts';
 import { settingsFor } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 import { lifetimeOf } from './lifetime.ts';
-import type { BackupSource } from './restore/read-backup.ts';
 
 export interface ReadingFlags {
   readonly keyFile?: readonly string[];

@@ -1,11 +1,11 @@
+import { readBackup } from '../../restore/read-backup.ts';
+import { RestoreRefused } from '../../restore/restore-errors.ts';
 import { explained, warningObserver } from '../backup-reports.ts';
 import { openSource, type ReadingFlags } from '../backup-target.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { print, printLine } from '../output/print.ts';
 import { readableBytes } from '../output/readable-value.ts';
-import { readBackup } from '../restore/read-backup.ts';
-import { RestoreRefused } from '../restore/restore-errors.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
 
 type GetFlags = ReadingFlags & { readonly namespace: string };

@@ -3,6 +3,10 @@ import { resolve } from 'node:path';
 import { bytesText, countText, durationText, plural } from '@meridian/client/reports/figures';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { SettingError } from '../../config/setting-error.ts';
+import { listStores } from '../../restore/list-stores.ts';
+import { type Pruned, pruneBackup } from '../../restore/prune-backup.ts';
+import { type TakenBackup, takeBackup } from '../../restore/take-backup.ts';
+import { type DamagedCopy, verifyBackup } from '../../restore/verify-backup.ts';
 import { REAL_TIME } from '../backup-cluster.ts';
 import { explained, printingObserver } from '../backup-reports.ts';
 import { asFailure, openForReading, type ReadingFlags, secondText, targetText } from '../backup-target.ts';
@@ -13,10 +17,6 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { lifetimeOf } from '../lifetime.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { printNote } from '../output/print.ts';
-import { listStores } from '../restore/list-stores.ts';
-import { type Pruned, pruneBackup } from '../restore/prune-backup.ts';
-import { type TakenBackup, takeBackup } from '../restore/take-backup.ts';
-import { type DamagedCopy, verifyBackup } from '../restore/verify-backup.ts';
 
 interface CreateFlags extends ClientFlags {
   readonly publicKey?: string;

@@ -3,6 +3,9 @@ import { durationText, plural } from '@meridian/client/reports/figures';
 import { readSecret } from '../../config/secret-file.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
 import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
+import { compareReads } from '../../restore/compare-reads.ts';
+import { planRestore } from '../../restore/plan-restore.ts';
+import { restore } from '../../restore/restore.ts';
 import { REAL_TIME, readingClusterOf, restoreClusterOf } from '../backup-cluster.ts';
 import { explained, printingObserver, printPlan } from '../backup-reports.ts';
 import { openSource, type ReadingFlags } from '../backup-target.ts';
@@ -13,9 +16,6 @@ import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
-import { compareReads } from '../restore/compare-reads.ts';
-import { planRestore } from '../restore/plan-restore.ts';
-import { restore } from '../restore/restore.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
 
 /** Restores everything into a new cluster of one node, and reads each key there. */

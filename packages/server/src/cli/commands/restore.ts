@@ -1,6 +1,9 @@
 import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
+import { planRestore, type RestorePlan, type Wanted } from '../../restore/plan-restore.ts';
+import { type RestoredNamespace, restore } from '../../restore/restore.ts';
+import type { RestoreCluster } from '../../restore/surroundings.ts';
 import { REAL_TIME, restoreClusterOf } from '../backup-cluster.ts';
 import { accessText, explained, printingObserver, printPlan } from '../backup-reports.ts';
 import { openSource, type ReadingFlags, secondText } from '../backup-target.ts';
@@ -11,9 +14,6 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
 import { printLine, printNote } from '../output/print.ts';
 import type { Placement } from '../placement.ts';
-import { planRestore, type RestorePlan, type Wanted } from '../restore/plan-restore.ts';
-import { type RestoredNamespace, restore } from '../restore/restore.ts';
-import type { RestoreCluster } from '../restore/surroundings.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
 
 interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
@@ -27,7 +27,7 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly placement?: Placement;
 }
 
-/** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `cli/restore/restore.ts`. */
+/** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `restore/restore.ts`. */
 export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
   return inScratchFolder(dependencies.signals, async (folder) => {
     const wanted = wantedOf(flags);

@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
-import { isLimit, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../bulk/retry-policy.ts';
+import { isLimit, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
 import type { PlacedRow } from './chunks.ts';
 

@@ -1,8 +1,8 @@
 import { plainKeyOf, type StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { isWhole, pointAt } from '../../cli/restore/restore-point.ts';
 import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
 import { REPAIRED_NOTE } from '../../ports/store.ts';
+import { isWhole, pointAt } from '../../restore/restore-point.ts';
 import { onCluster, optionsOf } from '../cluster.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { Backups } from './backups.ts';

@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, plainKeyOf } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { keyRow, namespaceRow } from '../../cli/restore/segments.testing.ts';
+import { keyRow, namespaceRow } from '../../restore/segments.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import { newMetrics } from '../store/context.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';

@@ -1,7 +1,7 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { range, writeSegment } from '../../cli/restore/segments.testing.ts';
+import { range, writeSegment } from '../../restore/segments.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import { listBackup } from './listing.ts';
 import { maintainBackup } from './maintain-backup.ts';

@@ -1,11 +1,11 @@
 import { tmpdir } from 'node:os';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it } from 'vitest';
-import { readBackup } from '../../cli/restore/read-backup.ts';
-import { readSegments } from '../../cli/restore/read-segments.ts';
-import type { Observer } from '../../cli/restore/surroundings.ts';
-import { verifyBackup } from '../../cli/restore/verify-backup.ts';
 import { type BackupSchedule, BackupTargetError } from '../../ports/backup-target.ts';
+import { readBackup } from '../../restore/read-backup.ts';
+import { readSegments } from '../../restore/read-segments.ts';
+import type { Observer } from '../../restore/surroundings.ts';
+import { verifyBackup } from '../../restore/verify-backup.ts';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import type { Health } from '../service/status.ts';
 import { listBackup } from './listing.ts';

@@ -1,7 +1,7 @@
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
-import { patiently } from '../../bulk/retry-policy.ts';
-import { sendChunks } from '../../bulk/send-chunks.ts';
+import { patiently } from '../../../bulk/retry-policy.ts';
+import { sendChunks } from '../../../bulk/send-chunks.ts';
 import { type Chunk, chunksOf, type PlacedRow } from '../chunks.ts';
 import { type Sending, sendChunk } from '../send-chunk.ts';
 import { isSame, rowOfItem } from './items.ts';

@@ -1,5 +1,5 @@
 import type { MeridianClient } from '@meridian/client/client';
-import { patiently } from '../../bulk/retry-policy.ts';
+import { patiently } from '../../../bulk/retry-policy.ts';
 import type { Copying } from './copy.ts';
 
 const AT_ONCE = 1_000;

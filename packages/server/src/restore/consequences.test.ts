@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { stub } from '../../node/store/context.testing.ts';
+import { stub } from '../node/store/context.testing.ts';
 import { consequencesOf } from './consequences.ts';
 import type { BackupNamespace } from './merged-rows.ts';
 

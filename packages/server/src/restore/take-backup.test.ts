@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { stub } from '../../node/store/context.testing.ts';
+import { stub } from '../node/store/context.testing.ts';
 import { observerOf } from './segments.testing.ts';
 import { type BackupCluster, takeBackup } from './take-backup.ts';
 

@@ -1,5 +1,5 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import type { Backup } from '../../ports/backup-target.ts';
+import type { Backup } from '../ports/backup-target.ts';
 import { listClusters } from './listed-clusters.ts';
 import { momentsIn } from './restore-point.ts';
 

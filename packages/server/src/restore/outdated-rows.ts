@@ -4,7 +4,7 @@ import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { descends, EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import type { BackupRow } from '../../node/backup/segment.ts';
+import type { BackupRow } from '../node/backup/segment.ts';
 import type { StorePoint } from './restore-point.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
-import type { Segment } from '../../node/backup/listing.ts';
-import { readIfThere } from '../../node/backup/side-by-side.ts';
-import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { Segment } from '../node/backup/listing.ts';
+import { readIfThere } from '../node/backup/side-by-side.ts';
+import type { BackupTarget } from '../ports/backup-target.ts';
 import { hasEveryKey } from './coverage.ts';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { openPack } from './open-pack.ts';

@@ -6,10 +6,10 @@ import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definitio
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { noteSettings } from '../../node/backup/copy-notes.ts';
-import type { BackupRow } from '../../node/backup/segment.ts';
-import { stub } from '../../node/store/context.testing.ts';
+import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
+import { noteSettings } from '../node/backup/copy-notes.ts';
+import type { BackupRow } from '../node/backup/segment.ts';
+import { stub } from '../node/store/context.testing.ts';
 import { type PlanContext, planRestore, type Wanted } from './plan-restore.ts';
 import { catalogRow, keyRow, layoutRow, namespaceRow, observerOf, writeSegment } from './segments.testing.ts';
 import type { RestoreCluster, Warning } from './surroundings.ts';

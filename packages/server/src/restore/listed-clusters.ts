@@ -1,6 +1,6 @@
-import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-folders.ts';
-import { type Listing, listBackup } from '../../node/backup/listing.ts';
-import type { Backup } from '../../ports/backup-target.ts';
+import { backupOfCluster, clusterNumbersIn } from '../node/backup/cluster-folders.ts';
+import { type Listing, listBackup } from '../node/backup/listing.ts';
+import type { Backup } from '../ports/backup-target.ts';
 import { RestoreRefused } from './restore-errors.ts';
 import { momentsIn } from './restore-point.ts';
 

@@ -1,7 +1,7 @@
-import { namesToPrune } from '../../node/backup/copy-notes.ts';
-import type { Segment } from '../../node/backup/listing.ts';
-import { removeAll } from '../../node/backup/side-by-side.ts';
-import type { Backup } from '../../ports/backup-target.ts';
+import { namesToPrune } from '../node/backup/copy-notes.ts';
+import type { Segment } from '../node/backup/listing.ts';
+import { removeAll } from '../node/backup/side-by-side.ts';
+import type { Backup } from '../ports/backup-target.ts';
 import { listClusters } from './listed-clusters.ts';
 import type { Observer } from './surroundings.ts';
 

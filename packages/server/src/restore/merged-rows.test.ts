@@ -6,8 +6,8 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { incrementRecord } from '@meridian/core/record/legacy/counter.testing';
 import { amountOfWhole } from '@meridian/core/record/values/amount';
 import { expect, it } from 'vitest';
-import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { listBackup } from '../../node/backup/listing.ts';
+import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
+import { listBackup } from '../node/backup/listing.ts';
 import { MergedRows } from './merged-rows.ts';
 import { pointAt } from './restore-point.ts';
 import { writeSegment } from './segments.testing.ts';

@@ -2,7 +2,7 @@ import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/id
 import { needlessSince } from '@meridian/core/protocol/backup-names';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Segment } from '../../node/backup/listing.ts';
+import type { Segment } from '../node/backup/listing.ts';
 import { isWhole, momentsIn, pointAt } from './restore-point.ts';
 
 const HOUR_MS = 3_600_000;

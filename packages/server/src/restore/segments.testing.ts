@@ -10,9 +10,9 @@ import { type SegmentName, segmentName } from '@meridian/core/protocol/backup-na
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
-import { type BackupRow, SegmentWriter } from '../../node/backup/segment.ts';
-import { layoutOf, type Regions } from '../../node/cluster.testing.ts';
-import type { Backup } from '../../ports/backup-target.ts';
+import { type BackupRow, SegmentWriter } from '../node/backup/segment.ts';
+import { layoutOf, type Regions } from '../node/cluster.testing.ts';
+import type { Backup } from '../ports/backup-target.ts';
 import type { Observer, Warning } from './surroundings.ts';
 
 const STORE = 'us.abc' as StoreId;

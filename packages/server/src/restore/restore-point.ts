@@ -1,7 +1,7 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
-import type { Segment } from '../../node/backup/listing.ts';
-import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { Segment } from '../node/backup/listing.ts';
+import type { BackupTarget } from '../ports/backup-target.ts';
 import { openPack } from './open-pack.ts';
 
 /** A store as it was at one time, and the segments that must be read to get this state. */

@@ -1,6 +1,6 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { layoutOf } from '../../node/cluster.testing.ts';
+import { layoutOf } from '../node/cluster.testing.ts';
 import { hasEveryKey } from './coverage.ts';
 
 const LAYOUT = layoutOf({ us: 3, eu: 1, ap: 1 });

@@ -1,9 +1,9 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
-import { isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
-import type { Listing, Segment } from '../../node/backup/listing.ts';
-import type { Backup } from '../../ports/backup-target.ts';
+import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
+import type { Listing, Segment } from '../node/backup/listing.ts';
+import type { Backup } from '../ports/backup-target.ts';
 import { hasEveryKey } from './coverage.ts';
 import { takeFromCuts } from './cut-points.ts';
 import { clusterAt, listClusters } from './listed-clusters.ts';

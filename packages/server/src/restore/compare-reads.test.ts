@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
-import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
+import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
 import { type AnsweredValue, compareReads } from './compare-reads.ts';
 import { planRestore } from './plan-restore.ts';
 import { writeSegment } from './segments.testing.ts';

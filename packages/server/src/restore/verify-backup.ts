@@ -1,9 +1,9 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { folderOf } from '@meridian/core/protocol/backup-names';
 import { isReadable } from '@meridian/core/replication/stored-record';
-import { damageName } from '../../node/backup/copy-notes.ts';
-import { copiesOf, isChain, type Segment } from '../../node/backup/listing.ts';
-import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import { damageName } from '../node/backup/copy-notes.ts';
+import { copiesOf, isChain, type Segment } from '../node/backup/listing.ts';
+import { type Backup, BackupTargetError } from '../ports/backup-target.ts';
 import { type ListedCluster, listClusters } from './listed-clusters.ts';
 import { readSegments } from './read-segments.ts';
 import { RestoreRefused } from './restore-errors.ts';
