@@ -25,7 +25,7 @@ export function optionsFor(path: string): EmbeddedStoreOptions {
 
 /** Opens a store with the code of release 0.5.0. */
 export async function openAsReleased(path: string): Promise<Store> {
-  const [file] = globSync(join(dirname(await releasedProgram('d1016794')), 'dist/open-store-*.js'));
+  const [file] = globSync(join(dirname(await releasedProgram('0.5.0')), 'dist/open-store-*.js'));
   const released = (await import(file as string)) as { openEmbeddedStore: typeof openEmbeddedStore };
   return released.openEmbeddedStore(optionsFor(path));
 }

@@ -6,16 +6,16 @@ import { fileURLToPath } from 'node:url';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { CLIENT_PROGRAM as thirdClient } from '../released/6beaeba7/client-program.ts';
-import { HTTP_PROGRAM as thirdHttp } from '../released/6beaeba7/http-program.ts';
-import { CLIENT_PROGRAM as secondClient } from '../released/0399b2c/client-program.ts';
-import { HTTP_PROGRAM as secondHttp } from '../released/0399b2c/http-program.ts';
-import { CLIENT_PROGRAM as firstClient } from '../released/a84666b/client-program.ts';
-import { HTTP_PROGRAM as firstHttp } from '../released/a84666b/http-program.ts';
-import { CLIENT_PROGRAM as fourthClient } from '../released/b3470861/client-program.ts';
-import { HTTP_PROGRAM as fourthHttp } from '../released/b3470861/http-program.ts';
-import { CLIENT_PROGRAM as fifthClient } from '../released/d1016794/client-program.ts';
-import { HTTP_PROGRAM as fifthHttp } from '../released/d1016794/http-program.ts';
+import { CLIENT_PROGRAM as firstClient } from '../released/0.1.0/client-program.ts';
+import { HTTP_PROGRAM as firstHttp } from '../released/0.1.0/http-program.ts';
+import { CLIENT_PROGRAM as secondClient } from '../released/0.2.0/client-program.ts';
+import { HTTP_PROGRAM as secondHttp } from '../released/0.2.0/http-program.ts';
+import { CLIENT_PROGRAM as thirdClient } from '../released/0.3.0/client-program.ts';
+import { HTTP_PROGRAM as thirdHttp } from '../released/0.3.0/http-program.ts';
+import { CLIENT_PROGRAM as fourthClient } from '../released/0.4.0/client-program.ts';
+import { HTTP_PROGRAM as fourthHttp } from '../released/0.4.0/http-program.ts';
+import { CLIENT_PROGRAM as fifthClient } from '../released/0.5.0/client-program.ts';
+import { HTTP_PROGRAM as fifthHttp } from '../released/0.5.0/http-program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { sessionSteps } from '../released/shell-session.ts';
@@ -26,11 +26,11 @@ import { freeBasePort } from '../support/free-ports.ts';
 
 /** Programs for earlier releases must keep working. Change one only if it expected a wrong result. */
 const PROGRAMS = [
-  { release: 'a84666b', overHttp: firstHttp, withClient: firstClient, files: ['export.ndjson'] },
-  { release: '0399b2c', overHttp: secondHttp, withClient: secondClient, files: ['export.ndjson', 'prices.csv'] },
-  { release: '6beaeba7', overHttp: thirdHttp, withClient: thirdClient, files: ['export.ndjson'] },
-  { release: 'b3470861', overHttp: fourthHttp, withClient: fourthClient, files: ['export.ndjson', 'transfer.ndjson'] },
-  { release: 'd1016794', overHttp: fifthHttp, withClient: fifthClient, files: ['export.ndjson'] },
+  { release: '0.1.0', overHttp: firstHttp, withClient: firstClient, files: ['export.ndjson'] },
+  { release: '0.2.0', overHttp: secondHttp, withClient: secondClient, files: ['export.ndjson', 'prices.csv'] },
+  { release: '0.3.0', overHttp: thirdHttp, withClient: thirdClient, files: ['export.ndjson'] },
+  { release: '0.4.0', overHttp: fourthHttp, withClient: fourthClient, files: ['export.ndjson', 'transfer.ndjson'] },
+  { release: '0.5.0', overHttp: fifthHttp, withClient: fifthClient, files: ['export.ndjson'] },
 ];
 
 let cluster: Cluster;
@@ -38,9 +38,9 @@ let redisPorts: ReadonlyMap<string, number>;
 beforeAll(async () => {
   cluster = await newCluster({ 'us-east': ['us-1'], 'eu-central': ['eu-1'] });
   const { folder, file } = cluster;
-  const access = parse(releasedText('0399b2c', 'closed-cluster.yaml')) as object;
+  const access = parse(releasedText('0.2.0', 'closed-cluster.yaml')) as object;
   await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ...access }));
-  await writeFile(join(folder, 'jwks.json'), releasedText('0399b2c', 'jwks.json'));
+  await writeFile(join(folder, 'jwks.json'), releasedText('0.2.0', 'jwks.json'));
   const authority = new Authority(folder);
   authority.issue('ada');
   const { certificate, key } = authority.issue('nodes', 'IP:127.0.0.1,DNS:us-1,DNS:eu-1');
@@ -65,7 +65,7 @@ describe.each(PROGRAMS)('a program written against $release', ({ release, overHt
   it('works as a script of commands', async () => {
     const client = cluster.client('us-1');
     const { folder } = cluster;
-    const namespace = `shell-${release}`;
+    const namespace = `shell-${release.replaceAll('.', '-')}`;
     await client.putNamespace(namespace, {});
     await client.putNamespace('shell-locks', { mode: 'strong', placement: { 'us-east': 1 } });
     for (const file of files)
@@ -88,7 +88,7 @@ describe.each(PROGRAMS)('a program written against $release', ({ release, overHt
   });
 });
 
-it.each(['6beaeba7', 'b3470861', 'd1016794'])(
+it.each(['0.3.0', '0.4.0', '0.5.0'])(
   'a client of Redis that was written against %s gets the same replies',
   async (release) => {
     await cluster.client('us-1').putNamespace('default-1', { mode: 'strong' });

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { goOnChanging, type LaterTokens } from '../released/b3470861/going-on.ts';
+import { goOnChanging, type LaterTokens } from '../released/0.4.0/going-on.ts';
+import { goOnFromNotes, type NotedTokens } from '../released/0.5.0/going-on.ts';
 import { type Contents, contentsAt } from '../released/contents.ts';
-import { goOnFromNotes, type NotedTokens } from '../released/d1016794/going-on.ts';
 import { metricChanges, metricsInPlainForm } from '../released/metrics.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { ADVICE, embeddedEngineOf, NEWEST, type Release, releasedText } from '../released/releases.ts';
@@ -45,8 +45,8 @@ export function itOpensStoresOf(releases: readonly Release[]): void {
         const ports = embedded === 'leveldb' ? [...redisPorts.values()] : [];
         for (const port of ports) await playRedisSession(port, releasedText(release, 'redis-stored.txt'));
         const clients = cluster.nodes.map((node) => cluster.client(node, { timeoutMs: 30_000 }));
-        if (release === 'b3470861') await goOnChanging(clients, tokens as LaterTokens);
-        if (release === 'd1016794') await goOnFromNotes(clients, tokens as NotedTokens);
+        if (release === '0.4.0') await goOnChanging(clients, tokens as LaterTokens);
+        if (release === '0.5.0') await goOnFromNotes(clients, tokens as NotedTokens);
         if (ports[0]) await playRedisSession(ports[0], releasedText(release, 'redis-changes.txt'));
         const metrics = await (await fetch(`${url}/metrics`)).text();
         const released = releasedText(

@@ -6,7 +6,7 @@ import { packProgram } from './pack-program.ts';
 
 /** Writes what a node of this checkout offers, and its program, into a folder beside this file; README.md says when. */
 const [release, endpoint] = process.argv.slice(2);
-if (release === undefined || endpoint === undefined) throw new Error('usage: record.ts COMMIT URL-OF-A-NODE');
+if (release === undefined || endpoint === undefined) throw new Error('usage: record.ts VERSION URL-OF-A-NODE');
 
 const folder = new URL(`${release}/`, import.meta.url);
 mkdirSync(folder, { recursive: true });

@@ -6,7 +6,7 @@ import { shownValues } from '@meridian/core/record/view/whole-values';
 import { expect, it } from 'vitest';
 
 it('shows records in the format of 0.4.0 as before, also where later writes have joined them', () => {
-  const stored = JSON.parse(String(gunzipSync(readFileSync(new URL('b3470861/records.json.gz', import.meta.url)))));
+  const stored = JSON.parse(String(gunzipSync(readFileSync(new URL('0.4.0/records.json.gz', import.meta.url)))));
   expect(stored.length).toBeGreaterThanOrEqual(600);
   for (const { record, nowMs, isLww, values } of stored) {
     const showing = { nowMs, isLww, decompress: NO_COMPRESSION.decompress };

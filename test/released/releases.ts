@@ -1,26 +1,34 @@
 import { readFileSync } from 'node:fs';
 
-/** Commits that users come from, oldest first. Each has a folder here. */
-export const RELEASES = ['a84666b', '0399b2c', '6beaeba7', 'b3470861', 'd1016794'] as const;
+/** The releases that users come from, oldest first, with their commits. Each has a folder here. */
+const COMMITS = {
+  '0.1.0': 'a84666b',
+  '0.2.0': '0399b2c',
+  '0.3.0': '6beaeba7',
+  '0.4.0': 'b3470861',
+  '0.5.0': 'd1016794',
+} as const;
 
-export type Release = (typeof RELEASES)[number];
+export type Release = keyof typeof COMMITS;
 
-export const FIRST = 'a84666b';
+export const RELEASES = Object.keys(COMMITS) as readonly Release[];
+
+export const FIRST = '0.1.0';
 
 /** It offered all that earlier releases did, so only its folder says what was offered. */
-export const NEWEST = 'd1016794';
+export const NEWEST = '0.5.0';
 
-/** Release 0.5.0, the oldest that today's nodes talk to. */
-export const OLDEST_PEER = 'd1016794';
+/** The oldest release that today's nodes talk to. */
+export const OLDEST_PEER = '0.5.0';
 
-/** Release 0.4.0, the oldest whose answers fit the types of today's client. */
-export const OLDEST_SERVER = 'b3470861';
+/** The oldest release whose answers fit the types of today's client. */
+export const OLDEST_SERVER = '0.4.0';
 
 /** The releases whose nodes can be in one cluster with today's. */
 export const PEERS = RELEASES.slice(RELEASES.indexOf(OLDEST_PEER));
 
 /** The last release whose embedded stores were in LMDB. Today's version copies such stores when it first opens them. */
-export const LAST_WITH_LMDB = '0399b2c';
+export const LAST_WITH_LMDB = '0.2.0';
 
 /** The engine of a release's embedded stores. The names of its files begin with it. */
 export function embeddedEngineOf(release: Release): 'lmdb' | 'leveldb' {

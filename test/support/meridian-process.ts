@@ -34,7 +34,7 @@ process.once('SIGTERM', () => process.exit(143));
  */
 const FOR_TESTS = { MERIDIAN_STOP_DELAY_MS: '0', MERIDIAN_QUEUE_MS_MAX: '0' };
 /** This release refuses settings that it does not know. */
-const WITHOUT_SETTINGS_FOR_TESTS = '/a84666b-';
+const WITHOUT_SETTINGS_FOR_TESTS = '/0.1.0-';
 
 /** Runs `bin/meridian`, and keeps its output. */
 export class MeridianProcess {

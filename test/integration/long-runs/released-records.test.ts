@@ -10,7 +10,7 @@ import { runMeridian } from '../../support/meridian-process.ts';
 import { Doors, KINDS, NAMESPACES, type ShownInAll, type Step } from './released-records.testing.ts';
 
 /** The last release that had other forms for counters, lifetimes, hashes and sets. */
-const RELEASE = '6beaeba7';
+const RELEASE = '0.3.0';
 const [US, EU, AP] = ['us-1', 'eu-1', 'ap-1'];
 /** Three ends of lifetimes, in seconds since 1970. */
 const [SOON, LATE, LAST] = [1, 2, 3].map((days) => Math.floor(Date.now() / 1_000) + days * 86_400);

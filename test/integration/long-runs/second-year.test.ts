@@ -19,7 +19,7 @@ const SECRET = 'Qz7-only-in-the-deleted-value-3Xk';
 
 it('takes a cluster of 0.5.0 through an upgrade, a renewal, a leak, a dead machine, an erasure and a total loss', async () => {
   const top = mkdtempSync(join(tmpdir(), 'meridian-years-'));
-  const [folder, released] = [join(top, 'shop'), await releasedProgram('d1016794')];
+  const [folder, released] = [join(top, 'shop'), await releasedProgram('0.5.0')];
   const machines = new Map<string, Machine>();
   onTestFinished(() => {
     for (const machine of machines.values()) machine.kill();

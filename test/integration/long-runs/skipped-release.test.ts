@@ -7,7 +7,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 
 const [US, EU] = ['us-1', 'eu-1'];
-const RELEASE_0_4 = 'b3470861';
+const RELEASE_0_4 = '0.4.0';
 
 /** A running cluster of a release, with the counter `n` at 1. */
 async function madeBy(release: string): Promise<Cluster> {

@@ -1,6 +1,6 @@
 import type { MeridianClient } from '@meridian/client';
 import { expect } from 'vitest';
-import { expectEverywhere, goOnChanging, type LaterTokens } from '../b3470861/going-on.ts';
+import { expectEverywhere, goOnChanging, type LaterTokens } from '../0.4.0/going-on.ts';
 
 export interface NotedTokens extends LaterTokens {
   /** Of the key `draft`, whose title one region changed by a put, and another by a merge. */
