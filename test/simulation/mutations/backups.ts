@@ -17,7 +17,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store is copied afresh if it has removed deletions that the backup lacks',
     edits: [
       {
-        file: 'packages/server/src/node/backup/copy-store.ts',
+        file: 'packages/server/src/node/backup/find-copy.ts',
         find: ' && !hasRemovedSince(last, context)',
         replacement: '',
       },
@@ -28,7 +28,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store is copied afresh after a change of the layout',
     edits: [
       {
-        file: 'packages/server/src/node/backup/copy-store.ts',
+        file: 'packages/server/src/node/backup/find-copy.ts',
         find: '(epoch === last.epoch || isChanging)',
         replacement: '(epoch >= 0 || isChanging)',
       },
@@ -45,8 +45,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/backup/copy-store.ts',
-        find: 'if (removedUpTo(context) > Math.max(covered, removedBefore)',
-        replacement: 'if (covered < 0',
+        find: 'if (hasRemovedSince(',
+        replacement: 'if (after < 0 && hasRemovedSince(',
       },
     ],
     foundBy: seeds('backups'),
@@ -61,8 +61,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/backup/copy-store.ts',
-        find: 'if (!isWhole) return',
-        replacement: 'if (!isWhole && !target) return',
+        find: 'return isWhole ?',
+        replacement: 'return isWhole || target ?',
       },
     ],
     foundBy: seeds('backups'),
@@ -73,7 +73,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: 'packages/server/src/node/backup/pages-to-copy.ts',
         find: '  for (;;) {',
-        replacement: "  if (after === 'all') upTo = store.sequence;\n  for (;;) {",
+        replacement: '  if (key !== undefined) upTo = store.sequence;\n  for (;;) {',
       },
     ],
     foundBy: seeds('backups'),
@@ -186,7 +186,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store is copied afresh each week, also after a clock was ahead',
     edits: [
       {
-        file: 'packages/server/src/node/backup/copy-store.ts',
+        file: 'packages/server/src/node/backup/find-copy.ts',
         find: '> COPY_AGAIN_MS);',
         replacement: '> Number.POSITIVE_INFINITY);',
       },

@@ -9,7 +9,7 @@ import { Backups } from './backups.ts';
 import { listBackup } from './listing.ts';
 import { segmentRows } from './segment.ts';
 
-it('begins again if a copy by key was cut off, and then gets further with each attempt', () =>
+it('resumes a copy that was cut off, and gets further with each attempt', () =>
   onCluster({ us: 1 }, async (cluster) => {
     // The last keys have the first sequences.
     const keys = Array.from({ length: 60 }, (_none, at) => `key-${99 - at}`);
@@ -27,10 +27,10 @@ it('begins again if a copy by key was cut off, and then gets further with each a
       await cluster.settle();
       expect(kinds.length).toBeLessThan(20);
     }
-    expect(kinds.join()).toMatch(/^keys,keys,(part,){2,}end$/);
+    expect(kinds.join()).toMatch(/^(keys,){4,}end$/);
     const [point] = pointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER);
     expect(point && isWhole(point)).toBe(true);
-    expect(point?.segments.filter(({ isByKey }) => isByKey)).toEqual([]);
+    expect(point?.segments).toHaveLength(kinds.length);
     const rows = point?.segments.flatMap(({ object }) => [
       ...segmentRows(target.objects.get(object.name) as Uint8Array),
     ]);

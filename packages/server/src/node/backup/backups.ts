@@ -1,6 +1,5 @@
 import { invalidBody } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/protocol/calls';
 import {
   type Backup,
@@ -18,9 +17,11 @@ import type { RequestOptions } from '../service/request.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
 import { isCovered } from './copy-notes.ts';
-import { type CopyProgress, copyStore, isUpToDate, type SegmentLimits } from './copy-store.ts';
+import { type CopyProgress, copyStore, type SegmentLimits } from './copy-store.ts';
 import { Cuts, type Readiness } from './cuts.ts';
+import { isUpToDate } from './find-copy.ts';
 import { BackupMaintenance } from './maintenance.ts';
+import type { OwnSegment } from './own-segments.ts';
 
 type Dependencies = ClusterView &
   Clocks &
@@ -75,7 +76,7 @@ interface Copy {
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
   /** The last segment (backup file) of the latest finished copy. */
-  last: SegmentName | undefined;
+  last: OwnSegment | undefined;
   /** The open target of a schedule. It is kept, so that credentials are not fetched for each copy. */
   backup: Backup | undefined;
   problem: string | null;
@@ -366,12 +367,13 @@ export class Backups implements BackupService {
     }
   }
 
-  async #copyTo(backup: Backup, copy: Copy, before: SegmentName | undefined): Promise<void> {
+  async #copyTo(backup: Backup, copy: Copy, before: OwnSegment | undefined): Promise<void> {
     const { place, schedule, progress } = copy;
     let last = before;
     do {
       copy.isAskedAgain = false;
       const { end, completeAtMs } = await copyStore(this.#context, backup, {
+        targetName: place.target,
         last,
         progress,
         publicKey: place.publicKey,

@@ -1,4 +1,5 @@
 import { NO_SEQUENCE, plainKeyOf } from '@meridian/core/base/ids';
+import { segmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { keyRow, namespaceRow } from '../../restore/segments.testing.ts';
@@ -6,7 +7,7 @@ import { stub } from '../store/context.testing.ts';
 import { newMetrics } from '../store/context.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { type CopyOptions, copyStore } from './copy-store.ts';
-import { listBackup } from './listing.ts';
+import { copiesOf, listBackup } from './listing.ts';
 import { type BackupRow, segmentRows } from './segment.ts';
 
 const HOUR_MS = 3_600_000;
@@ -16,8 +17,8 @@ const PLACEMENTS = new Map([
 ]);
 
 /** A store without a node, and the target to which it is copied. */
-function sceneOf({ store, clock }: StoreAlone) {
-  const target = new SimulatedTarget();
+function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
+  const { store, clock } = alone;
   const layout = { epoch: 0, isChanging: false };
   const removed = { upTo: 0 };
   const context = stub<Parameters<typeof copyStore>[0]>({
@@ -35,6 +36,7 @@ function sceneOf({ store, clock }: StoreAlone) {
   });
   const copy = async (options: Partial<CopyOptions> = {}) => {
     const { end } = await copyStore(context, target, {
+      targetName: 'main',
       last: undefined,
       progress: { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 },
       onCovered: () => {},
@@ -52,7 +54,26 @@ function sceneOf({ store, clock }: StoreAlone) {
       writes.map(({ key }) => key),
       () => ({ writes, result: undefined }),
     );
-  return { store, clock, target, layout, removed, copy, write };
+  const writeMany = (prefix: string, count: number) =>
+    write(...Array.from({ length: count }, (_none, at) => keyRow('here', `${prefix}${999 - at}`)));
+  /** Runs a copy of which the target takes only so many segments, and does not confirm the last. */
+  const interrupt = async (segments: number) => {
+    const { onWrite } = target;
+    let left = segments;
+    target.onWrite = async (_name, _bytes, keep) => {
+      if (left > 0) keep();
+      if (--left <= 0) throw new Error('no answer');
+    };
+    await expect(copy()).rejects.toThrow('no answer');
+    target.onWrite = onWrite;
+  };
+  const copies = async () => copiesOf((await listBackup(target)).segments);
+  /** The keys of the rows in the latest copy. */
+  const keys = async () =>
+    (await copies())
+      .at(-1)!
+      .flatMap(({ object }) => [...segmentRows(target.objects.get(object.name)!)].map(({ key }) => plainKeyOf(key)));
+  return { ...alone, target, layout, removed, copy, write, writeMany, interrupt, copies, keys };
 }
 
 type Scene = ReturnType<typeof sceneOf>;
@@ -125,5 +146,117 @@ describe('the copy of a store', () => {
     onScene(async ({ store, copy, target }) => {
       await expect(copy({ onRead: () => store.renewId().then(() => undefined) })).rejects.toThrow('new id');
       expect(target.objects.size).toBe(0);
+    }));
+});
+
+const onDisk = (scene: Scene, disk: Scene['disk']) =>
+  sceneOf({ ...scene, disk, store: scene.open(disk) }, scene.target);
+
+describe('a store continues only its own copy', () => {
+  it.each([1, 2, 3])('and not one with 2 writes that its disk has lost, after %i other writes', (count) =>
+    onScene(async (scene) => {
+      await scene.copy();
+      const older = onDisk(scene, scene.disk.copy());
+      await scene.writeMany('undone', 2);
+      await scene.copy();
+      await older.writeMany('new', count);
+      await older.copy();
+      expect(await older.keys()).toEqual(['new997', 'new998', 'new999'].slice(-count));
+    }),
+  );
+
+  it('and not one that an older disk has continued meanwhile', () =>
+    onScene(async (scene) => {
+      await scene.copy();
+      const older = onDisk(scene, scene.disk.copy());
+      await scene.writeMany('kept', 1);
+      await scene.interrupt(0);
+      await older.writeMany('undone', 1);
+      await older.copy();
+      await scene.copy();
+      expect(await scene.keys()).toEqual(['kept999']);
+    }));
+
+  it('and not one to which an earlier release has added', () =>
+    onScene(async ({ copy, copies, target }) => {
+      const last = await copy();
+      await target.write(segmentName({ ...last, atMs: last.atMs + 1 }), Uint8Array.of(3));
+      await copy();
+      await copy();
+      expect(await copies()).toHaveLength(2);
+    }));
+
+  it.each([0, 1])('also after many attempts that ended with %i segments uploaded', (segments) =>
+    onScene(async (scene) => {
+      await scene.copy();
+      for (let attempt = 0; attempt < 10; attempt++) {
+        await scene.writeMany(`key${attempt}-`, 1);
+        await scene.interrupt(segments);
+      }
+      await onDisk(scene, scene.disk.copy()).copy();
+      expect([(await scene.copies()).length, (await scene.keys()).length]).toEqual([1, 10]);
+    }),
+  );
+
+  it('also after many copies to another target', () =>
+    onScene(async (scene) => {
+      await scene.copy();
+      const other = sceneOf(scene);
+      for (let count = 0; count < 50; count++) await other.copy({ targetName: 'other' });
+      await scene.copy();
+      expect(await scene.copies()).toHaveLength(1);
+    }));
+
+  it.each([{ isFull: true }, { failureShare: 1 }])('also on a disk with %o', (fault) =>
+    onScene(async ({ copy, copies, disk, clock }) => {
+      Object.assign(disk, fault);
+      const last = await copy();
+      clock.offsetMs = HOUR_MS;
+      await copy(disk.isFull ? {} : { last });
+      expect((await copies()).map(({ length }) => length)).toEqual([2]);
+    }),
+  );
+});
+
+describe('an interrupted full copy', () => {
+  it('copies no row twice, although a key was removed that had been deleted before it began', () =>
+    onScene(async ({ writeMany, removed, interrupt, copy, copies, keys }) => {
+      await writeMany('key', 200);
+      for (const upTo of [198, 199, 200]) {
+        removed.upTo = upTo;
+        await interrupt(1);
+      }
+      await copy();
+      expect([(await copies()).length, (await keys()).length, new Set(await keys()).size]).toEqual([1, 200, 200]);
+    }));
+
+  it('gets the keys that were written meanwhile, wherever they sort', () =>
+    onScene(async ({ writeMany, interrupt, copy, keys }) => {
+      await writeMany('key', 200);
+      await interrupt(2);
+      for (const prefix of ['a', 'z']) await writeMany(prefix, 1);
+      await copy();
+      expect(new Set(await keys()).size).toBe(202);
+    }));
+
+  it('begins again only once if all keys keep changing', () =>
+    onScene(async ({ writeMany, removed, interrupt, copy, copies, keys }) => {
+      for (let attempt = 0; attempt < 4; attempt++) {
+        await writeMany('key', 200);
+        if (attempt === 1) removed.upTo = 400;
+        await interrupt(1);
+      }
+      await copy();
+      expect([(await copies()).length, new Set(await keys()).size]).toEqual([2, 200]);
+    }));
+
+  it('begins again if it has missed a deletion', () =>
+    onScene(async ({ writeMany, removed, interrupt, copy, copies }) => {
+      await writeMany('key', 200);
+      await interrupt(2);
+      await writeMany('deleted', 1);
+      removed.upTo = 201;
+      await copy();
+      expect(await copies()).toHaveLength(2);
     }));
 });

@@ -1,22 +1,17 @@
 import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
-import {
-  BACKUP_FORMAT,
-  firstMsOf,
-  folderOf,
-  type SegmentName,
-  segmentName,
-  segmentsOf,
-} from '@meridian/core/protocol/backup-names';
+import { BACKUP_FORMAT, folderOf, segmentName } from '@meridian/core/protocol/backup-names';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
-import { type CopySettings, damageName, isCovered, noteSettings, settingsOf } from './copy-notes.ts';
+import { isCovered, noteSettings } from './copy-notes.ts';
+import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';
+import { type OwnSegment, remember } from './own-segments.ts';
 import type { PackPeriods } from './pack-segments.ts';
-import { type PageToCopy, pagesToCopy } from './pages-to-copy.ts';
+import { type PageToCopy, pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
 import { isTransacted, SegmentWriter } from './segment.ts';
 
 type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'metrics' | 'store'>;
@@ -33,11 +28,8 @@ const SEGMENT_LIMITS: SegmentLimits = {
   segmentBytes: 8 * 1024 * 1024,
   page: { rowsMax: 2_000, bytesMax: 1024 * 1024 },
 };
-/** After this time a new full copy is begun, so that a restore never has to read more than a week of incremental segments. */
-const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
-
-/** If the store has not changed for this long, an empty segment is written, to show that backups are still running. */
-const QUIET_MS_MAX = 3_600_000;
+/** How many rows of a segment in key order are remembered, so that the scan can be resumed. */
+const LANDMARKS_MAX = 8;
 
 export interface CopyProgress {
   /** The backup target has all of the store's rows up to this sequence. */
@@ -48,12 +40,12 @@ export interface CopyProgress {
   share: number;
 }
 
-export interface CopyOptions extends CopySettings {
+export interface CopyOptions extends CopySearch {
+  /** The name or URL of the target, under which the store remembers its last segments. */
+  readonly targetName: string;
   /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
-  readonly last: SegmentName | undefined;
+  readonly last: OwnSegment | undefined;
   readonly progress: CopyProgress;
-  /** Learns up to when the target has this store, as soon as the target was listed. */
-  readonly onCovered: (untilMs: number | null) => void;
   /** Called for each row of a key that has been in a transaction. */
   readonly onTransacted: () => void;
   /** Set if the copy is for a cut. It is called once the last page is read, and gives the cut's id if the end may be marked with it. */
@@ -64,77 +56,88 @@ export interface CopyOptions extends CopySettings {
   readonly ensureGoingOn: () => void;
 }
 
+/** The copy to which segments are added, its last segment unless it is new, and where the store is read on. */
+interface Start extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
+  readonly before: OwnSegment | undefined;
+  readonly from: ReadFrom;
+}
+
 /**
- * Brings a backup target up to date with this node's store, incrementally if possible. The names of the target's files (segments) show
- * where an interrupted copy has to resume. Returns the last segment written, and the time up to which the target now has all writes.
+ * Brings a backup target up to date with this node's store, incrementally if possible, and resumes an interrupted copy. Returns the last
+ * segment written, and the time up to which the target now has all writes.
  * @throws BackupTargetError, StoreFailedError, and what `ensureGoingOn` throws
  */
 export async function copyStore(
   context: Dependencies,
   backup: Backup,
   options: CopyOptions,
-): Promise<{ readonly end: SegmentName; readonly completeAtMs: number }> {
-  const { last, progress, region, bytesPerSecond, limits = SEGMENT_LIMITS, ensureGoingOn, onRead } = options;
-  const { store, clock, clusterClock, catalog } = context;
-  const { id } = store;
-  const { target } = backup;
+): Promise<{ readonly end: OwnSegment; readonly completeAtMs: number }> {
+  const { last, onRead } = options;
   if (context.lostKeys.hasAny) throw new Error('damaged files of the store held keys that it does not have again');
-  await store.shared?.refresh();
+  await context.store.shared?.refresh();
+  const start = await startOf(context, backup.target, options);
+  if (last && start.before === last && !onRead && isUpToDate(last, context))
+    return { end: last, completeAtMs: context.clusterClock.wallMs() };
+  const end = await addSegments(context, backup, start, options);
+  if (end) return { end, completeAtMs: end.atMs };
+  return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
+}
+
+async function startOf(context: Dependencies, target: BackupTarget, options: CopyOptions): Promise<Start> {
+  const { store, clusterClock, catalog } = context;
+  const { last } = options;
   // Check that the last segment still exists, because somebody may have emptied the target.
-  const isThere = last !== undefined && (await target.has(segmentName(last)));
-  const { found, isSound } = isThere ? { found: last, isSound: true } : await lastSegment(target, context, options);
-  const before = found && isSound && canBeContinued(found, context) ? found : undefined;
-  const nowMs = clusterClock.wallMs();
-  if (last && before === last && !onRead && isUpToDate(last, context)) return { end: last, completeAtMs: nowMs };
+  const goesOn = last !== undefined && (await target.has(segmentName(last))) && canBeContinued(last, context);
+  const { latest, usable } = goesOn ? { latest: last, usable: last } : await findCopy(context, target, options);
+  const behind = usable && (await readBehind(store, usable));
+  if (behind) return { ...usable, before: usable, from: behind };
   // A full copy is numbered by its start time. The number is raised above that of the previous copy if a clock was wrong.
-  const newCopy = Math.max(nowMs, 1 + (found?.copy ?? 0), 1 + untracedRemovalMs(store));
-  const { copy, epoch } = before ?? { copy: newCopy, epoch: catalog.layout.epoch };
-  if (!before) await noteSettings(target, { store: id, copy, epoch }, options);
-  const removedBefore = removedUpTo(context);
-  let after = before?.upTo ?? NO_SEQUENCE;
-  // The segments built so far contain all of the store's rows up to this sequence.
-  let covered = after;
-  progress.upTo = after;
-  // A full copy normally reads in key order, which is faster but cannot be resumed. If such a copy was interrupted, read in sequence order
-  // instead, so that each attempt makes progress.
-  const pages = pagesToCopy(context, before || found?.isByKey ? after : 'all', limits.page);
-  const nextPage = async (): Promise<PageToCopy> => {
-    ensureGoingOn();
-    return (await pages.next()).value;
-  };
+  const copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
+  const begun = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
+  await noteSettings(target, begun, options);
+  // If a copy in key order could not be resumed, the next is read in sequence order. That is slower, but can always be resumed.
+  return { ...begun, before: undefined, from: latest?.isByKey ? { after: NO_SEQUENCE } : readAll(begun.beganAt) };
+}
+
+/** Returns the last segment, or `undefined` if the copy has become useless. */
+async function addSegments(
+  context: Dependencies,
+  backup: Backup,
+  { store: id, copy, epoch, beganAt, before, from }: Start,
+  options: CopyOptions,
+): Promise<OwnSegment | undefined> {
+  const { store, clock } = context;
+  const { target } = backup;
+  const { progress, bytesPerSecond, limits = SEGMENT_LIMITS, ensureGoingOn, onRead } = options;
+  const pages = pagesToCopy(context, from, limits.page);
+  progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is written while the next one is read.
   let writing: Promise<void> = Promise.resolve();
+  let recent = before ? [before] : [];
   let oldest = before;
   for (;;) {
-    let page = await nextPage();
-    const segment = new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
-    for (; ; page = await nextPage()) {
-      for (const row of page.rows) {
-        if (!isFor(region, row.key, context)) continue;
-        segment.add(row);
-        if (isTransacted(row.record)) options.onTransacted();
-      }
-      if (page.isEnd || segment.bytes >= limits.segmentBytes) break;
-    }
+    const { segment, page, landmarks } = await readSegment(context, pages, options);
     const { upTo, atMs, isEnd, share } = page;
+    const after = recent.at(-1)?.upTo ?? NO_SEQUENCE;
     // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such range, so they get the
-    // serial numbers 1, 2, 3 and so on instead. These never exceed the real sequences in the names of later segments, because each numbered
-    // segment has at least one row, and each row has used up a sequence.
+    // serial numbers 1, 2, 3 and so on instead. These never exceed `beganAt`, because each numbered segment has a row that no later one
+    // repeats, and each row has used up a sequence.
     const range =
-      upTo === undefined ? ({ after, upTo: (after + 1) as Sequence, isByKey: true } as const) : { after, upTo };
+      upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
     const cut = isEnd && onRead ? await onRead() : undefined;
-    const name: SegmentName = { store: id, copy, epoch, ...range, atMs, isEnd, ...(cut !== undefined && { cut }) };
+    const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
+    recent = [...recent.slice(-2), name];
+    const [stored] = await Promise.all([
+      backup.encode(segment.take(BACKUP_FORMAT)),
+      remember(store, options.targetName, recent),
+    ]);
     await writing;
     ensureGoingOn();
     if (store.id !== id) throw new Error('the store has taken a new id');
-    // Start the copy over if this store has removed a tombstone that was not copied yet, because a restore would bring the deleted key
-    // back. Most removals wait for a running copy. The exceptions are those that began earlier, and those made by anti-entropy repair.
-    if (removedUpTo(context) > Math.max(covered, removedBefore) || untracedRemovalMs(store) >= copy)
-      return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
-    [after, covered] = [name.upTo, upTo ?? covered];
-    writing = backup.encode(segment.take(BACKUP_FORMAT)).then(async (stored) => {
-      await target.write(segmentName(name), stored);
+    // Most removals wait for a running copy. The exceptions are those that began earlier, and those made by anti-entropy repair.
+    if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;
+    writing = target.write(segmentName(name), stored).then(() => {
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;
       progress.records += rows;
@@ -147,12 +150,38 @@ export async function copyStore(
     if (!isEnd) continue;
     await writing;
     // If the target was emptied meanwhile, the next call would find the last segment, and build on a copy that lacks its beginning.
-    const isWhole =
-      oldest === name ||
-      (await target.has(segmentName(oldest))) ||
-      (await lastSegment(target, context, options)).isSound;
-    if (!isWhole) return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
-    return { end: name, completeAtMs: atMs };
+    const isWhole = oldest === name || (await target.has(segmentName(oldest))) || (await hasAllUpTo(target, name));
+    return isWhole ? name : undefined;
+  }
+}
+
+async function hasAllUpTo(target: BackupTarget, end: OwnSegment): Promise<boolean> {
+  const { segments } = await listBackup(target, folderOf(end));
+  return segments.length > 0 && isChain(segments);
+}
+
+/** Reads pages until a segment is full or the store has no more. `page` is the last of them. */
+async function readSegment(
+  context: Dependencies,
+  pages: AsyncGenerator<PageToCopy, never>,
+  { region, limits = SEGMENT_LIMITS, ensureGoingOn, onTransacted }: CopyOptions,
+): Promise<{ readonly segment: SegmentWriter; readonly page: PageToCopy; readonly landmarks: readonly Sequence[] }> {
+  const pageEnds: Sequence[] = [];
+  for (let segment: SegmentWriter | undefined; ; ) {
+    ensureGoingOn();
+    const { value: page } = await pages.next();
+    segment ??= new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
+    for (const row of page.rows) {
+      if (!isFor(region, row.key, context)) continue;
+      segment.add(row);
+      if (isTransacted(row.record)) onTransacted();
+    }
+    const lastRow = page.rows.at(-1);
+    if (lastRow) pageEnds.push(lastRow.sequence);
+    if (!page.isEnd && segment.bytes < limits.segmentBytes) continue;
+    // Neighbouring keys often change together, so the landmarks are spread over the segment.
+    const step = Math.ceil(pageEnds.length / LANDMARKS_MAX);
+    return { segment, page, landmarks: pageEnds.reverse().filter((_sequence, at) => at % step === 0) };
   }
 }
 
@@ -162,60 +191,4 @@ function isFor(region: string | undefined, key: RecordKey, { catalog }: Dependen
   const namespace = catalog.byId(namespaceIdOf(key));
   if (!namespace || namespace === 'dropped') return false;
   return isCovered(region, namespace.placement);
-}
-
-/** Whether the copy that ends with `last` needs no further segment now. */
-export function isUpToDate(last: SegmentName, context: Dependencies): boolean {
-  const isRecent = context.clusterClock.wallMs() - last.atMs < QUIET_MS_MAX;
-  return isRecent && last.upTo === context.store.sequence && canBeContinued(last, context);
-}
-
-/**
- * Finds the last segment of this store in the target. Its copy is sound if no segment of it is missing or too old, nobody has reported
- * damage, and it was made with the same settings.
- */
-async function lastSegment(
-  target: BackupTarget,
-  { store, clusterClock }: Dependencies,
-  { publicKey, region, onCovered }: CopyOptions,
-): Promise<{ readonly found: SegmentName | undefined; readonly isSound: boolean }> {
-  const listing = await listBackup(target, segmentsOf(store.id));
-  const nowMs = clusterClock.wallMs();
-  let found: SegmentName | undefined;
-  let coveredMs: number | null = null;
-  for (const segment of listing.segments) {
-    const { copy, upTo, isEnd, atMs } = segment;
-    if (!found || copy > found.copy || (copy === found.copy && upTo >= found.upTo)) found = segment;
-    if (isEnd && atMs <= nowMs) coveredMs = Math.max(coveredMs ?? 0, atMs);
-  }
-  onCovered(coveredMs);
-  if (!found) return { found, isSound: false };
-  const folder = folderOf(found);
-  const copy = listing.segments.filter(({ object }) => object.name.startsWith(folder));
-  // The number of a copy does not tell its age if a clock was ahead, now or at any earlier copy.
-  const isOld = copy.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
-  const settings = await settingsOf(target, found, listing);
-  const isAlike = settings.publicKey === publicKey && settings.region === region;
-  return { found, isSound: isChain(copy) && !isOld && isAlike && !listing.notes.has(damageName(found)) };
-}
-
-/** Whether incremental segments can be appended to the copy that ends with `last`. If not, a new full copy is needed. */
-function canBeContinued(last: SegmentName, context: Dependencies): boolean {
-  const { store, clusterClock, catalog } = context;
-  if (last.isByKey || last.store !== store.id || last.upTo > store.sequence) return false;
-  if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
-  const { isChanging, epoch } = catalog.layout;
-  return (epoch === last.epoch || isChanging) && !hasRemovedSince(last, context);
-}
-
-/** Whether the store has removed tombstones that the target does not have. A restore from that copy would bring the deleted keys back. */
-function hasRemovedSince({ upTo, copy }: SegmentName, context: Dependencies): boolean {
-  return removedUpTo(context) > upTo || untracedRemovalMs(context.store) >= copy;
-}
-
-function removedUpTo({ catalog, localStore }: Dependencies): Sequence {
-  return catalog.held().reduce((upTo, { id }) => {
-    const removed = localStore.removedFrom(id)?.upTo ?? NO_SEQUENCE;
-    return Math.max(removed, upTo) as Sequence;
-  }, NO_SEQUENCE);
 }

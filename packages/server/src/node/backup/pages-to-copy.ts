@@ -1,8 +1,9 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import type { PageLimits, RowPage, StoredRow } from '../../ports/store.ts';
+import type { PageLimits, RowPage, Store, StoredRow } from '../../ports/store.ts';
 import { restAfter, yieldToOthers } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { above } from '../store/pages.ts';
+import type { OwnSegment } from './own-segments.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'metrics' | 'store'>;
 
@@ -29,19 +30,36 @@ const BUSY_DIVISOR = 16;
  */
 const REST_MS_MAX = 20;
 
-/**
- * Yields the rows of this node's store with a sequence above `after`, in sequence order. With `'all'`, it first reads the existing rows in
- * key order. That is their order on disk, so it is several times faster, but it cannot be resumed after an interruption.
- */
+export interface ReadFrom {
+  /** The rows above this sequence are read in sequence order. */
+  readonly after: Sequence;
+  /** If set, the other rows from this key on are read first, in key order. That is their order on disk, so it is several times faster. */
+  readonly key?: RecordKey;
+}
+
+/** Where a full copy begins, of a store that has this sequence. */
+export const readAll = (sequence: Sequence): ReadFrom => ({ after: sequence, key: FIRST_KEY });
+
+/** Where a copy goes on after this segment. `undefined` if it was read in key order, and all its landmarks have changed. */
+export async function readBehind(store: Store, segment: OwnSegment): Promise<ReadFrom | undefined> {
+  if (!segment.isByKey) return { after: segment.upTo };
+  for (const sequence of segment.landmarks ?? []) {
+    const [row] = (await store.changes((sequence - 1) as Sequence, { rowsMax: 1, bytesMax: 1 })).rows;
+    if (row?.sequence === sequence) return { after: segment.beganAt, key: above(row.key) };
+  }
+  return undefined;
+}
+
+/** Yields the rows of this node's store, a page at a time. */
 export async function* pagesToCopy(
   context: Dependencies,
-  after: Sequence | 'all',
+  { after, key }: ReadFrom,
   limits: PageLimits,
 ): AsyncGenerator<PageToCopy, never> {
   const { store, clusterClock } = context;
   const pace = new Pace(context, limits);
-  let upTo = after === 'all' ? store.sequence : after;
-  if (after === 'all') yield* pagesByKey(context, upTo, pace);
+  let upTo = after;
+  if (key !== undefined) yield* pagesByKey(context, key, upTo, pace);
   for (;;) {
     const atMs = clusterClock.wallMs();
     const page = await store.changes(upTo, pace.begin());
@@ -56,6 +74,7 @@ export async function* pagesToCopy(
  */
 async function* pagesByKey(
   { store, clusterClock }: Dependencies,
+  first: RecordKey,
   upTo: Sequence,
   pace: Pace,
 ): AsyncGenerator<PageToCopy> {
@@ -66,7 +85,7 @@ async function* pagesByKey(
     scanning.catch(() => undefined);
     return scanning;
   };
-  for (let [scanning, read] = [scan(FIRST_KEY), 0]; ; ) {
+  for (let [scanning, read] = [scan(first), 0]; ; ) {
     const { rows, isComplete } = await scanning;
     const last = isComplete ? undefined : rows.at(-1);
     if (last) {

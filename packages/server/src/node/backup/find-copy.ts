@@ -1,0 +1,98 @@
+import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
+import { firstMsOf, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { NodeContext } from '../store/context.ts';
+import { untracedRemovalMs } from '../store/removed-notes.ts';
+import { type CopySettings, damageName, settingsOf } from './copy-notes.ts';
+import { copiesOf, isChain, type Listing, listBackup } from './listing.ts';
+import { asOwn, type OwnSegment } from './own-segments.ts';
+
+/* Decides whether a store adds to a copy that the target has, or begins a new full copy. */
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' | 'store'>;
+
+/** After this time a new full copy is begun, so that a restore never has to read more than a week of incremental segments. */
+const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
+/** If the store has not changed for this long, an empty segment is written, to show that backups are still running. */
+const QUIET_MS_MAX = 3_600_000;
+
+export interface CopySearch extends CopySettings {
+  /** Learns up to when the target has this store, as soon as the target was listed. */
+  readonly onCovered: (untilMs: number | null) => void;
+}
+
+export interface FoundCopy {
+  /** The last segment of the store's latest copy. */
+  readonly latest: SegmentName | undefined;
+  /** The segment after which the store may go on. */
+  readonly usable: OwnSegment | undefined;
+}
+
+/** @throws BackupTargetError */
+export async function findCopy(context: Dependencies, target: BackupTarget, search: CopySearch): Promise<FoundCopy> {
+  const { store, clusterClock } = context;
+  const listing = await listBackup(target, segmentsOf(store.id));
+  const nowMs = clusterClock.wallMs();
+  const ends = listing.segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
+  search.onCovered(ends.length === 0 ? null : ends.reduce((last, { atMs }) => Math.max(last, atMs), 0));
+  const newest = copiesOf(listing.segments).at(-1);
+  if (!newest) return { latest: undefined, usable: undefined };
+  // Another node of the store may have added segments while the target was listed.
+  await store.shared?.refresh();
+  return { latest: lastOf(newest), usable: await usableEnd(context, target, listing, newest, search) };
+}
+
+function lastOf(copy: readonly SegmentName[]): SegmentName {
+  return copy.reduce((last, segment) => (segment.upTo >= last.upTo ? segment : last));
+}
+
+/** A copy is usable if it is this disk's own, no segment is missing or too old, nobody has reported damage, and its settings are the same. */
+async function usableEnd(
+  context: Dependencies,
+  target: BackupTarget,
+  listing: Listing,
+  copy: readonly SegmentName[],
+  { publicKey, region }: CopySettings,
+): Promise<OwnSegment | undefined> {
+  const last = asOwn(context.store, lastOf(copy));
+  const nowMs = context.clusterClock.wallMs();
+  // The number of a copy does not tell its age if a clock was ahead, now or at any earlier copy.
+  const isOld = copy.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
+  if (!last || isOld || !isChain(copy) || listing.notes.has(damageName(last))) return undefined;
+  const settings = await settingsOf(target, last, listing);
+  const isAlike = settings.publicKey === publicKey && settings.region === region;
+  return isAlike && canBeContinued(last, context) ? last : undefined;
+}
+
+/** Whether the copy that ends with `last` needs no further segment now. */
+export function isUpToDate(last: OwnSegment, context: Dependencies): boolean {
+  const isRecent = context.clusterClock.wallMs() - last.atMs < QUIET_MS_MAX;
+  return isRecent && last.upTo === context.store.sequence && canBeContinued(last, context);
+}
+
+/** Whether segments can be appended to the copy that ends with `last`. If not, a new full copy is needed. */
+export function canBeContinued(last: OwnSegment, context: Dependencies): boolean {
+  const { store, clusterClock, catalog } = context;
+  if (last.store !== store.id || last.upTo > store.sequence) return false;
+  if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
+  const { isChanging, epoch } = catalog.layout;
+  return (epoch === last.epoch || isChanging) && !hasRemovedSince(last, context);
+}
+
+/**
+ * Whether the store has removed tombstones that a copy needs and lacks. A restore from it would bring the deleted keys back. It needs none
+ * from before it began, because it never had their values.
+ */
+export function hasRemovedSince(
+  { upTo, copy, beganAt }: Pick<OwnSegment, 'upTo' | 'copy' | 'beganAt'>,
+  context: Dependencies,
+): boolean {
+  return removedUpTo(context) > Math.max(upTo, beganAt) || untracedRemovalMs(context.store) >= copy;
+}
+
+function removedUpTo({ catalog, localStore }: Dependencies): Sequence {
+  return catalog.held().reduce((upTo, { id }) => {
+    const removed = localStore.removedFrom(id)?.upTo ?? NO_SEQUENCE;
+    return Math.max(removed, upTo) as Sequence;
+  }, NO_SEQUENCE);
+}

@@ -1,0 +1,73 @@
+import type { Sequence } from '@meridian/core/base/ids';
+import type { SegmentName } from '@meridian/core/protocol/backup-names';
+import { type Store, StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
+
+/*
+ * A store remembers its last segments in its own metadata, and continues only a copy that ends with one of them. Its id and sequence
+ * would not do: a disk that is put back from an older copy can keep its id, and gives the same sequences to other writes. Release 0.6.0
+ * remembers no segments, so nothing that it has written is continued.
+ */
+
+const NOTE = 'backup-segments';
+/** One segment that the target has, one that is being uploaded, and the next. Two nodes of a shared store may copy at once. */
+const OF_TARGET_MAX = 6;
+/** The segments of the targets that were used longest ago are forgotten. That costs only a new full copy. */
+const IN_ALL_MAX = 16 * OF_TARGET_MAX;
+
+/** What is needed to continue a copy after one of its segments. */
+export interface CopyPlace {
+  /** The store's sequence when the copy began. */
+  readonly beganAt: Sequence;
+  /**
+   * Of a segment in key order: the sequences of some of its rows, the last key first. The scan can go on behind any of them that has not
+   * changed. A key itself would stay in the metadata after it was erased.
+   */
+  readonly landmarks?: readonly Sequence[] | undefined;
+}
+
+export type OwnSegment = SegmentName & CopyPlace;
+
+interface Remembered extends CopyPlace, Pick<SegmentName, 'copy' | 'upTo' | 'atMs' | 'isEnd'> {
+  readonly target: string;
+}
+
+type Notes = Pick<UpdateView, 'note'>;
+type Identity = Pick<SegmentName, 'copy' | 'upTo' | 'atMs'>;
+
+const rememberedIn = (store: Notes): readonly Remembered[] => JSON.parse(store.note(NOTE) ?? '[]');
+const isSame = (a: Identity, b: Identity): boolean => a.copy === b.copy && a.upTo === b.upTo && a.atMs === b.atMs;
+
+/** Returns `undefined` unless the segment is among the last that were read from this very disk. */
+export function asOwn(store: Notes, segment: SegmentName): OwnSegment | undefined {
+  const found = rememberedIn(store).findLast((one) => isSame(one, segment));
+  return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };
+}
+
+/**
+ * Call it before the upload, so that a crash after the upload loses nothing. `segments` are all with which the copy may end then. A store
+ * that takes no writes needs its backup most, so its failure is ignored.
+ */
+export async function remember(store: Store, target: string, segments: readonly OwnSegment[]): Promise<void> {
+  const added = segments.map(
+    ({ copy, upTo, atMs, isEnd, beganAt, landmarks }): Remembered => ({
+      target,
+      copy,
+      upTo,
+      atMs,
+      isEnd,
+      beganAt,
+      landmarks,
+    }),
+  );
+  try {
+    await store.update([], (view) => {
+      const all = rememberedIn(view);
+      const earlier = all.filter((one) => one.target === target && !added.some((other) => isSame(one, other)));
+      const kept = [...all.filter((one) => one.target !== target), ...[...earlier, ...added].slice(-OF_TARGET_MAX)];
+      const notes = new Map([[NOTE, JSON.stringify(kept.slice(-IN_ALL_MAX))]]);
+      return { writes: [], notes, leadsToRemoval: true, result: undefined };
+    });
+  } catch (error) {
+    if (!(error instanceof StoreFullError || error instanceof StoreFailedError)) throw error;
+  }
+}
