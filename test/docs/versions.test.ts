@@ -10,7 +10,8 @@ it('has one version for all packages and the image', () => {
   for (const file of globSync('packages/*/package.json', { cwd: root }))
     expect([file, (JSON.parse(read(file)) as { version: string }).version]).toEqual([file, manifest.version]);
   expect(read('deploy/kubernetes/region/kustomization.yaml')).toContain(`newTag: ${manifest.version}\n`);
-  expect(read('CHANGELOG.md')).toContain(`\n## ${manifest.version}\n`);
+  const [, newest = ''] = read('CHANGELOG.md').split('\n## ');
+  expect(/(?:^|This will be release )(\d+\.\d+\.\d+)/.exec(newest)?.[1]).toBe(manifest.version);
 });
 
 it.each(globSync(['*.md', 'docs/**/*.md', 'packages/*/*.md'], { cwd: root }))(

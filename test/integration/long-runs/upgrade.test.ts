@@ -39,7 +39,7 @@ describe.each(PEERS)('after an upgrade from %s is finished', (release) => {
     ['an embedded store', 'written by another version (format 8)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      'made by a newer version (0006_protocol_14)',
+      'made by a newer version (0007_protocol_15)',
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;
