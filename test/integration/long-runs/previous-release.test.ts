@@ -114,17 +114,13 @@ describe.each(PEERS)('a cluster in which some nodes still run %s', (release) => 
       expect(await client(node, 'exact').transaction((tx) => tx.getMany(['from', 'to']))).toEqual([-4, 4]);
   });
 
-  // This comes last, because it upgrades the other nodes.
-  it('removes deleted and expired keys from every store, strong ones once all nodes are upgraded', async () => {
+  it('removes deleted and expired keys from every store', async () => {
     await writeEverywhere('dead', async (writer, key) => {
       await writer.put(`${key}-expired`, 1, { ttlSeconds: 1 });
       await writer.put(key, 1);
       await writer.delete(key);
     });
-    await expectOnlyKept('dead', ['default']);
-    await Promise.all(NODES.map((node) => cluster.process(node).stop()));
-    await cluster.startAll();
-    await expectOnlyKept('dead', NAMESPACES);
+    await expectOnlyKept('dead');
   });
 
   /** Each node calls `write` in each namespace. Then it writes a key that stays, which shows that the first has arrived. */
@@ -139,14 +135,13 @@ describe.each(PEERS)('a cluster in which some nodes still run %s', (release) => 
       }
   }
 
-  async function expectOnlyKept(prefix: string, namespaces: readonly string[]): Promise<void> {
+  async function expectOnlyKept(prefix: string): Promise<void> {
     // A removed key is listed without siblings for an hour.
     const heldAt = async (node: string) =>
       [...(await contentsOf(cluster.url(node))).records]
         .filter(([, { key, siblings }]) => key.startsWith(prefix) && siblings.length > 0)
-        .map(([name]) => name)
-        .filter((name) => namespaces.some((namespace) => name.startsWith(`${namespace}/`)));
-    const kept = new Set(namespaces.flatMap((namespace) => NODES.map((node) => `${namespace}/${prefix}-${node}-kept`)));
+        .map(([name]) => name);
+    const kept = new Set(NAMESPACES.flatMap((namespace) => NODES.map((node) => `${namespace}/${prefix}-${node}-kept`)));
     for (const node of NODES)
       await expect.poll(async () => new Set(await heldAt(node)), { interval: 1_000 }).toEqual(kept);
   }

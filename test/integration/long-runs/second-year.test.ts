@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { newNodeCertificate } from '@meridian/server/cli/authority';
 import { expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
+import { NEWEST } from '../../released/releases.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
@@ -17,9 +18,9 @@ const TODAY = join(import.meta.dirname, '../../../bin/meridian');
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 const SECRET = 'Qz7-only-in-the-deleted-value-3Xk';
 
-it('takes a cluster of 0.5.0 through an upgrade, a renewal, a leak, a dead machine, an erasure and a total loss', async () => {
+it('takes a released cluster through an upgrade, a renewal, a leak, a dead machine, an erasure and a total loss', async () => {
   const top = mkdtempSync(join(tmpdir(), 'meridian-years-'));
-  const [folder, released] = [join(top, 'shop'), await releasedProgram('0.5.0')];
+  const [folder, released] = [join(top, 'shop'), await releasedProgram(NEWEST)];
   const machines = new Map<string, Machine>();
   onTestFinished(() => {
     for (const machine of machines.values()) machine.kill();
@@ -52,7 +53,8 @@ it('takes a cluster of 0.5.0 through an upgrade, a renewal, a leak, a dead machi
   mkdirSync(join(top, 'backups'));
   const hosts = ['us', 'eu', 'ap'].flatMap((region) => ['--host', `${region}=127.0.0.1`]);
   const init = ['init', 'shop', '--base-port', String(port), '--backup', `file://${top}/backups`, ...hosts];
-  expect((await runMeridian(init, { folder: top, executable: released })).code).toBe(0);
+  // The folder is older than the nodes' program: it was made before there was `render`.
+  expect((await runMeridian(init, { folder: top, executable: await releasedProgram('0.5.0') })).code).toBe(0);
   for (const node of NODES) newMachine(node, released);
   await installAll();
   await eventually(() => done(meridian('put', 'cart', 'tea', '--consistency', 'quorum')), { what: 'a first write' });

@@ -7,7 +7,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 
 const [US, EU] = ['us-1', 'eu-1'];
-const RELEASE_0_4 = '0.4.0';
+const TOO_OLD = '0.5.0';
 
 /** A running cluster of a release, with the counter `n` at 1. */
 async function madeBy(release: string): Promise<Cluster> {
@@ -39,16 +39,16 @@ async function expectNoStart(cluster: Cluster, node: string, line: string, relea
 
 const healthOf = async (cluster: Cluster, node: string) => (await fetch(`${cluster.url(node)}/health/`)).text();
 
-describe.each([FIRST, RELEASE_0_4])('a cluster of %s', (release) => {
+describe.each([FIRST, TOO_OLD])('a cluster of %s', (release) => {
   it('keeps a node from starting with this version, which can then go back', async () => {
     const cluster = await madeBy(release);
-    await expectNoStart(cluster, US, 'the upgrade to 0.5.0 is not finished at eu-1');
+    await expectNoStart(cluster, US, 'the upgrade to 0.6.0 is not finished at eu-1');
     await restart(cluster, US, release);
     await cluster.client(US).put('n', 2);
     await expectAtAll(cluster, 2);
   });
 
-  it('can be stopped and started with this version, and then goes back only to 0.5.0', async () => {
+  it('can be stopped and started with this version, and then goes back only to 0.6.0', async () => {
     const cluster = await madeBy(release);
     await cluster.process(EU).stop();
     for (const node of [US, EU]) await restart(cluster, node);
@@ -80,13 +80,13 @@ describe.each([FIRST, RELEASE_0_4])('a cluster of %s', (release) => {
     await cluster.process(US).stop();
     await restart(cluster, EU);
     await restart(cluster, US, release);
-    await expect.poll(() => healthOf(cluster, EU)).toContain('Upgrade it to 0.5.0');
+    await expect.poll(() => healthOf(cluster, EU)).toContain('Upgrade it to 0.6.0');
   });
 });
 
-describe('a cluster whose upgrade to 0.5.0 is not finished', () => {
+describe('a cluster whose upgrade to 0.6.0 is not finished', () => {
   async function unfinished(): Promise<Cluster> {
-    const cluster = await madeBy(RELEASE_0_4);
+    const cluster = await madeBy(TOO_OLD);
     for (const node of [US, EU]) await restart(cluster, node, OLDEST_PEER);
     await cluster.waitUntilConnected();
     return cluster;
@@ -104,14 +104,25 @@ describe('a cluster whose upgrade to 0.5.0 is not finished', () => {
     await expectAtAll(cluster, 2);
   });
 
-  it('gets nothing from a node of this version, and can still go back to 0.4.0', async () => {
+  it('can be stopped and started with this version, and then has all features', async () => {
+    const cluster = await unfinished();
+    await cluster.process(EU).stop();
+    for (const node of [US, EU]) await restart(cluster, node);
+    await cluster.waitUntilConnected();
+    await cluster.client(US).putNamespace('whole', { atomicOnly: true });
+    await cluster.client(EU).increment('n');
+    await expectAtAll(cluster, 2);
+    expect(await cluster.client(US).finishUpgrade()).toMatchObject({ isFinished: true });
+  });
+
+  it('gets nothing from a node of this version, and can still go back to 0.5.0', async () => {
     const cluster = await unfinished();
     await cluster.process(EU).stop();
     await restart(cluster, US);
     await cluster.client(US).put('n', 2);
     await restart(cluster, EU, OLDEST_PEER);
-    await expect.poll(() => healthOf(cluster, US)).toContain('its upgrade to 0.5.0 is not finished');
-    await restart(cluster, EU, RELEASE_0_4);
+    await expect.poll(() => healthOf(cluster, US)).toContain('its upgrade to 0.6.0 is not finished');
+    await restart(cluster, EU, TOO_OLD);
     expect((await cluster.client(EU).get('n'))?.value).toBe(1);
     // What the refusal advises.
     for (const node of [EU, US]) await restart(cluster, node, OLDEST_PEER);

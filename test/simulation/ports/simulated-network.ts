@@ -276,7 +276,7 @@ export class SimulatedTransport implements Transport {
     this.#network.cutOffOlder(this);
   }
 
-  /** No simulated node runs a release before 0.5.0, so there is nothing to find out. */
+  /** No simulated node runs a release before 0.6.0, so there is nothing to find out. */
   askVersions(): ReturnType<Transport['askVersions']> {
     return Promise.resolve(new Map());
   }

@@ -14,8 +14,6 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
     about: 'a region has four stores in three zones',
     share: 0.1,
     needs: ['two-stores'],
-    // The previous release knows no zones.
-    excludes: ['upgrade'],
   },
   'shared-store': { about: 'the nodes of a region share a database', share: 0.25 },
   'five-regions': { about: 'there are five regions', share: 0.12 },
@@ -29,8 +27,6 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
     about: 'namespaces have the default placement of this release, and `default` has hash tags',
     share: 0.6,
     isDrawnLast: true,
-    // The previous release has made that cluster.
-    excludes: ['upgrade'],
   },
   'two-regions': {
     about: 'there are two regions, and with two-stores each has two stores',

@@ -1,10 +1,8 @@
 // A quorum joins answers from different moments. Here a deleted key is removed between the first answer and the last.
 
-import { deepStrictEqual, ok } from 'node:assert';
-import { plainKeyOf } from '@meridian/core/base/ids';
+import { deepStrictEqual } from 'node:assert';
 import { MERGE, READ, READ_MANY, REGISTER, SCAN, TOMBSTONES } from '@meridian/core/protocol/calls';
 import { CHOSEN, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import {
   onCluster,
   optionsOf,
@@ -12,16 +10,7 @@ import {
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import {
-  createLocks,
-  createNamespace,
-  deleteKey,
-  LOCKS,
-  REMOVAL_MS,
-  removeSoon,
-  until,
-  untilRemoved,
-} from './staging.testing.ts';
+import { createNamespace, removeSoon, until, untilRemoved } from './staging.testing.ts';
 
 const STRONG = { in: 'bank', level: 'strong', timeoutMs: 30_000 } as const;
 const LATE = 'ap-1';
@@ -131,25 +120,4 @@ export function recordIsReadWhileRemoved(): Promise<void> {
 
 export function recordIsListedWhileRemoved(): Promise<void> {
   return whileRemoved('eventual', THREE_REGIONS, (cluster) => expectUnlisted(cluster, 'quorum'));
-}
-
-/** Release 0.5.0 does not report its promises, and trusts a reply without a row. So no tombstone may go while a replica runs it. */
-export function tombstoneStaysBesideEarlierRelease(): Promise<void> {
-  const play = async (cluster: TestCluster): Promise<void> => {
-    const nodes = ['us-1', 'eu-1', LATE];
-    await createLocks(cluster);
-    await cluster.put('us-1', 'key', '100', LOCKS);
-    await deleteKey(cluster, 'us-1', 'key', LOCKS.in);
-    await cluster.time.sleep(2 * REMOVAL_MS);
-    for (const node of nodes)
-      ok([...cluster.disk(node).durableKeys()].map(plainKeyOf).includes('key'), `${node} has removed it`);
-    cluster.crash(LATE);
-    cluster.member(LATE).protocol = PROTOCOL_VERSION;
-    await cluster.start(LATE);
-    await untilRemoved(cluster, nodes, 'key');
-  };
-  return onCluster(THREE_REGIONS, play, (cluster) => {
-    removeSoon(cluster);
-    cluster.member(LATE).protocol = 13;
-  });
 }

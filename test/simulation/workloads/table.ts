@@ -56,8 +56,6 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     faultsMs: 14_000,
     restMs: 3_000,
     needs: ['wide-windows'],
-    // The previous release has one connection, and knows no bandwidth.
-    excludes: ['upgrade'],
   },
   mixed: {
     about: 'all calls of the service and all commands of Redis on the same keys',

@@ -148,7 +148,7 @@ const digests = tuple(only(DIGESTS), recordKey, recordKey, whole);
  * - the floor that the store must remember from then on: an upper bound on the ballot rounds and versions of removed registers;
  * - each key, with the ballot (round and proposer) of its tombstone.
  *
- * Result: the store's id, for each key whether the store agrees, and from version 14 on the highest round that it has promised for those keys.
+ * Result: the store's id, for each key whether the store agrees, and the highest round that it has promised for those keys.
  */
 const tombstones = tuple(
   only(TOMBSTONES),
@@ -365,7 +365,6 @@ export const fetchResult = rows;
 export const latestResult = tuple(storeId, whole, transactionName);
 export const absentResult = tuple(storeId, vector, list(flag, 10_000));
 export const digestsResult = tuple(storeId, recordKey, bytes);
-export const tombstonesResult = tuple(storeId, list(flag, 10_000));
 export const agreementResult = tuple(storeId, list(flag, 10_000), whole);
 const storeBackup = tuple(
   text<'none' | 'running' | 'done' | 'failed'>(16),

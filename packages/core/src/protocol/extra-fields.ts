@@ -121,7 +121,7 @@ export const EXTRA = {
   isOrdered: 46,
   /** PING: the sender is stopping, and its store works. The shape is `flag`. */
   isLeaving: 47,
-  /** Beside `refusesOverlap`: whether that is `all` and not `region`, in the shape `flag`. Sent only once all nodes know version 14. */
+  /** Beside `refusesOverlap`: whether that is `all` and not `region`, in the shape `flag`. */
   refusesAll: 48,
   /** REQUEST with a TRANSACT: `Transaction.readOnlyKeys`, in the shape `sentReadOnlyKeys`. A node that skips it gives turns on them too. */
   readOnlyKeys: 52,
@@ -131,11 +131,11 @@ export const EXTRA = {
   losses: 54,
   /** PING: how well the sender delivers, in the shape `toldGrades`. It is left out while all is well. */
   grades: 55,
-  /** REQUEST with a FETCH: what the sender has of these keys, in the shape `heldRows`. Sent only once all nodes know version 14. */
+  /** REQUEST with a FETCH: what the sender has of these keys, in the shape `heldRows`. */
   held: 58,
   /** REQUEST with a MERGE of no rows: large records to fetch if they differ little, in the shape `changedKeys`. */
   changed: 59,
-  /** REQUEST with a WRITE: `KeyWrite.siblings`, in the shape `sentSiblings`. Sent only once all nodes know version 14. */
+  /** REQUEST with a WRITE: `KeyWrite.siblings`, in the shape `sentSiblings`. */
   siblings: 60,
   /** PING, while the sender's removal of registers is behind. The shape is `toldBrake`. */
   brake: 61,
@@ -229,7 +229,7 @@ export const knownValues = list(tuple(whole, flag, bytes), 1024);
 export type KnownValues = ValueOf<typeof knownValues>;
 /**
  * For each row that is a delta: its index, and whether another store of the receiver's region has the row. For a record the origin's
- * sequence in it follows, and otherwise 0. Before version 14 it is 0 unless such a store has the row.
+ * sequence in it follows, and otherwise 0.
  */
 export const deltaRows = list(tuple(whole, flag, whole), 100_000);
 export type DeltaRows = ValueOf<typeof deltaRows>;

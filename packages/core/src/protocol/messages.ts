@@ -29,7 +29,6 @@ import {
   transactionName,
   vector,
 } from './message-fields.ts';
-import { PROTOCOL_VERSION, TRIALS_SINCE } from './protocol.ts';
 
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. The comments list the other fields
@@ -189,13 +188,9 @@ const messages = [
   echo,
 ] as const;
 
-/** The shape of the messages of a version of the protocol. */
-export function messageIn(version: number): Shape<readonly [number, ...unknown[]]> {
-  const kinds = version < TRIALS_SINCE ? messages.slice(0, ECHO) : messages;
-  return oneOfOrLater(kinds.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)));
-}
-
-const message = messageIn(PROTOCOL_VERSION);
+export const message: Shape<readonly [number, ...unknown[]]> = oneOfOrLater(
+  messages.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
+);
 export type Message = ValueOf<(typeof messages)[number]>;
 export type Greeting = ValueOf<typeof greeting>;
 export type Follow = ValueOf<typeof follow>;

@@ -28,20 +28,18 @@ import {
   shortRegisterResult,
   statusResult,
   subscribersResult,
-  tombstonesResult,
   transactResult,
   writeManyResult,
   writeResult,
   writeStepResult,
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
-import { messageIn } from './messages.ts';
-import { REPORTED_PROMISES_SINCE } from './protocol.ts';
+import { message } from './messages.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
-export function wireShapes(version: number): string {
+export function wireShapes(): string {
   return [
-    messageIn(version),
+    message,
     readResult,
     mergeResult,
     writeResult,
@@ -55,7 +53,7 @@ export function wireShapes(version: number): string {
     announcedVersions,
     absentResult,
     digestsResult,
-    version < REPORTED_PROMISES_SINCE ? tombstonesResult : agreementResult,
+    agreementResult,
     removedResult,
     backupResult,
     listedResult,

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../test/simulation/ports/seeded-random.ts';
 import { connectToRedis } from '../../../../test/simulation/workloads/mixed/redis-door.ts';
-import { codeOf, onCluster, optionsOf, type TestCluster } from '../node/cluster.testing.ts';
+import { onCluster, optionsOf, type TestCluster } from '../node/cluster.testing.ts';
 import { openResp } from './resp.testing.ts';
 
 const OPTIONS = optionsOf({ timeoutMs: 60_000 });
@@ -105,19 +105,4 @@ describe('the setting atomicOnly', () => {
       await cluster.startAll();
       expect(await redisAt(cluster)(mset(keysUpTo(1_001)))).toBe('-VALUE_TOO_LARGE');
     }));
-
-  it('is refused while a node of 0.5.0 could ignore it', () =>
-    onCluster(
-      { us: 1, eu: 1 },
-      async (cluster) => {
-        const { namespaces, backupRestore } = cluster.node('us-1').service;
-        expect([
-          await codeOf(namespaces.put('shop', { atomicOnly: true }, OPTIONS)),
-          await codeOf(backupRestore.prepare('shop', { atomicOnly: true }, { generation: 1 }, OPTIONS)),
-        ]).toEqual(['UPGRADE_NOT_READY', 'UPGRADE_NOT_READY']);
-      },
-      (cluster) => {
-        cluster.member('eu-1').protocol = 13;
-      },
-    ));
 });

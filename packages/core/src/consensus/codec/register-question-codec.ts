@@ -18,7 +18,7 @@ const KIND_MASK = 3;
 const SAME_MEMBERS = 4;
 const HAS_NEXT = 8;
 const HAS_CHOSEN = 16;
-/** An offer, from protocol 13 on. The ballot of its base is the chosen one. */
+/** An offer. The ballot of its base is the chosen one. */
 const HAS_BASE = 32;
 const OF_ACCEPTS = HAS_NEXT | HAS_CHOSEN | HAS_BASE;
 const FLAGS = KIND_MASK | SAME_MEMBERS | OF_ACCEPTS;

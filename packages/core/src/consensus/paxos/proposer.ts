@@ -194,9 +194,8 @@ function withReply(phase: Phase, from: StoreId, reply: Reply): Phase {
 }
 
 /**
- * Whether a replica refuses a prepare for the very ballot that it has promised. Nodes of the previous release do that if replication
- * brought them the promise before the prepare arrived. Such a refusal counts as a failure and not as a promise, because it does not say
- * what the replica has accepted.
+ * Whether a replica refuses a prepare for the very ballot that it has promised. Such a refusal counts as a failure and not as a promise,
+ * because it does not say what the replica has accepted.
  */
 function refusesItsPromise(phase: Phase, reply: Reply): boolean {
   if (phase.kind !== 'prepare' || reply.kind !== 'refused') return false;

@@ -1,5 +1,4 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { SOUND_STORES_SINCE } from '@meridian/core/protocol/protocol';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Row } from '../commit-batch.ts';
@@ -49,8 +48,7 @@ export const CHECKSUM_FORMAT = 6;
  * 7 keeps out 0.5.0, and 8 keeps out 0.6.0. Formats 6 to 8 differ only in their number.
  */
 export function formatFor(version: number): number {
-  if (version >= 15) return 8;
-  return version >= SOUND_STORES_SINCE ? 7 : 6;
+  return version >= 15 ? 8 : 7;
 }
 
 export function isKnownFormat(format: number): boolean {

@@ -64,9 +64,7 @@ export class Connector {
       return;
     }
     const purpose = { ...intent.purpose, kind: 'relay', other: address.node } as const;
-    // A relay does not read what it carries, so it need not know trials.
-    const mayProve = intent.purpose.kind === 'trial' ? undefined : intent.mayProve;
-    this.#connect(attempt, relay, { purpose, mayProve });
+    this.#connect(attempt, relay, { ...intent, purpose });
   }
 
   stop(): void {

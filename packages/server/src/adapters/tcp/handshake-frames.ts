@@ -40,7 +40,7 @@ const PURPOSES = ['main', 'bulk', 'relay', 'trial'] as const;
 
 /** What a connection is for. The dialer says so with its proof. */
 export interface Purpose {
-  /** `relay` asks the listener to pass all further bytes on to the node `other`. A `trial` carries only echoes, and exists from version 14 on. */
+  /** `relay` asks the listener to pass all further bytes on to the node `other`. A `trial` carries only echoes. */
   readonly kind: (typeof PURPOSES)[number];
   /** A random id of the dialer's process. By it the listener tells a new connection of its peer from a second node with that name. */
   readonly session: string;

@@ -64,7 +64,7 @@ export interface DialerHandshake extends Handshake {
 export interface Intent {
   readonly purpose: Purpose;
   /** Asked just before the proof, after which the listener would give up its present connection. */
-  readonly mayProve?: ((version: number) => boolean) | undefined;
+  readonly mayProve?: (() => boolean) | undefined;
 }
 
 /** The node with the smaller name connects to the other, so that each pair of nodes has one main connection. */
@@ -103,7 +103,7 @@ export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Inte
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         answer = Uint8Array.from(bytes);
         version = newestOfBoth(self, frame);
-        if (intent?.mayProve?.(version) === false) return failed('version', 'the connection is not wanted');
+        if (intent?.mayProve?.() === false) return failed('version', 'the connection is not wanted');
         purpose = intent?.purpose;
         return { kind: 'continue', reply: encodeProof(proofOf(self.key, 'dialer', opening, answer, purpose), purpose) };
       }
@@ -266,7 +266,7 @@ function refusing(self: HandshakeSelf, reason: RefusalReason, text: string): Han
 }
 
 function otherVersion(version: number, self: HandshakeSelf): string {
-  const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.5.0, and finish that upgrade first' : '';
+  const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.6.0, and finish that upgrade first' : '';
   return `it uses protocol version ${version}, this node ${spoken(self)}${advice}`;
 }
 

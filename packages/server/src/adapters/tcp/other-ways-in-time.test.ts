@@ -1,5 +1,4 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { TRIALS_SINCE } from '@meridian/core/protocol/protocol';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../system/system-clock.ts';
 import { Dialer } from './dialer.ts';
@@ -16,7 +15,6 @@ function attemptsFor(peer: Peer, via?: string): string {
   const dialer = new Dialer('b' as NodeName, [], false);
   if (peer === 'refusing') dialer.refusal = 'another secret';
   const main = () => ({
-    version: TRIALS_SINCE - 1,
     heardAtMs: peer === 'well' || peer === 'deaf' ? Date.now() : 0,
     pongs: peer === 'well' ? Date.now() : 1,
     isAwaitingData: peer !== 'idle',
@@ -32,7 +30,7 @@ function attemptsFor(peer: Peer, via?: string): string {
       if (isNeeded()) attempts.push(`${relay ?? 'direct'} ${Date.now() / 1_000}`);
       onEnd();
     },
-    connectTrial: () => expect.unreachable(),
+    connectTrial: (_node, _via, onEnd) => onEnd(),
   });
   ways.start();
   vi.advanceTimersByTime(8_000);
@@ -41,7 +39,7 @@ function attemptsFor(peer: Peer, via?: string): string {
   return attempts.join(', ');
 }
 
-describe('other ways to a peer that knows no trials', () => {
+describe('other ways to a peer whose trials all fail', () => {
   it.each(['well', 'idle', 'refusing'] as const)('are not tried if it is %s', (peer) => {
     expect(attemptsFor(peer)).toBe('');
   });
@@ -54,7 +52,7 @@ describe('other ways to a peer that knows no trials', () => {
     expect(attemptsFor(peer)).toBe(attempts);
   });
 
-  it('include the direct one while a relay carries the connection', () => {
-    expect(attemptsFor('well', 'c')).toBe('direct 0.5, direct 2.5, direct 4.5, direct 6.5');
+  it('do not include the direct one while a relay carries the connection', () => {
+    expect(attemptsFor('well', 'c')).toBe('');
   });
 });

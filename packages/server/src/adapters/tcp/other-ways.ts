@@ -1,5 +1,4 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { TRIALS_SINCE } from '@meridian/core/protocol/protocol';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Dialer } from './dialer.ts';
 import type { TcpLimits } from './limits.ts';
@@ -46,16 +45,15 @@ interface Trouble {
   relaysTried: number;
   readonly direct: Way;
   readonly relayed: Way;
-  /** Only for a peer that knows trials. */
-  choice?: WayChoice | undefined;
+  /** Made with the first connection. */
+  choice?: WayChoice;
 }
 
 /**
  * Finds another way to a peer that this node is to connect to:
  * - If its connection is silent in either direction, it dials again while the old one is still open. A firewall may have forgotten that one.
  * - If that does not help, or there is no connection, it asks a third node to carry one.
- * - If a way works only in part, or the direct link is back, it moves to the way that `WayChoice` names. A peer of release 0.5.0 knows no
- *   trials, so a handshake with it ends a detour.
+ * - If a way works only in part, or the direct link is back, it moves to the way that `WayChoice` names.
  */
 export class OtherWays {
   readonly #parts: OtherWaysParts;
@@ -110,10 +108,9 @@ export class OtherWays {
       const main = this.#parts.linkTo(dialer.node)?.main;
       return isDeaf ? main?.pongs === pongs : main?.heardAtMs === heard;
     };
-    const returnsUntried = link?.via !== undefined && !trouble.choice;
     // Without a connection, the dialer itself tries the direct way.
-    if (link && (returnsUntried || trouble.looks >= LOOKS) && trouble.direct.pause <= 0)
-      this.#try(dialer, trouble.direct, undefined, PAUSE_LOOKS.direct, returnsUntried ? () => true : isUnchanged);
+    if (link && trouble.looks >= LOOKS && trouble.direct.pause <= 0)
+      this.#try(dialer, trouble.direct, undefined, PAUSE_LOOKS.direct, isUnchanged);
     if (trouble.looks < RELAY_AFTER_LOOKS || trouble.relayed.pause > 0) return;
     const relays = this.#parts.relaysTo(dialer.node);
     if (relays.length === 0) return;
@@ -123,10 +120,7 @@ export class OtherWays {
   }
 
   #choose(dialer: Dialer, link: PeerLink | undefined, trouble: Trouble): void {
-    if (link && link.main.version < TRIALS_SINCE) {
-      trouble.choice?.stop();
-      trouble.choice = undefined;
-    } else if (link)
+    if (link)
       trouble.choice ??= new WayChoice({
         relays: () => this.#parts.relaysTo(dialer.node),
         newTrial: (via) => new Trial((onEnd) => this.#parts.connectTrial(dialer.node, via, onEnd)),

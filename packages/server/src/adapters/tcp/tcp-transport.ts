@@ -4,7 +4,7 @@ import { TLSSocket } from 'node:tls';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { mayRelay } from '@meridian/core/cluster/placement/relays';
 import type { Message } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, TRIALS_SINCE } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
@@ -378,7 +378,7 @@ class TcpNode implements TcpTransport {
     this.#connector.connect({
       ...(this.#stopAt(peer) as Stop),
       relay: via && this.#stopAt(via),
-      intent: { purpose, mayProve: (version) => version >= TRIALS_SINCE },
+      intent: { purpose },
       onFailed: () => onEnd(),
       onProved: (connection) => {
         this.#open.add(connection);

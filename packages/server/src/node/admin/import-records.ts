@@ -64,8 +64,7 @@ export class RecordImport implements ImportService {
    * Merges the records at every replica that can be reached. When it resolves, each record is on at least one disk. Replication streams
    * do not carry writes of other clusters, so replicas that missed some get them by anti-entropy repair with this store.
    * @throws REPLICA_UNAVAILABLE if nothing was written; OUTCOME_UNKNOWN if no replica confirmed some of the records; QUOTA_EXCEEDED;
-   * INVALID_BODY for a record with a write that its store has not made, or has made for another key; UPGRADE_NOT_READY for notes that
-   * some nodes cannot read yet
+   * INVALID_BODY for a record with a write that its store has not made, or has made for another key
    */
   async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateAnswer> {
     refuseOutside(this.#context);

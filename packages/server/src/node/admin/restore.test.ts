@@ -74,30 +74,23 @@ describe('concurrent values', () => {
     }),
   );
 
-  it.each([13, 14])('keep their own ends when they are forwarded to a node of protocol %i', (protocol) =>
-    onCluster(
-      { us: 1, eu: 1 },
-      async (cluster) => {
-        const { service, clusterClock } = cluster.node('us-1');
-        await service.namespaces.put('far', { placement: { eu: 1 }, defaultTtlSeconds: 5 }, optionsOf());
-        const ends = [Math.floor(clusterClock.wallMs()) + 60_000, undefined, undefined];
-        const values = recordOf('', 'x'.repeat(9_000), 'y', 'z').values.map((one, at) => ({
-          ...one,
-          expiresAtMs: ends[at],
-        }));
-        await service.backupRestore.write('far', [{ key: 'key', values }], { replace: false }, optionsOf());
-        const found = (await service.keyValues.get('far', 'key', optionsOf())).values;
-        expect(found.map(({ body, expiresAtMs }) => [body.length, expiresAtMs])).toEqual([
-          [9_000, ends[0]],
-          [1, null],
-          [1, null],
-        ]);
-      },
-      (cluster) => {
-        cluster.member('eu-1').protocol = protocol;
-      },
-    ),
-  );
+  it('keep their own ends when they are forwarded', () =>
+    onCluster({ us: 1, eu: 1 }, async (cluster) => {
+      const { service, clusterClock } = cluster.node('us-1');
+      await service.namespaces.put('far', { placement: { eu: 1 }, defaultTtlSeconds: 5 }, optionsOf());
+      const ends = [Math.floor(clusterClock.wallMs()) + 60_000, undefined, undefined];
+      const values = recordOf('', 'x'.repeat(9_000), 'y', 'z').values.map((one, at) => ({
+        ...one,
+        expiresAtMs: ends[at],
+      }));
+      await service.backupRestore.write('far', [{ key: 'key', values }], { replace: false }, optionsOf());
+      const found = (await service.keyValues.get('far', 'key', optionsOf())).values;
+      expect(found.map(({ body, expiresAtMs }) => [body.length, expiresAtMs])).toEqual([
+        [9_000, ends[0]],
+        [1, null],
+        [1, null],
+      ]);
+    }));
 });
 
 it('a restore gives each value the sequence of its own row, also after a key that is kept', () =>

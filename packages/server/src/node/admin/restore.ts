@@ -5,7 +5,6 @@ import { type Former, withFilling } from '@meridian/core/cluster/definitions/nam
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
-import { ATOMIC_ONLY_SINCE, SIBLING_WRITES_SINCE } from '@meridian/core/protocol/protocol';
 import { type Context, NOTHING_SEEN } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { DELETE } from '@meridian/core/record/mutation';
@@ -27,9 +26,7 @@ import type { Clocks, NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 import { type Membership, refuseOutside } from '../store/readiness.ts';
 
-type Dependencies = Clocks &
-  Pick<NodeContext, 'catalog' | 'valueCompressor' | 'placement' | 'seal' | 'upgrade'> &
-  Membership;
+type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'valueCompressor' | 'placement' | 'seal'> & Membership;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
 const FILL_MS_MAX = 7 * 24 * 3_600_000;
@@ -74,8 +71,6 @@ export class Restore implements RestoreService {
     options: RequestOptions,
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
-    if (settings.atomicOnly)
-      await this.#context.upgrade.ensureOn(ATOMIC_ONLY_SINCE, '"atomicOnly" can be set', options);
     if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#parts.definitions.change(name, options, (found) => {
@@ -110,7 +105,7 @@ export class Restore implements RestoreService {
       const [first, ...others] = keepsOne ? alive.slice(0, 1) : alive.toReversed();
       return first ? { ...record, first, others } : [];
     });
-    const isOneWrite = into === known.name && this.#context.upgrade.isOn(SIBLING_WRITES_SINCE);
+    const isOneWrite = into === known.name;
     const outcomes =
       known.mode === 'strong'
         ? await this.#writeRegisters(known, records, live, how, options)
@@ -127,7 +122,7 @@ export class Restore implements RestoreService {
    * replace nothing and become siblings.
    *
    * Where clients see the keys, that must be one write: a later restore cannot tell a key that was cut off between its values from one whose
-   * owner has chosen among them. The values go one by one into a prepared namespace, and while nodes of 0.5.0 may take the write.
+   * owner has chosen among them. The values go one by one into a prepared namespace.
    */
   async #writeAll(
     namespace: Namespace,

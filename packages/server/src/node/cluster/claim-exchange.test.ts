@@ -41,7 +41,7 @@ describe('a node that has restarted, and gets the confirmation of an update of i
     expect(receiver.onPing(PEER, pingOf(sender, 3))).toEqual(claimsUpTo(3));
   });
 
-  it('is heard by a node of 0.4.0, which keeps what it heard on an earlier connection', () => {
+  it('is heard by a node that still has the updates of that process', () => {
     const [sender, receiver] = [new ClaimExchange(), receiverOfEarlierProcess()];
     pingOf(sender, 1);
     sender.onPong(PEER, pongOf(receiver));

@@ -34,7 +34,7 @@ async function upgrading({ store, clock }: StoreAlone, situation: Partial<typeof
   return { upgrade: new Upgrade({ ...parts, store, clock }), peer, required };
 }
 
-describe('a store from before 0.5.0', () => {
+describe('a store from before 0.6.0', () => {
   it('is left as it was while another node may go back to such a release', () =>
     onStore(async (alone) => {
       const { upgrade, required } = await upgrading(alone, { madeBy: TOO_OLD, oldest: TOO_OLD });
@@ -52,6 +52,14 @@ describe('a store from before 0.5.0', () => {
 });
 
 describe('finishing an upgrade', () => {
+  it('is asked for by a new feature, but by none of the previous release', () =>
+    onStore(async (alone) => {
+      const { upgrade } = await upgrading(alone);
+      await upgrade.start();
+      await upgrade.ensureOn(FORMER, 'It works', optionsOf());
+      await expect(upgrade.ensureOn(NEWEST, 'It works', optionsOf())).rejects.toThrow('once the upgrade is finished');
+    }));
+
   it.each([{ isLive: false }, { protocol: FORMER }])('changes nothing while a peer has %j', (situation) =>
     onStore(async (alone) => {
       const { upgrade, required } = await upgrading(alone, situation);

@@ -123,11 +123,11 @@ describe('an upgrade from the previous release', () => {
   });
 });
 
-describe('the features of 0.5.0', () => {
+describe('the features of 0.6.0', () => {
   async function expectOnlyThose(cluster: TestCluster): Promise<void> {
     for (const node of NODES) {
       const { namespaces } = cluster.node(node).service;
-      expect(await codeOf(namespaces.put(`at-${node}`, { partitionBy: 'tag' }, optionsOf()))).toBe('no error');
+      expect(await codeOf(namespaces.put(`at-${node}`, { atomicOnly: true }, optionsOf()))).toBe('no error');
       expect(cluster.member(node).disk.versionNeeded).toBe(PROTOCOL_VERSION_MIN);
     }
   }
@@ -229,7 +229,7 @@ describe('a node of the previous release whose own upgrade is not finished', () 
         if (from === 'us-1') sentToIt += 1;
         else if (message[0] === PING && !isFinished)
           for (const extra of message.at(-1) as unknown as [number, unknown][])
-            if (extra[0] === EXTRA.versions) extra[1] = ['0.5.0', 12, 12];
+            if (extra[0] === EXTRA.versions) extra[1] = ['0.6.0', 13, 13];
         return true;
       };
       await restart(cluster, 'us-1', PROTOCOL_VERSION);
@@ -238,11 +238,11 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       await cluster.time.sleep(TOLD_MS);
       const health = async () => JSON.stringify(await cluster.node('us-1').service.status.health());
       expect(sentToIt).toBe(0);
-      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.5\.0 is not finished.*meridian upgrade finish/);
+      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.6\.0 is not finished.*meridian upgrade finish/);
       isFinished = true;
       await cluster.settle();
       expect(await cluster.get('eu-1', 'k')).toEqual(['written meanwhile']);
-      expect(await health()).not.toContain('0.5.0 is not finished');
+      expect(await health()).not.toContain('0.6.0 is not finished');
     }));
 });
 

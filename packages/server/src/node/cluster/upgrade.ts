@@ -40,7 +40,7 @@ export interface UpgradeParts {
   readonly isRetired: (store: StoreName) => boolean;
   readonly clock: Clock;
   readonly log: Log;
-  /** The release number of this program, such as `0.5.0`, as opposed to its protocol version. */
+  /** The release number of this program, such as `0.6.0`, as opposed to its protocol version. */
   readonly program: string;
 }
 
@@ -82,7 +82,7 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Locks the releases before 0.5.0 out of the store, and tells the transport which protocol version peers must speak. Call it before the
+   * Locks the releases before 0.6.0 out of the store, and tells the transport which protocol version peers must speak. Call it before the
    * node writes anything, and before the transport starts.
    * @throws if the store is of such a release, and other nodes still run one or may go back to one. The store is then left as it was
    */
@@ -97,7 +97,7 @@ export class Upgrade implements UpgradeService {
       const noted: Noted = { ...this.#noted, needed, neededByAll: PROTOCOL_VERSION_MIN };
       if (!(await store.replaceNote(NOTE, this.#note.text, JSON.stringify(noted)))) await store.shared?.refresh();
     }
-    if (isOld) log.warn({}, 'from now on, releases before 0.5.0 cannot open this store');
+    if (isOld) log.warn({}, 'from now on, releases before 0.6.0 cannot open this store');
     // A new cluster of one node has nobody to wait for, so even its first write gets the newest rules.
     if (this.#others().length === 0 && this.#noted.madeBy >= this.#newest && !this.isOn(this.#newest))
       await this.#enable(this.#newest);
@@ -110,7 +110,7 @@ export class Upgrade implements UpgradeService {
     const old = this.#others().filter(({ node }) => (told.get(node)?.oldest ?? Infinity) < PROTOCOL_VERSION_MIN);
     if (old.length === 0) return;
     throw new Error(
-      `the upgrade to 0.5.0 is not finished at ${old.map(({ node }) => node).join(', ')}. Start the former release on this node again, upgrade all nodes to 0.5.0, and run "meridian upgrade finish". Or stop all nodes, and then start them with this version`,
+      `the upgrade to 0.6.0 is not finished at ${old.map(({ node }) => node).join(', ')}. Start the former release on this node again, upgrade all nodes to 0.6.0, and run "meridian upgrade finish". Or stop all nodes, and then start them with this version`,
     );
   }
 
@@ -164,7 +164,7 @@ export class Upgrade implements UpgradeService {
   /** The peers whose versions are known. They tell them with their first ping, a moment after they have connected. */
   #met(): readonly Peer[] {
     return [...this.#parts.peers.all()].filter(
-      ({ protocol, versions }) => protocol !== undefined && (versions !== undefined || protocol < this.#newest),
+      ({ protocol, versions }) => protocol !== undefined && versions !== undefined,
     );
   }
 
@@ -274,7 +274,7 @@ export class Upgrade implements UpgradeService {
     // Make the store require the protocol version first, and only then record that in its metadata. If the second write is lost, both steps
     // are repeated later, which is harmless.
     await store.requireVersion(version);
-    // A node of 0.5.0 and one of this release may finish an upgrade at once, each to its own version. The lower must not undo the higher.
+    // A node of 0.6.0 and one of this release may finish an upgrade at once, each to its own version. The lower must not undo the higher.
     await this.#keep({ needed: Math.max(this.#noted.needed, version) });
     transport.requireVersion(version);
   }

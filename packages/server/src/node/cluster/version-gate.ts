@@ -7,23 +7,23 @@ import type { Lane, Refusal, Transport, TransportHandler, TransportNode } from '
 
 const UNFINISHED: Refusal = {
   reason:
-    'its upgrade to 0.5.0 is not finished. Run 0.5.0 on all nodes, this one last, and then "meridian upgrade finish"',
+    'its upgrade to 0.6.0 is not finished. Run 0.6.0 on all nodes, this one last, and then "meridian upgrade finish"',
   isStranger: false,
   isOfSettings: true,
 };
 
-/** A node of 0.5.0 that is connected, but not admitted. */
+/** A node of 0.6.0 that is connected, but not admitted. */
 interface Waiting {
   greeting?: Message;
   isRefused?: true;
 }
 
 /**
- * A transport that keeps out nodes of release 0.5.0 whose own upgrade is not finished. Such a node can still go back to 0.4.0, or pass
+ * A transport that keeps out nodes of release 0.6.0 whose own upgrade is not finished. Such a node can still go back to 0.5.0, or pass
  * records on to a node of that release, which cannot read what this one writes. And one ping of this node would make it finish that upgrade,
  * although no operator has decided so.
  *
- * The handshake does not tell such a node from one of a new cluster. Its pings do, and it sends one at once. So a node of 0.5.0 counts as
+ * The handshake does not tell such a node from one of a new cluster. Its pings do, and it sends one at once. So a node of 0.6.0 counts as
  * connected only after a ping that shows it to be ready. Until then, nothing is sent to it, and only its greeting is kept.
  */
 export class VersionGate implements Transport {

@@ -41,7 +41,7 @@ describe.each([
     expect(leftAfter(100)).toBe(690);
   });
 
-  it('counts from the arrival for an earlier release, and ends with the connection', () => {
+  it('counts from the arrival if none was sent, and ends with the connection', () => {
     const { time, receiver } = connect();
     time.nowMs = 60_000;
     const permit = receiver.of(UNDATED);

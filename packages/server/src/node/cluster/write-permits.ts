@@ -73,7 +73,7 @@ export class WritePermits {
     return [sentAtMs && Math.max(0, Math.floor(sentAtMs)), Math.max(0, Math.floor(forMs))];
   }
 
-  /** The permit of a write that has just arrived. Releases before 0.6.0 send none, so their time counts from now. */
+  /** The permit of a write that has just arrived. A transaction that only reads brings none, so its time counts from now. */
   of(request: Request): WritePermit {
     const [, id, , timeoutMs] = request;
     const sent = extraOf(request, EXTRA.permit, sentPermit);

@@ -1,8 +1,6 @@
-import type { NodeName } from '@meridian/core/base/ids';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { ballot, MEMBERS, P, proposal, state } from '@meridian/core/consensus/paxos/register.testing';
 import { TOMBSTONES } from '@meridian/core/protocol/calls';
-import { REPORTED_PROMISES_SINCE } from '@meridian/core/protocol/protocol';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { floorOf } from '../store/register-floors.ts';
@@ -11,7 +9,6 @@ import { TombstoneQuestions } from './tombstone-questions.ts';
 
 const key = storedKey('a');
 const WELL = {
-  protocol: REPORTED_PROMISES_SINCE,
   isChanging: false,
   isFilled: true,
   isHeld: true,
@@ -24,7 +21,6 @@ it.each<[string, string, Partial<typeof WELL>]>([
   ['agrees', 'it has no row', {}],
   ['refuses', 'it still has the deleted value', { row: encodeRegister(state(ballot(1), proposal(1))) }],
   ['refuses', 'its row is damaged', { row: encodeRegister(state(ballot(1), proposal(1))).subarray(0, -1) }],
-  ['refuses', 'an earlier release asks', { protocol: REPORTED_PROMISES_SINCE - 1 }],
   ['refuses', 'the layout is changing', { isChanging: true }],
   ['refuses', 'it is being filled', { isFilled: false }],
   ['refuses', 'it does not hold the key', { isHeld: false }],
@@ -32,7 +28,7 @@ it.each<[string, string, Partial<typeof WELL>]>([
   ['refuses', 'it knows newer disks', { disk: 2 }],
 ])('a replica %s to remove a tombstone if %s', (expected, _name, given) =>
   onStore(async ({ store }) => {
-    const { protocol, isChanging, isFilled, isHeld, replicas, disk, row } = { ...WELL, ...given };
+    const { isChanging, isFilled, isHeld, replicas, disk, row } = { ...WELL, ...given };
     if (row) await putRow(store, key, row);
     const questions = new TombstoneQuestions(
       stub({
@@ -43,13 +39,13 @@ it.each<[string, string, Partial<typeof WELL>]>([
           isHeldHere: () => isHeld,
           mustHaveSeen: () => replicas.split('').map((name) => ({ store: name })),
         },
-        peers: { get: () => ({ protocol }), isAnyGreeted: true },
+        peers: { isAnyGreeted: true },
         bootstrap: { isBootstrapped: () => isFilled },
         writesBlocked: () => undefined,
       }),
       stub({ idOf: (name) => `${name}.${disk}` }),
     );
-    const [, agreed] = await questions.onTombstones('a' as NodeName, [
+    const [, agreed] = await questions.onTombstones([
       TOMBSTONES,
       MEMBERS.map(({ name, id }) => [name, id]),
       [7, 2],

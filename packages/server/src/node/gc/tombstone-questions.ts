@@ -1,10 +1,4 @@
-import {
-  type NamespaceId,
-  type NodeName,
-  namespaceIdOf,
-  type RecordKey,
-  type StoreName,
-} from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
 import { type Floor, promisingFloor } from '@meridian/core/consensus/paxos/floor';
@@ -12,7 +6,6 @@ import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Proposal } from '@meridian/core/consensus/paxos/register';
 import { agreesToRemove, promisedRoundOf } from '@meridian/core/consensus/paxos/removal';
 import { agreementResult, TOMBSTONES, type TombstonesCall } from '@meridian/core/protocol/calls';
-import { REPORTED_PROMISES_SINCE } from '@meridian/core/protocol/protocol';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -37,11 +30,6 @@ export interface AskedTombstone extends Proposal {
 
 /** If replicas agree to a removal, a round that covers all that they have promised for the key. Otherwise `undefined`. */
 type Agreement = number | undefined;
-
-/** Earlier releases do not, and a removal could make them read the deleted value. So tombstones stay while a replica runs one. */
-function reportsPromises(peer: Peer | undefined): boolean {
-  return (peer?.protocol ?? 0) >= REPORTED_PROMISES_SINCE;
-}
 
 /**
  * The protocol by which the replicas of a Paxos register agree to remove its tombstone. This class both asks and answers.
@@ -80,7 +68,7 @@ export class TombstoneQuestions {
     const answers = await Promise.all(
       others.map(async ({ name, id }) => {
         const peer = peers.ofStore(name);
-        return peer?.storeId === id && reportsPromises(peer) ? this.#askOne(peer, members, floor, tombstones) : [];
+        return peer?.storeId === id ? this.#askOne(peer, members, floor, tombstones) : [];
       }),
     );
     return tombstones.map((_tombstone, at) => {
@@ -118,13 +106,9 @@ export class TombstoneQuestions {
    * Answers a replica that asks whether tombstones may be removed. Before this store says yes, it raises its floor on disk. The floor is
    * the Paxos ballot that counts as promised for every key without a row.
    */
-  async onTombstones(
-    from: NodeName,
-    [, members, [round, version], tombstones]: TombstonesCall,
-  ): Promise<readonly unknown[]> {
-    const { store, catalog, localStore, peers } = this.#context;
+  async onTombstones([, members, [round, version], tombstones]: TombstonesCall): Promise<readonly unknown[]> {
+    const { store, catalog, localStore } = this.#context;
     const { id } = store;
-    if (!reportsPromises(peers.get(from))) return [id, []];
     const ids = new Map(members);
     const answer = await localStore.update(
       tombstones.map(([key]) => key),

@@ -26,7 +26,7 @@ import { levelIn, type StrongKeyValues } from './strong-key-values.ts';
 import type { Tokens } from './tokens.ts';
 
 type Dependencies = Readiness &
-  Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'valueCompressor' | 'losses' | 'upgrade'>;
+  Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'valueCompressor' | 'losses'>;
 
 /** A record of up to this size is decoded in a few microseconds. */
 const QUICK_BYTES_MAX = 1024;

@@ -1,6 +1,5 @@
 import { type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { OVERRULED_SINCE } from '@meridian/core/protocol/protocol';
 import type { Sibling, VersionedRecord } from '@meridian/core/record/entries/record';
 import { CollectionFields } from '@meridian/core/record/objects/collection-fields';
 import { compressedIn, plainBytesOf, typeOfValue } from '@meridian/core/record/values/compressed-value';
@@ -18,7 +17,7 @@ import type { Tokens } from './tokens.ts';
 const EMPTY_BODY = new Uint8Array(0);
 
 /** What it takes to show stored values to a client. */
-export type ValueReader = Pick<NodeContext, 'clusterClock' | 'placement' | 'valueCompressor' | 'upgrade'>;
+export type ValueReader = Pick<NodeContext, 'clusterClock' | 'placement' | 'valueCompressor'>;
 
 /** How a node shows the records of a namespace right now. */
 export function showingOf(
@@ -53,7 +52,7 @@ export function seenValues(
           conflicts: value.conflicts,
         }));
   const lost = live[0] && overruledIn(record, live[0], showing);
-  if (!lost?.length || !reader.upgrade.isOn(OVERRULED_SINCE)) return values;
+  if (!lost?.length) return values;
   const overruled = lost.map(({ path, dot, timeMs }) => ({
     path: namesIn(path),
     region: reader.placement.regionOfWriter(storeNameOf(dot.store)) ?? null,

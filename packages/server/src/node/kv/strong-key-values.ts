@@ -197,7 +197,7 @@ export class StrongKeyValues {
     if (verdict.kind === 'too-many-requests')
       throw new MeridianError(
         'RATE_LIMITED',
-        'This key has no room for more idempotency keys this hour: its value is too large, or "meridian upgrade finish" has not run. Nothing was written.',
+        'This key has no room for more idempotency keys this hour: its value is too large. Nothing was written.',
         { key: plainKeyOf(key) },
       );
     if (refusal && verdict.kind !== 'repeated') throw refusal;

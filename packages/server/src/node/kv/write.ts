@@ -1,7 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { CHECKED_MERGES_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR, join, withDot } from '@meridian/core/record/causality/version-vector';
 import { createsKey } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
@@ -29,7 +28,7 @@ import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Readiness & Pick<NodeContext, 'catalog' | 'clock' | 'losses' | 'upgrade'>;
+type Dependencies = Readiness & Pick<NodeContext, 'catalog' | 'clock' | 'losses'>;
 
 export interface WriteParts {
   readonly brake: WriterBrake;
@@ -92,8 +91,6 @@ export class Writes {
     try {
       if (!catalogWatch.isFresh(request.deadline.startedAtMs)) await catalogWatch.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
-      if (typeof request.refusesOverlap === 'string')
-        await this.#context.upgrade.ensureOn(CHECKED_MERGES_SINCE, 'This overlap can be refused', request);
       const braked = brake.holds(namespace.id) ? placesOfNewKeys(commit, request) : undefined;
       if (braked) await brake.take(namespace.id, braked.length, request.deadline);
       const run = { namespace, session: tokens.openSession(request.session), request };

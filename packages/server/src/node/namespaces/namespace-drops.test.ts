@@ -8,10 +8,7 @@ const KEYS = ['a', 'b', 'c'] as const;
 const RETENTION_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
-/**
- * A cluster on which dropped namespaces can be restored for a minute. Where a node is `former`, the previous release made the
- * cluster, and that node still runs it.
- */
+/** A cluster on which dropped namespaces can be restored for a minute. */
 function onDroppingCluster(play: (cluster: TestCluster) => Promise<void>, retentionMs = RETENTION_MS): Promise<void> {
   const restartAll = async (cluster: TestCluster) => {
     cluster.simulated.dropRetentionMs = retentionMs;

@@ -12,7 +12,6 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import { ATOMIC_ONLY_SINCE } from '@meridian/core/protocol/protocol';
 import type { NamespaceChange, NamespaceService, NonAtomic } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { NotAtomic } from '../service/several-keys.ts';
@@ -22,7 +21,7 @@ import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement'>;
 
 /** The longest default lifetime and ledger retention: 100 years, the same limit as for the lifetime of a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
@@ -132,7 +131,6 @@ export class Namespaces implements NamespaceService {
     checkSeconds('ledger.keepSeconds', change.ledgerKeepSeconds);
     checkSeconds('keepDeletedSeconds', change.keepDeletedSeconds, 0);
     checkQuota(change.quotaBytes);
-    if (change.atomicOnly) await this.#context.upgrade.ensureOn(ATOMIC_ONLY_SINCE, '"atomicOnly" can be set', options);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
     if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);

@@ -9,30 +9,26 @@ import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { onStore } from '../store/store.testing.ts';
 import { Overtaker } from './overtaker.ts';
 
-it.each([true, false])(
-  'a stream that stands for a tick is overtaken once, by rows that its follower may have (upgraded: %s)',
-  (isOn) =>
-    onStore(async ({ store, clock, time }) => {
-      const rowOf = (bytes: number) =>
-        encodeRecord(record([sibling(dot('us.a', 1), 1, { body: new Uint8Array(bytes) })]));
-      for (const key of ['large', 'private', 'small'])
-        await putRow(store, storedKey(key), rowOf(key === 'large' ? LARGE_BYTES : 1));
-      const sent: unknown[] = [];
-      const overtaker = new Overtaker(
-        stub({
-          store,
-          clock,
-          upgrade: { isOn: () => isOn },
-          calls: { call: async (_node, _id, _timeout, call, _result, extras) => sent.push(extras ?? call) },
-        }),
-        'eu-1' as NodeName,
-        ({ key }) => key !== storedKey('private'),
-      );
-      const [small, large] = [[MERGE, [[storedKey('small'), rowOf(1)]]], [[EXTRA.changed, [storedKey('large')]]]];
-      for (const expected of [[], isOn ? [small, large] : [small], []]) {
-        overtaker.onTick(NO_SEQUENCE);
-        await time.sleep(500);
-        expect(sent.splice(0)).toEqual(expected);
-      }
-    }),
-);
+it('a stream that stands for a tick is overtaken once, by rows that its follower may have', () =>
+  onStore(async ({ store, clock, time }) => {
+    const rowOf = (bytes: number) =>
+      encodeRecord(record([sibling(dot('us.a', 1), 1, { body: new Uint8Array(bytes) })]));
+    for (const key of ['large', 'private', 'small'])
+      await putRow(store, storedKey(key), rowOf(key === 'large' ? LARGE_BYTES : 1));
+    const sent: unknown[] = [];
+    const overtaker = new Overtaker(
+      stub({
+        store,
+        clock,
+        calls: { call: async (_node, _id, _timeout, call, _result, extras) => sent.push(extras ?? call) },
+      }),
+      'eu-1' as NodeName,
+      ({ key }) => key !== storedKey('private'),
+    );
+    const [small, large] = [[MERGE, [[storedKey('small'), rowOf(1)]]], [[EXTRA.changed, [storedKey('large')]]]];
+    for (const expected of [[], [small, large], []]) {
+      overtaker.onTick(NO_SEQUENCE);
+      await time.sleep(500);
+      expect(sent.splice(0)).toEqual(expected);
+    }
+  }));

@@ -3,13 +3,12 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import { CHANGED_KEYS_MAX, EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
-import { STREAM_BASES_SINCE } from '@meridian/core/protocol/protocol';
 import type { Commit, StoredRow } from '../../ports/store.ts';
 import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'store' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'store'>;
 
 const PAGE_MAX = { rowsMax: 256, bytesMax: LARGE_BYTES };
 /** A round ends after the page with which it has read or found so much. There is at most one in each tick. */
@@ -53,14 +52,11 @@ export class Overtaker {
   }
 
   async #sendRound(): Promise<void> {
-    const { calls, upgrade } = this.#context;
+    const { calls } = this.#context;
     const { small, large } = await this.#readRound();
     const send = (rows: RowEntries, extras?: Extras) =>
       calls.call(this.#node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, rows], mergeResult, extras);
-    await Promise.allSettled([
-      small.length > 0 && send(small),
-      large.length > 0 && upgrade.isOn(STREAM_BASES_SINCE) && send([], [[EXTRA.changed, large]]),
-    ]);
+    await Promise.allSettled([small.length > 0 && send(small), large.length > 0 && send([], [[EXTRA.changed, large]])]);
   }
 
   async #readRound(): Promise<{ readonly small: RowEntries; readonly large: readonly RecordKey[] }> {

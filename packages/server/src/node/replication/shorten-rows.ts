@@ -2,7 +2,6 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { DeltaRows } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
-import { STREAM_BASES_SINCE } from '@meridian/core/protocol/protocol';
 import { deltaOf } from '@meridian/core/replication/delta';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
@@ -12,7 +11,7 @@ import { baseIn, gatewayOf, lastWriteIn } from './row-sources.ts';
 import { StreamBases, type StreamName } from './stream-bases.ts';
 
 export type ShortenDependencies = ClusterView &
-  Pick<NodeContext, 'cacheLimits' | 'bootstrap' | 'clusterClock' | 'hashes' | 'links' | 'localStore' | 'upgrade'>;
+  Pick<NodeContext, 'cacheLimits' | 'bootstrap' | 'clusterClock' | 'hashes' | 'links' | 'localStore'>;
 
 interface Stream extends StreamName {
   readonly isBootstrap: boolean;
@@ -39,10 +38,9 @@ export class RowShortener {
 
   /** Returns `undefined` if all rows stay whole. */
   shorten(stream: Stream, whole: RowEntries): { readonly rows: RowEntries; readonly deltas: DeltaRows } | undefined {
-    const { links, peers, self, store, upgrade } = this.#context;
+    const { links, peers, self, store } = this.#context;
     const peer = peers.get(stream.node);
     if (!peer || peer.region === self.region) return undefined;
-    const keepsBases = !stream.isBootstrap && upgrade.isOn(STREAM_BASES_SINCE);
     const deltas: DeltaRows[number][] = [];
     const rows = whole.map((entry, at) => {
       const [key, row] = entry;
@@ -51,11 +49,11 @@ export class RowShortener {
         return entry;
       }
       const change = stream.isBootstrap ? undefined : this.#changeOf(stream, key, row);
-      if (keepsBases && (change || row.length >= SMALL_BYTES))
+      if (!stream.isBootstrap && (change || row.length >= SMALL_BYTES))
         this.#sent.keepIfNewer(stream, key, { row, sequence: lastWriteIn(row, store.id), isOnlyAtOrigin: !change });
       const delta = change ?? (this.#isAtNeighbour(peer, key) ? this.#deltaOn(row, row) : undefined);
       if (!delta) return entry;
-      deltas.push([at, !change, keepsBases || !change ? lastWriteIn(row, store.id) : 0]);
+      deltas.push([at, !change, lastWriteIn(row, store.id)]);
       return [key, delta] as const;
     });
     return deltas.length > 0 ? { rows, deltas } : undefined;

@@ -1,6 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
-import { GRADES_SINCE } from '@meridian/core/protocol/protocol';
 import { WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { linkGradeOf } from '../cluster/standing.ts';
@@ -16,19 +15,17 @@ export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | '
   const { clock, links, localStore, log, peers } = context;
   const [all, before] = [[...peers.all()], peers.own.grade];
   const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
-  // Nodes of earlier releases heed no grades, so they would choose other deciders and meeting nodes.
-  const isHeeded = all.every(({ protocol = GRADES_SINCE }) => protocol >= GRADES_SINCE);
   for (const peer of all) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;
-    if (peer.isLeaving || !isHeeded) peer.link.excuse();
+    if (peer.isLeaving) peer.link.excuse();
     if (peer.isUp) peer.link.onWay(links.troubleOf(peer.node).via);
-    peer.link.onTick(isWorking, isHeeded && isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
+    peer.link.onTick(isWorking, isWorking && !peers.isQuiet(peer) && links.isStuck(peer.node));
   }
   const othersMs = peers
     .otherStores()
     .flatMap(([, nodes]) => nodes.find((peer) => peers.isLive(peer))?.told.commitMs ?? []);
-  peers.own.gradeDisk(isHeeded ? commitMs : undefined, othersMs);
-  peers.own.gradeLinks(all, clock.monotonicMs(), isHeeded && all.length > 0 ? peers.own.processor.grade : WELL);
+  peers.own.gradeDisk(commitMs, othersMs);
+  peers.own.gradeLinks(all, clock.monotonicMs(), all.length > 0 ? peers.own.processor.grade : WELL);
   peers.own.hasBadNearLink = all.some(
     (peer) =>
       peer.region === context.self.region && peer.isUp && peer.told.links === WELL && linkGradeOf(peer) !== WELL,

@@ -30,10 +30,7 @@ import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
 
 type Dependencies = ViewDependencies &
-  Pick<
-    NodeContext,
-    'calls' | 'clusterClock' | 'lifecycle' | 'log' | 'seal' | 'unstreamed' | 'upgrade' | 'valueCompressor'
-  >;
+  Pick<NodeContext, 'calls' | 'clusterClock' | 'lifecycle' | 'log' | 'seal' | 'unstreamed' | 'valueCompressor'>;
 
 interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;

@@ -48,9 +48,9 @@ describe('greetings and pings', () => {
       const claimsIn = new Map<string, number>();
       network.send = (from, to, message) => {
         if (message[0] === PING && from === 'us-1') claimsIn.set(to, message[5].length);
-        // As nodes of the previous release do, ap-1 confirms nothing.
-        const isOld = from === 'ap-1' && message[0] === PONG;
-        return send(from, to, isOld ? (message.slice(0, 2) as unknown as Message) : message);
+        // The confirmations of ap-1 are taken out.
+        const isCut = from === 'ap-1' && message[0] === PONG;
+        return send(from, to, isCut ? (message.slice(0, 2) as unknown as Message) : message);
       };
       cluster.crash('ap-1');
       await cluster.start('ap-1');

@@ -121,7 +121,7 @@ export class PeerCalls {
 
   /**
    * Whether a forwarded write may have waited so long, while this process was paused, that its caller has given up. This is for writes that
-   * do not say when they were sent, such as those of releases before 0.6.0.
+   * do not say when they were sent, such as those before the first ping of a connection.
    */
   #isLate(from: NodeName, request: wire.Request): boolean {
     const [, , , timeoutMs, call] = request;
@@ -255,7 +255,7 @@ export class PeerCalls {
       case asked.DIGESTS:
         return answerDigests(this.#context, from, call);
       case asked.TOMBSTONES:
-        return this.#targets.tombstoneQuestions.onTombstones(from, call);
+        return this.#targets.tombstoneQuestions.onTombstones(call);
       case asked.REMOVED:
         return answerRemoved(this.#context, call);
       case asked.BACKUP:

@@ -141,7 +141,7 @@ export class PeerMessages implements TransportHandler {
         sender.onUnfollow(from, message);
         break;
       case wire.REPLICATION_BATCH:
-        // A node of release 0.5.0 sends its stream whatever the files say.
+        // The sender may not know yet that the cluster files differ.
         if (!peer.placesOtherwise) receiver.onChanges(from, message);
         break;
       case wire.APPLIED:

@@ -3,7 +3,7 @@ import { cp, mkdtemp, open as openFile, readdir, readFile, rename, rm, truncate,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { compareKeys, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, SOUND_STORES_SINCE } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
@@ -299,8 +299,7 @@ describe('a store that is damaged while it is open', () => {
 });
 
 it.each([
-  [PROTOCOL_VERSION_MIN, 6],
-  [SOUND_STORES_SINCE, 7],
+  [PROTOCOL_VERSION_MIN, 7],
   [PROTOCOL_VERSION, 8],
 ])(
   'a store that needs version %i keeps format %i through later writes and a salvage',

@@ -54,7 +54,7 @@ type Dependencies = Readiness &
   ClusterView &
   Pick<
     NodeContext,
-    'calls' | 'coverage' | 'hashes' | 'localStore' | 'losses' | 'valueCompressor' | 'seal' | 'shedding' | 'upgrade'
+    'calls' | 'coverage' | 'hashes' | 'localStore' | 'losses' | 'valueCompressor' | 'seal' | 'shedding'
   >;
 
 /**

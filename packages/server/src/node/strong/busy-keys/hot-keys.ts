@@ -58,7 +58,7 @@ export class HotKeys {
   /** Notes what another node has said. It is not passed on, or nodes would keep a key hot by telling each other. */
   onTold(key: RecordKey, isChanging: boolean): void {
     this.#heated(key, isChanging);
-    // Nodes up to release 0.5.0 may choose any node that reports a distance.
+    // A node outside the placement is never the meeting node, so nobody needs its distance.
     if (this.#context.catalog.isPlacedIn(namespaceIdOf(key), this.#context.self.region))
       this.#notices.tellDistance(key);
   }

@@ -5,14 +5,13 @@ import type { ChangeRequest, Verdict, VerdictKind } from '@meridian/core/consens
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { StepResult, Transaction } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
-import { OVERFLOW_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { ChangeAnswer, RegisterRequests } from '../registers/register-requests.ts';
 import type { TransactionRouting } from './transaction-routing.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'self' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'hashes' | 'self'>;
 
 const KEYS_MAX = 10_000;
 /** For this long after a key was found full, its changes do not try the register first. */
@@ -33,7 +32,7 @@ export class OverflowingChanges {
 
   change(key: RecordKey, proposed: ChangeRequest, request: RunningRequest): Promise<ChangeAnswer> {
     const { idempotencyId } = proposed;
-    return idempotencyId === null || !this.#context.upgrade.isOn(OVERFLOW_SINCE)
+    return idempotencyId === null
       ? this.#requests.change(key, proposed, request)
       : this.#changeOnce(key, { ...proposed, idempotencyId }, request);
   }

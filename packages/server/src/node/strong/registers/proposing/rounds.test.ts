@@ -99,7 +99,6 @@ class Bench {
       clock,
       clusterClock: { wallMs: () => 0 },
       bootstrap: { isBootstrapped: () => true },
-      upgrade: { isOn: () => true },
       valueCompressor: {},
       store: {},
       peers: {
