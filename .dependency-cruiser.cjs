@@ -157,6 +157,8 @@ module.exports = {
           `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|cluster-folders)`,
           CODINGS,
           LEVEL_HANDLE,
+          // The names of some stored rows contain the hash of a key.
+          `${S}/adapters/system/xxh3-hashes`,
         ],
         libraries: true,
       },

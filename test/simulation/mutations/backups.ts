@@ -127,8 +127,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/restored-requests.ts',
-        find: '[...kept, ...added]',
-        replacement: '[...kept, ...added.slice(0, 0)]',
+        find: '[...renewed, ...added]',
+        replacement: '[...renewed, ...added.slice(0, 0)]',
       },
     ],
     foundBy: seeds('restores'),

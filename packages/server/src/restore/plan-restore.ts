@@ -1,6 +1,9 @@
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import {
+  IDEMPOTENCY_RECORD_PREFIX,
+  OVERFLOW_RECORD_PREFIX,
+} from '@meridian/core/consensus/transactions/idempotency-records';
 import { consequencesOf } from './consequences.ts';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
@@ -138,6 +141,8 @@ function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
   if (wanted.kind === 'all' || wanted.kind === 'none') return wanted.kind === 'all';
   if (namespace !== wanted.namespace) return false;
   if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;
+  // `overflowed-records.ts` chooses among these, once the keys are known.
+  if (key.startsWith(OVERFLOW_RECORD_PREFIX)) return true;
   // A receipt does not say which keys its transaction had, so a new namespace gets all. The live one has kept its own.
   return wanted.kind === 'copy' && key.startsWith(IDEMPOTENCY_RECORD_PREFIX);
 }

@@ -1,7 +1,7 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { patiently } from '../bulk/retry-policy.ts';
 import { awayWarnings } from './consequences.ts';
-import type { MergedRows } from './merged-rows.ts';
+import { withOwnOverflow } from './overflowed-records.ts';
 import type { PlannedNamespace, RestorePlan } from './plan-restore.ts';
 import { RestoreInterrupted, RestoreRefused } from './restore-errors.ts';
 import { restoredSettings } from './restored-settings.ts';
@@ -56,7 +56,7 @@ export interface RestoreContext {
  * @throws RestoreRefused if there is no room, RestoreInterrupted, and the errors of `confirm` and of the cluster
  */
 export async function restore(plan: RestorePlan, context: RestoreContext): ReturnType<RestoreCluster['addAccess']> {
-  const { wanted, rows } = plan;
+  const { wanted } = plan;
   const { cluster, time } = context;
   await ensureRoom(plan, cluster);
   await context.confirm();
@@ -67,11 +67,11 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     let counts: RestoreCounts;
     let former: RestoredNamespace['former'];
     if (wanted.kind === 'keys') {
-      counts = await fill(into, planned, rows, { replace: wanted.replace }, context);
+      counts = await fill(into, planned, plan, { replace: wanted.replace }, context);
     } else {
       const settings = restoredSettings(planned.from, planned.placement, regions);
       const id = await retrying(time, () => cluster.prepare(into, settings));
-      counts = await fill(id, planned, rows, { replace: true }, context).catch((error: unknown) => {
+      counts = await fill(id, planned, plan, { replace: true }, context).catch((error: unknown) => {
         throw new RestoreInterrupted(into, error);
       });
       former = await swap(into, id, context);
@@ -100,7 +100,7 @@ async function ensureRoom({ namespaces }: RestorePlan, cluster: RestoreCluster):
 async function fill(
   nameOrId: string,
   { from, keys }: PlannedNamespace,
-  rows: MergedRows,
+  { rows, wanted }: RestorePlan,
   { replace }: { readonly replace: boolean },
   { cluster, time, observer }: RestoreContext,
 ): Promise<RestoreCounts> {
@@ -108,9 +108,11 @@ async function fill(
     let attempts = 0;
     return retrying(time, () => cluster.write(nameOrId, records, { replace, repeated: attempts++ > 0 }));
   };
+  const read = () => rows.records(from);
+  const records = 'prefix' in wanted && wanted.prefix !== '' ? withOwnOverflow(read) : read();
   const progress = observer.progress('restored', keys);
   try {
-    return await sendKeys(rows.records(from), write, (done) => progress.update(done, done));
+    return await sendKeys(records, write, (done) => progress.update(done, done));
   } finally {
     progress.stop();
   }

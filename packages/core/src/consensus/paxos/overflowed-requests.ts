@@ -8,8 +8,10 @@ import type { AppliedRequest, RegisterValue } from './register.ts';
 /** No id of a request is this short. */
 const MARK_ID = '*';
 
+export const isMark = ({ id }: AppliedRequest): boolean => id === MARK_ID;
+
 function markIn(value: RegisterValue | null): AppliedRequest | undefined {
-  return value?.requests.find(({ id }) => id === MARK_ID);
+  return value?.requests.find(isMark);
 }
 
 /** Whether idempotency keys of this register may be in records of their own. */

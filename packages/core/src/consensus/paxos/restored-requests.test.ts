@@ -29,9 +29,22 @@ it('adds each missing request once, under a version of its own, and remembers it
   expect(isOutdated(requests[1] as AppliedRequest, NOW_MS + REQUEST_KEEP_MS - 1)).toBe(false);
 });
 
-it('adds the newest requests if there is no room for all', () => {
-  const kept = Array.from({ length: REQUESTS_MAX - 1 }, (_none, at) => applied(`${at}`, 10 + at));
-  expect(idsOf(withRestored(kept, pastWith(applied('a', 1), applied('b', 2)), NOW_MS))).toEqual(['b', ...idsOf(kept)]);
+const many = (name: string, length: number) => Array.from({ length }, (_none, at) => applied(name + at, 10 + at));
+
+it.each([0, REQUESTS_MAX])('adds all requests of a full register, and its mark, beside %i others', (others) => {
+  const [kept, past] = [many('new', others), [...many('old', REQUESTS_MAX), applied('*', 5_000)]];
+  expect(idsOf(withRestored(kept, pastWith(...past), NOW_MS)).sort()).toEqual(idsOf([...kept, ...past]).sort());
+});
+
+it('adds the mark and the newest requests if there is no room for all', () => {
+  const kept = many('new', 2 * REQUESTS_MAX - 1);
+  const past = pastWith(applied('*', 1), applied('a', 2), applied('b', 3));
+  expect(idsOf(withRestored(kept, past, NOW_MS))).toEqual(['*', 'b', ...idsOf(kept)]);
+});
+
+it('remembers a request that the register still has for as long as one that it adds', () => {
+  const requests = withRestored([applied('*', 1), applied('other', 2)], pastWith(applied('*', 1)), NOW_MS);
+  expect(requests.map((one) => isOutdated(one, NOW_MS + REQUEST_KEEP_MS - 1))).toEqual([false, true]);
 });
 
 it('adds nothing to the idempotency record of a transaction', () => {

@@ -4,7 +4,14 @@
 import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import { IDEMPOTENCY_KEY_LENGTH, isOutdated, REQUEST_KEEP_MS, REQUESTS_MAX } from './applied-requests.ts';
+import { isMark } from './overflowed-requests.ts';
 import { type AppliedRequest, isBlank, type RegisterValue } from './register.ts';
+
+/**
+ * A restore may fill a register beyond `REQUESTS_MAX`, so that a full past fits beside a full present. The encoding has room for
+ * `OWN_REQUEST_VERSIONS` more requests, of which each proposer takes only one.
+ */
+const RESTORED_REQUESTS_MAX = 2 * REQUESTS_MAX;
 
 /**
  * The version of a register in a backup, and the requests with idempotency keys that it remembered. It has the form of a tombstone, so that
@@ -38,14 +45,20 @@ export function withRestored(
   wallMs: number,
 ): readonly AppliedRequest[] {
   const missing = missingRequests(kept, past);
-  const room = REQUESTS_MAX - kept.filter(({ hasIdempotencyKey }) => hasIdempotencyKey).length;
+  const room = RESTORED_REQUESTS_MAX - kept.filter((one) => one.hasIdempotencyKey && !isMark(one)).length;
+  const listed = missing.filter((one) => !isMark(one));
   const earliestMs = Math.floor(wallMs) - REQUEST_KEEP_MS;
-  const added = missing
-    .slice(Math.max(0, missing.length - room))
-    .map((request) => ({ ...request, timeMs: Math.max(request.timeMs, earliestMs) }));
+  const timesInPast = new Map(past.requests.map(({ id, timeMs }) => [id, timeMs]));
+  const renew = (request: AppliedRequest): AppliedRequest => {
+    const timeMs = timesInPast.get(request.id);
+    return timeMs === undefined ? request : { ...request, timeMs: Math.max(request.timeMs, timeMs, earliestMs) };
+  };
+  const renewed = kept.map(renew);
+  // The mark stands for all requests that have records of their own, so it takes no room, and is never left out.
+  const added = [...listed.slice(Math.max(0, listed.length - room)), ...missing.filter(isMark)].map(renew);
   let version = 0;
   // No two requests may have one version. They can if the namespace was created anew, and has counted from 1 again.
-  return [...kept, ...added]
+  return [...renewed, ...added]
     .sort((left, right) => left.version - right.version)
     .map((request) => {
       version = Math.max(request.version, version + 1);

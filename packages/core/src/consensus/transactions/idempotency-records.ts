@@ -7,6 +7,13 @@ import { namespaceIdOf, type RecordKey, recordKey } from '../../base/ids.ts';
 /** Keys with this prefix are reserved: clients cannot use them. */
 export const IDEMPOTENCY_RECORD_PREFIX = '\x7f\0receipt/';
 const AFTER_IDEMPOTENCY_RECORDS = '\x7f\0receipt0';
+/** The records of changes of single keys (`paxos/overflowed-requests.ts`). No client can name one, because a header cannot hold a zero. */
+export const OVERFLOW_RECORD_PREFIX = `${IDEMPOTENCY_RECORD_PREFIX}\0`;
+
+/** The prefix of the idempotency records of the key with this hash. */
+export function overflowRecordsOf(keyHash: bigint): string {
+  return `${OVERFLOW_RECORD_PREFIX}${keyHash.toString(36)}/`;
+}
 
 export function isIdempotencyRecordKey(key: RecordKey): boolean {
   return key.startsWith(IDEMPOTENCY_RECORD_PREFIX, namespaceIdOf(key).length + 1);

@@ -2,7 +2,7 @@ import { BoundedMap } from '@meridian/core/base/bounded-map';
 import { namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { IDEMPOTENCY_KEY_LENGTH } from '@meridian/core/consensus/paxos/applied-requests';
 import type { ChangeRequest, Verdict, VerdictKind } from '@meridian/core/consensus/paxos/change';
-import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
+import { overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { StepResult, Transaction } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
@@ -59,12 +59,11 @@ export class OverflowingChanges {
   }
 
   #transactionOf(key: string, { mutation, condition, session, idempotencyId, otherIds = [] }: Idempotent): Transaction {
-    // No client can name such a record, because a header cannot hold this character.
-    const name = `\0${this.#context.hashes.text(key).toString(36)}/${idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH)}`;
+    const name = overflowRecordsOf(this.#context.hashes.text(key)) + idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH);
     return {
       steps: [{ key, action: mutation, condition }],
       session,
-      idempotencyRecord: { key: IDEMPOTENCY_RECORD_PREFIX + name, id: idempotencyId.slice(IDEMPOTENCY_KEY_LENGTH) },
+      idempotencyRecord: { key: name, id: idempotencyId.slice(IDEMPOTENCY_KEY_LENGTH) },
       overflowingIds: [idempotencyId, ...otherIds].slice(0, OTHER_IDS_MAX),
       isForUpdate: false,
       isOnlyRepeat: false,

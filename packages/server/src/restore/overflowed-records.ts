@@ -1,0 +1,20 @@
+import { hasOverflowed } from '@meridian/core/consensus/paxos/overflowed-requests';
+import { OVERFLOW_RECORD_PREFIX, overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
+import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
+import type { BackupKey } from './merged-rows.ts';
+
+/**
+ * Yields the records of some keys, with the idempotency records of just these keys. Those of other keys must stay out, or a request
+ * whose effect was not restored would count as applied. `read` is called a second time if one of the keys has such records.
+ */
+export async function* withOwnOverflow(read: () => AsyncIterable<BackupKey>): AsyncGenerator<BackupKey> {
+  const prefixes = new Set<string>();
+  for await (const record of read()) {
+    if (record.key.startsWith(OVERFLOW_RECORD_PREFIX)) continue;
+    if (hasOverflowed(record.past ?? null, null)) prefixes.add(overflowRecordsOf(xxh3Hashes.text(record.key)));
+    yield record;
+  }
+  if (prefixes.size === 0) return;
+  for await (const record of read())
+    if (prefixes.has(record.key.slice(0, record.key.indexOf('/', OVERFLOW_RECORD_PREFIX.length) + 1))) yield record;
+}
