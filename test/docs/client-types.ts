@@ -27,6 +27,7 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   NewToken: ['createToken'],
   RoleInfo: ['listRoles', 'roles'],
   ReplicateAnswer: ['replicate'],
+  ChangePage: ['getChanges'],
   SyncAnswer: ['syncRegions'],
   BackupStatus: ['getBackups'],
   RestoreCounts: ['restoreRecords'],

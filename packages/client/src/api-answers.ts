@@ -468,6 +468,59 @@ export interface ReplicateAnswer {
   readonly concurrent: number;
 }
 
+export interface ChangePage {
+  readonly store: string;
+  readonly changes: readonly {
+    readonly sequence: number;
+    /** A versioned record. `body: null` is a tombstone. Without siblings, the key was deleted or has expired. */
+    readonly record: {
+      readonly namespace: string;
+      readonly key: string;
+      /** For each store, the highest sequence that the record includes. */
+      readonly vector: Readonly<Record<string, number>>;
+      readonly siblings: readonly {
+        readonly store: string;
+        readonly sequence: number;
+        /** Milliseconds since 1970. */
+        readonly timeMs: number;
+        readonly body: string | null;
+        readonly contentType: string;
+        /** Belongs to a counter, or is a new lifetime for other siblings. `body` has a form of its own then. */
+        readonly kind?: 'part' | 'overwrite' | 'lifetime';
+        readonly expiresAtMs: number | null;
+        /** What the session of the writer had seen. */
+        readonly session?: Readonly<Record<string, number>>;
+        /** What the write has noted for later merges. Import it as it was exported. */
+        readonly notes?: string;
+      }[];
+      /** Values that a later concurrent write has hidden. */
+      readonly ledger?: readonly {
+        readonly store: string;
+        readonly sequence: number;
+        /** Milliseconds since 1970. */
+        readonly timeMs: number;
+        readonly body: string | null;
+        readonly contentType: string;
+        /** Belongs to a counter, or is a new lifetime for other siblings. `body` has a form of its own then. */
+        readonly kind?: 'part' | 'overwrite' | 'lifetime';
+        readonly expiresAtMs: number | null;
+        /** What the session of the writer had seen. */
+        readonly session?: Readonly<Record<string, number>>;
+        /** Milliseconds since 1970. */
+        readonly hiddenAtMs: number;
+        /** Milliseconds since 1970. */
+        readonly keepUntilMs: number;
+      }[];
+      /** Set if the key was changed in place: the record in a form of its own, as base64. An import takes this, and ignores `siblings`, which have the changes applied. */
+      readonly stored?: string;
+    };
+  }[];
+  /** To be sent as the next `since`. */
+  readonly upTo: number;
+  /** Whether these were the last changes. */
+  readonly isComplete: boolean;
+}
+
 export interface SyncAnswer {
   readonly partitionsCompared: number;
   readonly partitionsDifferent: number;

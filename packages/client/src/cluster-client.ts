@@ -40,6 +40,8 @@ export class ClusterClient {
       layoutChange: 0,
       metrics: 0,
       backups: 0,
+      changes: 2,
+      namespaceId: 1,
     });
     expectNoOptions(ClusterClient.prototype, writing([]), {
       putNamespace: 2,
@@ -71,6 +73,12 @@ export class ClusterClient {
 
   async namespace(name: string): Promise<Api.NamespaceInfo> {
     return this.#requests.withField<Api.NamespaceInfo>(await this.#requests.ask('GET', namespacePath(name)), 'mode');
+  }
+
+  /** The id changes when a namespace is created anew, or is restored from a backup. */
+  async namespaceId(name: string): Promise<string> {
+    const answer = await this.#requests.ask('GET', `${namespacePath(name)}/partitions`);
+    return this.#requests.withField<{ readonly id: string }>(answer, 'id').id;
   }
 
   async putNamespace(name: string, settings: Api.NamespaceSettings): Promise<Api.NamespaceInfo> {
@@ -379,6 +387,13 @@ export class ClusterClient {
   async restoreAccess(access: Api.RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }> {
     const answer = await this.#requests.ask('POST', '/admin/restore-access', access, { repeated: 'same' });
     return this.#requests.withField<{ readonly roles: number; readonly tokens: number }>(answer, 'tokens');
+  }
+
+  /** A page of what the store of this node has changed in a namespace after a sequence. Fails with `CHANGES_FORGOTTEN` if that is too long ago. */
+  async changes(namespace: string, since: number): Promise<Api.ChangePage> {
+    const query = new URLSearchParams({ namespace, since: String(since), limit: '1000' });
+    const answer = await this.#requests.ask('GET', `/replicate/changes?${query.toString()}`);
+    return this.#requests.withList<Api.ChangePage>(answer, 'changes');
   }
 
   /** Merges versioned records, as replication does. Can be repeated safely. */

@@ -91,6 +91,8 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
     (['putNamespace', 'putRole', 'prepareRestore', 'restoreRecords'] as const).map((one) => [one, 'a', []]),
     [
       ['isReady', 1_000],
+      ['namespaceId', 'a'],
+      ['changes', 'a', 0],
       ['restoreNamespace', 'a', 'id'],
       ['changeLayout', {}, 1],
     ],

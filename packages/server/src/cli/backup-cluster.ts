@@ -3,8 +3,8 @@ import type { ReadingCluster } from '../restore/compare-reads.ts';
 import type { RestoreCluster, Time } from '../restore/surroundings.ts';
 import { type ClientFlags, clientOf, findNamespace } from './client.ts';
 import type { Dependencies } from './dependencies.ts';
-import { CommandFailure, EXIT } from './exit-codes.ts';
 import { errorLine } from './failure-text.ts';
+import { readValues } from './running-cluster.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
@@ -80,22 +80,5 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
 /** Reads what a drill has restored, over HTTP. */
 export function readingClusterOf(flags: ClientFlags, dependencies: Dependencies): ReadingCluster {
   const client = clientOf(flags, dependencies);
-  return {
-    nowMs: Date.now,
-    async read(namespace, keys) {
-      const results = await client.batch(
-        keys.map((key) => ({ op: 'get', key })),
-        { namespace },
-      );
-      return results.map((result, at) => {
-        if (result.status === 404) return [];
-        if (result.status !== 200)
-          throw new CommandFailure(EXIT.failed, `The key ${keys[at]} of ${namespace} cannot be read: ${result.detail}`);
-        return (result.siblings ?? [result]).map(({ expiresAt, ...value }) => ({
-          ...value,
-          expiresAtMs: expiresAt ? Date.parse(expiresAt) : null,
-        }));
-      });
-    },
-  };
+  return { nowMs: Date.now, read: (namespace, keys) => readValues(client, namespace, keys) };
 }

@@ -154,13 +154,15 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
 
   atTime(
     reading(
-      command(
-        'drill',
-        'prove that the backup restores',
-        'Restores everything into a new cluster on this machine, reads each key there, says how long it took, and removes the cluster.',
+      addClientOptions(
+        command(
+          'drill',
+          'prove that the backup restores',
+          'Restores everything into a new cluster on this machine, reads each key there, says how long it took, and removes the cluster.',
+        ),
       ),
     ),
   )
-    .option('--json', 'print data as JSON')
+    .option('--compare', 'also compare with the running cluster, for the keys that have not changed since')
     .action(async (target: string, flags) => (await import('./commands/drill.ts')).drill(target, flags, dependencies));
 }

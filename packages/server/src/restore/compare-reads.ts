@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import type { BatchResult } from '@meridian/client/types';
 import { valueForm } from '@meridian/core/base/media-types';
 import type { Sibling } from '@meridian/core/record/entries/record';
-import type { BackupKey, MergedRows } from './merged-rows.ts';
+import type { BackupKey } from './merged-rows.ts';
 import type { RestorePlan } from './plan-restore.ts';
 import type { Observer } from './surroundings.ts';
 
@@ -43,7 +43,7 @@ export async function compareReads(
   let keys = 0;
   try {
     for (const { from, into } of namespaces)
-      for await (const batch of batchesOf(rows.keys(from))) {
+      for await (const batch of batchesOf(rows.keys(from), bytesOf)) {
         const results = await cluster.read(
           into,
           batch.map(({ key }) => key),
@@ -64,10 +64,16 @@ export async function compareReads(
   return { isEqual: true, keys };
 }
 
-async function* batchesOf(keys: ReturnType<MergedRows['keys']>): AsyncGenerator<readonly BackupKey[]> {
-  let [batch, bytes] = [[] as BackupKey[], 0];
+const bytesOf = ({ values }: BackupKey): number => values.reduce((sum, { body }) => sum + (body?.length ?? 0), 0);
+
+/** Groups keys so that one request can read each group. */
+export async function* batchesOf<Key>(
+  keys: AsyncIterable<Key> | Iterable<Key>,
+  sizeOf: (key: Key) => number,
+): AsyncGenerator<readonly Key[]> {
+  let [batch, bytes] = [[] as Key[], 0];
   for await (const key of keys) {
-    const size = key.values.reduce((sum, { body }) => sum + (body?.length ?? 0), 0);
+    const size = sizeOf(key);
     if (batch.length === KEYS_AT_ONCE || (batch.length > 0 && bytes + size > BYTES_AT_ONCE)) {
       yield batch;
       [batch, bytes] = [[], 0];
@@ -78,7 +84,7 @@ async function* batchesOf(keys: ReturnType<MergedRows['keys']>): AsyncGenerator<
   if (batch.length > 0) yield batch;
 }
 
-function areSame(answered: readonly AnsweredValue[], stored: readonly Sibling[]): boolean {
+export function areSame(answered: readonly AnsweredValue[], stored: readonly Sibling[]): boolean {
   if (!answered[0] || !stored[0]) return answered.length === stored.length;
   const hasAll = stored.every((value) => answered.some((one) => isSame(one, value)));
   return (

@@ -86,6 +86,8 @@ export class MergedRows {
   readonly #wanted = new Set<NamespaceId>();
   /** The namespaces whose keys are taken from an earlier cut. */
   readonly #cuts = new Map<NamespaceId, MergedRows>();
+  /** The copies that were read. */
+  readonly point: readonly StorePoint[];
   /** When the last of the stores was copied. What had expired by then is left out. */
   readonly atMs: number;
   /** When the first of the stores was copied. Writes after this time may be missing. */
@@ -97,6 +99,7 @@ export class MergedRows {
 
   private constructor(folder: string, rows: LevelHandle, point: readonly StorePoint[], wants: Wants) {
     this.#wants = wants;
+    this.point = point;
     this.#folder = folder;
     this.#rows = rows;
     for (const one of point) if (lastGapOf(one) > 0) this.#noteDamage(one.store, lastGapOf(one));
@@ -178,6 +181,11 @@ export class MergedRows {
     this.earliestAtMs = Math.min(this.earliestAtMs, cut.earliestAtMs);
   }
 
+  /** The rows from which the keys of this namespace are taken: these, or those of a cut. */
+  sourceOf(id: NamespaceId): MergedRows {
+    return this.#cuts.get(id) ?? this;
+  }
+
   async #addAll(rows: readonly BackupRow[]): Promise<void> {
     for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) await this.#add(rows.slice(at, at + ROWS_AT_ONCE));
   }
@@ -204,6 +212,11 @@ export class MergedRows {
   /** The roles and tokens that were created while the cluster ran. */
   async access(): Promise<AccessDefinition> {
     return (await this.#definition<AccessDefinition>(ACCESS_NAME)) ?? NO_ACCESS_DEFINITION;
+  }
+
+  /** Whether a namespace of this name had been created, even if it was dropped. */
+  async hasDefinition(name: string): Promise<boolean> {
+    return (await this.#definition(name)) !== undefined;
   }
 
   async #definition<Stored>(name: string): Promise<Stored | undefined> {

@@ -3,24 +3,33 @@ import { durationText, plural } from '@meridian/client/reports/figures';
 import { readSecret } from '../../config/secret-file.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
 import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
+import { compareLive } from '../../restore/compare-live.ts';
 import { compareReads } from '../../restore/compare-reads.ts';
 import { planRestore } from '../../restore/plan-restore.ts';
 import { restore } from '../../restore/restore.ts';
 import { REAL_TIME, readingClusterOf, restoreClusterOf } from '../backup-cluster.ts';
 import { explained, printingObserver, printPlan } from '../backup-reports.ts';
 import { openSource, type ReadingFlags } from '../backup-target.ts';
-import { type ClientFlags, settingsFor } from '../client.ts';
+import { type ClientFlags, clientOf, settingsFor } from '../client.ts';
+import { comparisonReport } from '../comparison-report.ts';
 import { freePort } from '../demo/free-ports.ts';
 import { PEER_PORT_OFFSET, placeOf, prepareDemo } from '../demo/plan.ts';
 import { TOKEN_FILES } from '../demo/protection.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
+import { runningClusterOf } from '../running-cluster.ts';
 import { inScratchFolder } from '../scratch-folder.ts';
 
-/** Restores everything into a new cluster of one node, and reads each key there. */
-export function drill(given: string, flags: ReadingFlags, dependencies: Dependencies): Promise<void> {
+interface DrillFlags extends ClientFlags, ReadingFlags {
+  readonly compare?: boolean;
+}
+
+/** Restores everything into a new cluster of one node, and reads each key there. `--compare` also reads the running cluster. */
+export function drill(given: string, flags: DrillFlags, dependencies: Dependencies): Promise<void> {
   return inScratchFolder(dependencies.signals, async (folder) => {
+    // A large backup takes long to read, so a wrong endpoint or a token without the right `admin` should show before that.
+    if (flags.compare) await clientOf(flags, dependencies).backups();
     const { node, access } = await startCluster(folder, dependencies);
     try {
       await drillAt(access, folder, given, flags, dependencies);
@@ -34,12 +43,12 @@ async function drillAt(
   access: ClientFlags,
   folder: string,
   given: string,
-  flags: ReadingFlags,
+  flags: DrillFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const startedMs = performance.now();
   const source = await openSource(given, folder, flags, dependencies);
-  const cluster = restoreClusterOf({ ...flags, ...access }, dependencies);
+  const cluster = restoreClusterOf(access, dependencies);
   const observer = printingObserver(flags, dependencies);
   const plan = await planRestore(source, { kind: 'all' }, { cluster, observer });
   try {
@@ -50,9 +59,15 @@ async function drillAt(
       newRegions: [],
     }));
     if (!flags.json) await printPlan(dependencies.stderr, { ...plan, namespaces });
+    const readMs = performance.now() - startedMs;
+    // This comes first, because nodes remember only for a while which keys they have removed.
+    const compared = flags.compare
+      ? await compareLive(plan, runningClusterOf(flags, dependencies), observer)
+      : undefined;
+    const restoringMs = performance.now();
     // The cluster belongs to the drill, so there is nobody to ask, and only the outcome of the comparison matters.
     await restore(plan, { cluster, observer, time: REAL_TIME, confirm: async () => {}, onRestored: async () => {} });
-    const tookMs = Math.round(performance.now() - startedMs);
+    const tookMs = Math.round(readMs + performance.now() - restoringMs);
     const found = await compareReads(plan, readingClusterOf(access, dependencies), observer);
     if (!found.isEqual)
       throw new CommandFailure(EXIT.failed, `The key ${found.key} of ${found.namespace} was not restored as it was.`);
@@ -60,8 +75,10 @@ async function drillAt(
     const lacks = plan.namespaces.every(({ hasEveryKey }) => hasEveryKey)
       ? ''
       : ' But it may lack keys, as the plan says.';
-    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. All values are equal.${lacks}`;
-    await printOutcome(line, { keys, tookMs }, flags, dependencies);
+    const line = `The backup restores: ${plural(keys, 'key')} in ${durationText(tookMs)}. ${compared ? 'All values are as in the backup.' : 'All values are equal.'}${lacks}`;
+    const { lines = [], failure } = compared ? comparisonReport(compared) : {};
+    await printOutcome([line, ...lines].join('\n'), { keys, tookMs, compared }, flags, dependencies);
+    if (failure) throw failure;
   } finally {
     await plan.rows.close();
   }
