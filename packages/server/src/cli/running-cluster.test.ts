@@ -22,7 +22,7 @@ const pass = (ms: number) => node.simulated.onCluster(({ time }) => time.sleep(m
 const target = () => node.simulated.onCluster(({ simulated }) => simulated.backups);
 
 async function filled(mode: 'eventual' | 'strong'): Promise<MeridianClient> {
-  await node.putNamespace('shop', { mode });
+  await node.putNamespace('shop', { mode, keepDeletedSeconds: 30 });
   const client = new MeridianClient({ endpoint: node.endpoint, namespace: 'shop' });
   await client.batch(KEYS.map((key) => ({ op: 'put', key, value: 1 })));
   return client;

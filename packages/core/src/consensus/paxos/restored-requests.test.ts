@@ -4,7 +4,7 @@ import { blank } from '../transactions/traces.ts';
 import { isOutdated, REQUEST_KEEP_MS, REQUESTS_MAX } from './applied-requests.ts';
 import { applied, value } from './register.testing.ts';
 import type { AppliedRequest } from './register.ts';
-import { pastOf, restoredBase, withRestored } from './restored-requests.ts';
+import { pastOf, RESTORED_REQUESTS_MAX, restoredBase, withRestored } from './restored-requests.ts';
 
 const NOW_MS = 100 * REQUEST_KEEP_MS;
 const pastWith = (...requests: AppliedRequest[]) => value(9, { requests });
@@ -37,7 +37,7 @@ it.each([0, REQUESTS_MAX])('adds all requests of a full register, and its mark, 
 });
 
 it('adds the mark and the newest requests if there is no room for all', () => {
-  const kept = many('new', 2 * REQUESTS_MAX - 1);
+  const kept = many('new', RESTORED_REQUESTS_MAX - 1);
   const past = pastWith(applied('*', 1), applied('a', 2), applied('b', 3));
   expect(idsOf(withRestored(kept, past, NOW_MS))).toEqual(['*', 'b', ...idsOf(kept)]);
 });

@@ -3,7 +3,7 @@
 
 import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { IDEMPOTENCY_KEY_LENGTH, isOutdated, REQUEST_KEEP_MS, REQUESTS_MAX } from './applied-requests.ts';
+import { IDEMPOTENCY_KEY_LENGTH, isOutdated, REQUEST_KEEP_MS } from './applied-requests.ts';
 import { isMark } from './overflowed-requests.ts';
 import { type AppliedRequest, isBlank, type RegisterValue } from './register.ts';
 
@@ -11,7 +11,7 @@ import { type AppliedRequest, isBlank, type RegisterValue } from './register.ts'
  * A restore may fill a register beyond `REQUESTS_MAX`, so that a full past fits beside a full present. The encoding has room for
  * `OWN_REQUEST_VERSIONS` more requests, of which each proposer takes only one.
  */
-const RESTORED_REQUESTS_MAX = 2 * REQUESTS_MAX;
+export const RESTORED_REQUESTS_MAX = 2_000;
 
 /**
  * The version of a register in a backup, and the requests with idempotency keys that it remembered. It has the form of a tombstone, so that
