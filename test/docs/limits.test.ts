@@ -3,6 +3,7 @@ import { JSON_DEPTH_MAX } from '@meridian/core/base/json/scanner';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/consensus/paxos/applied-requests';
+import { RESTORED_REQUESTS_MAX } from '@meridian/core/consensus/paxos/restored-requests';
 import {
   IDEMPOTENCY_RECORD_BYTES_MAX,
   READ_VALUES_KEPT_BYTES_MAX,
@@ -60,6 +61,7 @@ const constants = new Map([
     ...transaction,
     IDEMPOTENCY_RECORD_BYTES_MAX,
     READ_VALUES_KEPT_BYTES_MAX,
+    RESTORED_REQUESTS_MAX,
     TRANSACTIONS_WAITING_MAX,
     AMOUNT_DIGITS_MAX,
     AMOUNT_PLACES,
