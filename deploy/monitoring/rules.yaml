@@ -132,6 +132,11 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.namespace }} uses more than 80% of its quota"
+      - alert: MeridianBackupLate
+        expr: max by (target) (meridian_backup_late) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "the backup {{ $labels.target }} has missed a copy of a store"
       - alert: MeridianNamespaceNotBackedUp
         expr: max by (namespace) (meridian_backup_uncovered) > 0
         for: 15m

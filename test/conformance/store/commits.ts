@@ -6,6 +6,25 @@ import type { StoreUnderTest } from './subject.ts';
 /** When commits become visible, and how listeners are notified. */
 export function describeCommits(subject: StoreUnderTest): void {
   describe('commits', () => {
+    it('wait in their order during a pause, except for an update that goes first', async () => {
+      const { store } = subject;
+      store.queue.setPaused(true);
+      const waiting = [put(store, 'a', 'earlier'), put(store, 'a', 'later')];
+      for (const note of ['one', 'two'])
+        await store.queue.updateFirst(() => ({ writes: [], notes: new Map([['note', note]]), result: undefined }));
+      expect([store.note('note'), store.sequence]).toEqual(['two', 0]);
+      store.queue.setPaused(false);
+      await Promise.all(waiting);
+      expect(text(await store.get(key('a')))).toBe('later');
+    });
+
+    it('are finished by a store that is closed during a pause', async () => {
+      const { store } = subject;
+      store.queue.setPaused(true);
+      await Promise.all([put(store, 'a', 'value'), store.close()]);
+      expect(store.sequence).toBe(1);
+    });
+
     it('notify once each, after they can be read, and cover every sequence exactly once', async () => {
       const commits: Commit[] = [];
       const reads: Promise<Uint8Array | undefined>[] = [];

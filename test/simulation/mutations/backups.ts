@@ -83,8 +83,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/copy-store.ts',
-        find: 'await writing;\n    ensureGoingOn();',
-        replacement: 'ensureGoingOn();',
+        find: 'if (writing) await pace.waitFor(',
+        replacement: 'if (!target) await pace.waitFor(',
       },
     ],
     foundBy: seeds('backups'),

@@ -31,6 +31,7 @@ import {
   StoreFullError,
   type StoreMetrics,
   StoreOpenError,
+  type UpdateQueue,
 } from '@meridian/server/ports/store';
 import { deadPageOf } from './dead-page.ts';
 import { Image, page } from './image.ts';
@@ -198,6 +199,10 @@ export class SimulatedStore implements Store {
 
   get id(): StoreId {
     return this.#group.state.id;
+  }
+
+  get queue(): UpdateQueue {
+    return this.#group;
   }
 
   get sequence(): Sequence {

@@ -1,5 +1,12 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { type Commit, type Decide, type RowChange, StoreFailedError, StoreFullError } from '../ports/store.ts';
+import {
+  type Commit,
+  type Decide,
+  type RowChange,
+  StoreFailedError,
+  StoreFullError,
+  type UpdateQueue,
+} from '../ports/store.ts';
 import type { Amendment } from './amendments.ts';
 import {
   type BatchedUpdate,
@@ -29,6 +36,7 @@ export interface GroupCommitOptions {
 }
 
 interface Request extends BatchedUpdate {
+  readonly isFirst: boolean;
   /** Whether this is a removal that is being retried, because it shared a commit that failed on a full disk. */
   isSecondAttempt: boolean;
   /** Whether its rows are still being read. Later updates wait behind it. */
@@ -47,7 +55,7 @@ const NO_KEYS: readonly RecordKey[] = [];
  * - No caller gets a result before its commit is durable. That includes an update that failed or wrote nothing, because its result may
  *   depend on other writes of the same commit.
  */
-export class GroupCommit {
+export class GroupCommit implements UpdateQueue {
   readonly #target: CommitTarget;
   readonly #soon: (fire: () => void) => void;
   readonly #onError: (error: unknown) => void;
@@ -57,6 +65,7 @@ export class GroupCommit {
   #queue: Request[] = [];
   /** Whether a commit is scheduled or on its way to disk. */
   #isBusy = false;
+  #isPaused = false;
   #isClosed = false;
   #isHalted = false;
   #whenIdle: (() => void)[] = [];
@@ -89,6 +98,15 @@ export class GroupCommit {
     return this.#ask(keys, decide, undefined);
   }
 
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused && !this.#isClosed;
+    if (!this.#isBusy && this.#hasReady) this.#schedule();
+  }
+
+  updateFirst(decide: Decide<void>): Promise<void> {
+    return this.#ask(NO_KEYS, decide, undefined, true);
+  }
+
   /** Queues a change of metadata. Resolves with the amendment's result once the change is durable. */
   amend<Result>(amendment: Amendment<Result>): Promise<Result> {
     return this.#ask(NO_KEYS, undefined, amendment);
@@ -97,6 +115,7 @@ export class GroupCommit {
   /** Refuses new updates, and resolves once all earlier ones have succeeded or failed. */
   close(): Promise<void> {
     this.#isClosed = true;
+    if (this.#isPaused) this.setPaused(false);
     if (!this.#isBusy && this.#queue.length === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
@@ -112,6 +131,7 @@ export class GroupCommit {
     keys: readonly RecordKey[],
     decide: Decide<Result> | undefined,
     amend: Amendment | undefined,
+    isFirst = false,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
       if (this.#isHalted) return;
@@ -123,6 +143,7 @@ export class GroupCommit {
         keys,
         decide,
         amend,
+        isFirst,
         resolve,
         reject,
         result: undefined,
@@ -131,7 +152,8 @@ export class GroupCommit {
         isSecondAttempt: false,
         isPrefetching: false,
       };
-      this.#queue.push(request);
+      if (isFirst) this.#queue.unshift(request);
+      else this.#queue.push(request);
       const prefetched = this.#target.prefetch?.(keys);
       if (prefetched) this.#holdUntil(prefetched, request);
       if (!this.#isBusy && this.#hasReady) this.#schedule();
@@ -147,7 +169,12 @@ export class GroupCommit {
   }
 
   get #hasReady(): boolean {
-    return this.#queue[0]?.isPrefetching === false;
+    const next = this.#queue[0];
+    return next !== undefined && this.#isReady(next);
+  }
+
+  #isReady({ isPrefetching, isFirst }: Request): boolean {
+    return !isPrefetching && (isFirst || !this.#isPaused);
   }
 
   #schedule(): void {
@@ -181,7 +208,7 @@ export class GroupCommit {
     const queue = this.#queue;
     while (requests.length < queue.length && !batch.isLarge && !batch.hasReadMuch) {
       const request = queue[requests.length] as Request;
-      if (request.isPrefetching || (requests[0]?.isSecondAttempt && !request.isSecondAttempt)) break;
+      if (!this.#isReady(request) || (requests[0]?.isSecondAttempt && !request.isSecondAttempt)) break;
       batch.run(request);
       requests.push(request);
     }

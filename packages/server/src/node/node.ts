@@ -188,6 +188,7 @@ export class MeridianNode {
       watch: this.#parts.watches.metrics(),
       channels: this.#parts.channels.metrics(),
       backups: this.#parts.backups.health(),
+      lateBackups: this.#parts.backups.late(),
       namespacesWithoutBackup: this.#parts.backups.uncovered(),
       version: this.#options.version,
       ofStore: () => service.status.storeMetrics(),

@@ -145,6 +145,12 @@ export class Metrics {
         }),
     });
     this.#readEach({
+      name: 'backup_late',
+      help: '1 for each backup in the cluster file that has missed a copy of this store',
+      labels: ['target'],
+      read: () => metrics().lateBackups.map((target) => ({ labels: { target }, value: 1 })),
+    });
+    this.#readEach({
       name: 'backup_uncovered',
       help: '1 for each namespace that none of the backups in the cluster file gets',
       labels: ['namespace'],

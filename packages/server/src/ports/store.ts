@@ -246,6 +246,14 @@ export interface CommitNotice {
   readonly transaction: { readonly version: number; readonly name: string; readonly before: string };
 }
 
+/** The updates of this process that wait for their commit. A backup that falls behind the writers slows them down here. */
+export interface UpdateQueue {
+  /** While it is paused, no further commit begins, and the updates keep their order. Closing the store ends the pause. */
+  setPaused(isPaused: boolean): void;
+  /** Like `Store.update` without keys, but it passes the updates that wait, and also runs during a pause. */
+  updateFirst(decide: Decide<void>): Promise<void>;
+}
+
 /**
  * One durable copy of some partitions. `test/conformance/store.ts` checks each adapter for these promises:
  * - when `update` resolves, its writes are on disk, and survive SIGKILL and power loss
@@ -262,6 +270,7 @@ export interface Store {
   readonly birth?: string | undefined;
   /** Set if several nodes share the store. What this process knows of it may then be out of date until `refresh`. */
   readonly shared?: Shared;
+  readonly queue: UpdateQueue;
   /**
    * Set once the open store has found that its files are damaged: their names, as far as they are known. From then on all reads and updates
    * fail. What is whole can be salvaged when the store is opened again.

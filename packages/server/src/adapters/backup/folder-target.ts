@@ -29,21 +29,42 @@ const PROBLEMS: Readonly<Record<string, readonly [BackupTargetProblem, string]>>
   ENOENT: ['UNREACHABLE', 'it is missing, probably because its disk is not mounted'],
 };
 
+type Run = <Result>(work: () => Promise<Result>) => Promise<Result>;
+
+/** The last call to each folder that is in use. */
+const lastCalls = new Map<string, Promise<unknown>>();
+
+/**
+ * Runs the calls to a folder one at a time. Each takes one of Node's four threads, which also sync the store's log. So a few calls to a
+ * network disk that hangs would stop all writes.
+ */
+function oneAtATime(root: string): Run {
+  return (work) => {
+    const call = (lastCalls.get(root) ?? Promise.resolve()).then(work, work).finally(() => {
+      if (lastCalls.get(root) === call) lastCalls.delete(root);
+    });
+    lastCalls.set(root, call);
+    return call;
+  };
+}
+
 /**
  * Creates the folder if only the folder itself is missing, unless it `mustExist`. If its parent is missing too, a disk is
  * probably not mounted, and backups would fill the disk below it.
  * @throws BackupTargetError
  */
 export async function openFolderTarget(root: string, mustExist = false): Promise<BackupTarget> {
+  // Only commands ask for an existing folder, and they have no store.
+  const run: Run = mustExist ? (work) => work() : oneAtATime(root);
   try {
-    await readdir(root).catch(async (error: NodeJS.ErrnoException) => {
+    await run(() => readdir(root)).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
       if (mustExist) throw new BackupTargetError('NOT_FOUND', `There is no folder ${root}.`);
       // Another node may create it at the same time.
       await mkdir(root, 0o700).catch(unless('EEXIST'));
       await syncDirectories(root, root);
     });
-    return new FolderTarget(root, folderModeIn((await stat(root)).mode));
+    return new FolderTarget(root, folderModeIn((await stat(root)).mode), run);
   } catch (error) {
     throw failure(root, error);
   }
@@ -59,9 +80,11 @@ class FolderTarget implements BackupTarget {
   readonly #root: string;
   readonly #partials: string;
   readonly #folderMode: number;
+  readonly #run: Run;
   #isPrepared = false;
 
-  constructor(root: string, folderMode: number) {
+  constructor(root: string, folderMode: number, run: Run) {
+    this.#run = run;
     this.#folderMode = folderMode;
     this.#root = root;
     this.#partials = join(root, PARTIAL_FOLDER);
@@ -103,7 +126,7 @@ class FolderTarget implements BackupTarget {
   async #use<Result>(name: string, action: (path: string) => Promise<Result>): Promise<Result> {
     checkObjectName(name);
     try {
-      return await action(join(this.#root, name));
+      return await this.#run(() => action(join(this.#root, name)));
     } catch (error) {
       throw failure(this.#root, error);
     }
@@ -115,7 +138,8 @@ class FolderTarget implements BackupTarget {
     try {
       const handle = await open(partial, 'wx', this.#folderMode & 0o666);
       try {
-        await handle.writeFile(bytes);
+        // `writeFile` takes a turn of the event loop for each 512 KiB, which is slow on a busy node.
+        for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten;
         await handle.sync();
       } finally {
         await handle.close();
@@ -143,7 +167,7 @@ class FolderTarget implements BackupTarget {
   /** `folder` is empty or ends with a slash, and so do the names of folders, so that the order is that of whole names. */
   async *#walk(folder: string, prefix: string): AsyncGenerator<BackupObject> {
     // Leaves out `lost+found`, for example, which only root may read.
-    const entries = (await readdir(join(this.#root, folder), { withFileTypes: true })).filter(
+    const entries = (await this.#run(() => readdir(join(this.#root, folder), { withFileTypes: true }))).filter(
       (entry) => isObjectName(entry.name) && (entry.isFile() || entry.isDirectory()),
     );
     const names = entries.map((entry) => `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`).sort();
@@ -152,7 +176,7 @@ class FolderTarget implements BackupTarget {
       if (name.endsWith('/')) yield* this.#walk(name, prefix);
       else {
         // It may have been removed since.
-        const found = await stat(join(this.#root, name)).catch(unless('ENOENT'));
+        const found = await this.#run(() => stat(join(this.#root, name))).catch(unless('ENOENT'));
         if (found) yield { name, bytes: found.size };
       }
     }

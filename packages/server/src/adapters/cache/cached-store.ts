@@ -18,6 +18,7 @@ import {
   type StoredRow,
   StoreFailedError,
   type StoreMetrics,
+  type UpdateQueue,
 } from '../../ports/store.ts';
 import { ChangedKeys } from './changed-keys.ts';
 import { GuardedCache, type GuardedCacheOptions } from './guarded-cache.ts';
@@ -312,6 +313,10 @@ export class CachedStore implements Store {
 
   get isNew(): boolean {
     return this.#store.isNew;
+  }
+
+  get queue(): UpdateQueue {
+    return this.#store.queue;
   }
 
   get sequence(): Sequence {

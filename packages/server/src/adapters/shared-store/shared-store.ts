@@ -23,6 +23,7 @@ import type {
   StoredRow,
   StoreMetrics,
   TransactionRef,
+  UpdateQueue,
 } from '../../ports/store.ts';
 import { noted, noteReplaced, renewed, withoutPositions } from '../amendments.ts';
 import { ReadBatches } from './read-batches.ts';
@@ -73,6 +74,10 @@ export class SharedStore implements Store {
 
   get id(): StoreId {
     return this.shared.known.state.id;
+  }
+
+  get queue(): UpdateQueue {
+    return this.#transactions;
   }
 
   get sequence(): Sequence {

@@ -1,12 +1,13 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
-import { type Decide, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
+import { type Decide, StoreFailedError, type TransactionRef, type UpdateQueue } from '../../ports/store.ts';
 import type { Amendment } from '../amendments.ts';
 import { type BatchedUpdate, COMMIT_KEYS_MAX, CommitBatch, type CommitChanges } from '../commit-batch.ts';
 import { LOST_TRANSACTIONS } from './read-batches.ts';
 import type { FoundState, SharedDatabase, SharedState, SharedTransaction } from './shared-database.ts';
 
 interface Request extends BatchedUpdate {
+  readonly isFirst: boolean;
   readonly resolve: (result: never) => void;
   readonly reject: (failure: unknown) => void;
 }
@@ -60,7 +61,7 @@ class NewerStateKnown extends Error {
  * Puts the updates that arrive during one transaction into the next. No update resolves or rejects before its transaction
  * is durable, not even one that failed or wrote nothing: it may have read what others wrote in the same transaction.
  */
-export class TransactionQueue {
+export class TransactionQueue implements UpdateQueue {
   readonly #options: TransactionQueueOptions;
   #queue: Request[] = [];
   /** How much waits, counted as in `WAITING_MAX`. */
@@ -75,6 +76,7 @@ export class TransactionQueue {
    */
   #expected = 0;
   #cancelGather: CancelTimer | undefined;
+  #isPaused = false;
   #isClosed = false;
   #whenIdle: (() => void)[] = [];
 
@@ -90,6 +92,15 @@ export class TransactionQueue {
     return this.#ask(keys, decide, undefined);
   }
 
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused && !this.#isClosed;
+    this.#schedule();
+  }
+
+  updateFirst(decide: Decide<void>): Promise<void> {
+    return this.#ask(NO_KEYS, decide, undefined, true);
+  }
+
   /**
    * Resolves when the amendment is durable. Amendments are few, and a store under load needs them, so none is refused.
    */
@@ -103,6 +114,7 @@ export class TransactionQueue {
    */
   close(): Promise<void> {
     this.#isClosed = true;
+    if (this.#isPaused) this.setPaused(false);
     if (!this.#isRunning && this.#queue.length === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
@@ -111,6 +123,7 @@ export class TransactionQueue {
     keys: readonly RecordKey[],
     decide: Decide<Result> | undefined,
     amend: Amendment | undefined,
+    isFirst = false,
   ): Promise<Result> {
     return new Promise<Result>((resolve, reject) => {
       if (this.#isClosed) {
@@ -121,16 +134,32 @@ export class TransactionQueue {
         reject(new StoreFailedError('too many writes wait for the database; nothing was written'));
         return;
       }
-      const request = { keys, decide, amend, resolve, reject, result: undefined, hasFailed: false, onlyRemoves: false };
-      this.#queue.push(request);
+      const request = {
+        keys,
+        decide,
+        amend,
+        isFirst,
+        resolve,
+        reject,
+        result: undefined,
+        hasFailed: false,
+        onlyRemoves: false,
+      };
+      if (isFirst) this.#queue.unshift(request);
+      else this.#queue.push(request);
       this.#waiting += sizeOf(request);
       if (this.#expected > 0) this.#expected -= 1;
       this.#schedule();
     });
   }
 
+  get #hasReady(): boolean {
+    const next = this.#queue[0];
+    return next !== undefined && (next.isFirst || !this.#isPaused);
+  }
+
   #schedule(): void {
-    if (this.#isScheduled || this.#isRunning || this.#queue.length === 0) return;
+    if (this.#isScheduled || this.#isRunning || !this.#hasReady) return;
     if (this.#queue.length < this.#share()) {
       this.#cancelGather ??= this.#options.clock.timer(GATHER_MS, () => {
         this.#expected = 0;
@@ -143,12 +172,13 @@ export class TransactionQueue {
     this.#isScheduled = true;
     this.#options.clock.soon(() => {
       this.#isScheduled = false;
-      if (this.#queue.length > 0) this.#begin();
+      if (this.#hasReady) this.#begin();
     });
   }
 
   /** How many updates the next transaction should have. */
   #share(): number {
+    if (this.#isPaused) return 1;
     const writers = this.#queue.length + this.#expected;
     return writers < HALVED_FROM ? writers : Math.ceil(writers / 2);
   }

@@ -95,7 +95,7 @@ it.each([
   [3_600_000, Number.MAX_SAFE_INTEGER],
 ])('a schedule without a copy for %i ms lets tombstones go up to %i', (nowMs, upTo) => {
   const backups = new Backups(
-    stub({ clusterClock: manualClock(nowMs) }),
+    stub({ clusterClock: manualClock(nowMs), store: { note: () => undefined } }),
     stub({}),
     stub({ backupSchedules: [{ name: 'main' }] }),
   );

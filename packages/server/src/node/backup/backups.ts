@@ -11,17 +11,20 @@ import {
 } from '../../ports/backup-target.ts';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
-import { isDoneWithin } from '../runtime/timing.ts';
+import { inBackground, isDoneWithin } from '../runtime/timing.ts';
 import type { BackupService, BackupStart, BackupStatus, StoreBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
 import { isCovered } from './copy-notes.ts';
-import { type CopyProgress, copyStore, type SegmentLimits } from './copy-store.ts';
+import { type CopyOptions, type CopyProgress, copyStore, type SegmentLimits } from './copy-store.ts';
 import { Cuts, type Readiness } from './cuts.ts';
-import { isUpToDate } from './find-copy.ts';
+import { DueCopies } from './due-copies.ts';
+import { isDueForRenewal, isUpToDate } from './find-copy.ts';
 import { BackupMaintenance } from './maintenance.ts';
-import type { OwnSegment } from './own-segments.ts';
+import { type OwnSegment, unfinishedCopies } from './own-segments.ts';
+import { CommitBrake } from './pace.ts';
+import { Renewal } from './renewal.ts';
 
 type Dependencies = ClusterView &
   Clocks &
@@ -36,8 +39,8 @@ const EVERYTHING = Number.MAX_SAFE_INTEGER as Sequence;
 const PROBLEM_LENGTH_MAX = 1_000;
 /** A problem names at most this many namespaces. */
 const NAMES_MAX = 5;
-/** A scheduled copy that is later than this is a problem, even if it has not failed. */
-const LATE_MS = 30 * 60_000;
+/** A scheduled copy makes pauses for clients for at most this share of `every`, or this time if that is more. */
+const [PATIENT_SHARE, PATIENT_MS_MIN] = [0.2, 2_000];
 /** The longest pause before a failed scheduled backup is retried. */
 const RETRY_MS_MAX = 60_000;
 /** A node looks this often whether it can begin to copy: after its start, and while another node of its store is in charge. */
@@ -48,9 +51,11 @@ const IDLE_CHECK_MS = 60_000;
 const LAST_COPY_MS_MAX = 5_000;
 /**
  * Tombstones are kept until every scheduled backup has copied them, but a failing backup holds them back for at most this long. The time
- * counts from the last complete copy to its target, or else from the node's start.
+ * counts from the last segment or complete copy that its target got, or else from the node's start.
  */
 const HOLD_MS_MAX = 3_600_000;
+/** An interrupted backup by hand keeps them for this long, also over a restart, so that it can be resumed. */
+const RESUME_MS_MAX = 600_000;
 /**
  * The most backup targets for which the state of the latest copy is remembered. The oldest target is forgotten first, unless it is
  * scheduled in the cluster file or a copy to it is running.
@@ -75,6 +80,10 @@ interface Copy {
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
+  /** When the target last took a segment, or 0. */
+  uploadedAtMs: number;
+  /** Whether the previous copy has failed, and the target has taken nothing since. */
+  isTargetFailing: boolean;
   /** The last segment (backup file) of the latest finished copy. */
   last: OwnSegment | undefined;
   /** The open target of a schedule. It is kept, so that credentials are not fetched for each copy. */
@@ -104,6 +113,9 @@ export class Backups implements BackupService {
   readonly #copies = new Map<string, Copy>();
   readonly #timers = new Map<string, CancelTimer>();
   readonly #maintenance: BackupMaintenance;
+  readonly #renewals = new Map<string, Renewal>();
+  readonly #brake: CommitBrake;
+  readonly #due: DueCopies;
   #startedAtMs = 0;
   #isStopping = false;
   #isStopped = false;
@@ -115,6 +127,8 @@ export class Backups implements BackupService {
     this.#schedules = options.backupSchedules ?? [];
     this.#limits = options.segmentLimits;
     this.#maintenance = new BackupMaintenance(context, () => this.#ensureGoingOn(), this.#limits?.periods);
+    this.#brake = new CommitBrake(context);
+    this.#due = new DueCopies(context.clock);
     this.cuts = new Cuts(context, {
       everyMs: (target) => this.#schedules.find(({ name }) => name === target)?.everyMs ?? 0,
       readiness: (target) => this.#readinessFor(target),
@@ -167,9 +181,14 @@ export class Backups implements BackupService {
     for (const { name } of this.#schedules) {
       // After a restart, the node does not know what the target holds until it has begun a copy. So it assumes that nothing was copied,
       // which holds back the removal of all tombstones.
-      const { completeAtMs, progress } = this.#copies.get(name) ?? { completeAtMs: null, progress: undefined };
-      const copied = progress?.upTo ?? NO_SEQUENCE;
-      if (nowMs - (completeAtMs ?? this.#startedAtMs) < HOLD_MS_MAX && copied < upTo) upTo = copied;
+      const { completeAtMs, uploadedAtMs = 0, progress } = this.#copies.get(name) ?? {};
+      const copied = Math.min(progress?.upTo ?? NO_SEQUENCE, this.#renewals.get(name)?.progress.upTo ?? EVERYTHING);
+      const isWorking = nowMs - Math.max(completeAtMs ?? this.#startedAtMs, uploadedAtMs) < HOLD_MS_MAX;
+      if (isWorking && copied < upTo) upTo = copied as Sequence;
+    }
+    for (const { target, atMs, beganAt } of unfinishedCopies(this.#context.store)) {
+      const isByHand = !this.#schedules.some(({ name }) => name === target);
+      if (isByHand && Math.abs(nowMs - atMs) < RESUME_MS_MAX && beganAt < upTo) upTo = beganAt;
     }
     return upTo;
   };
@@ -192,19 +211,29 @@ export class Backups implements BackupService {
   /** Describes for operators what keeps the scheduled backups from having all data. */
   problems(): readonly string[] {
     if (this.#schedules.length === 0 || !this.#linkOwner.isDoneHere(TASK)) return [];
-    const nowMs = this.#context.clusterClock.wallMs();
-    const ofTargets = this.#schedules.flatMap(({ name, everyMs }) => {
-      const { problem, completeAtMs } = this.#copies.get(name) ?? {};
+    const ofTargets = this.#schedules.flatMap((schedule) => {
+      const { name } = schedule;
+      const problem = this.#copies.get(name)?.problem;
       if (problem) return `it cannot copy its store to the backup ${name}: ${problem}`;
-      const isLate = nowMs - (completeAtMs ?? this.#startedAtMs) > everyMs + LATE_MS;
-      return isLate
-        ? `its copy in the backup ${name} is more than ${LATE_MS / 60_000} minutes late`
-        : this.#maintenance.problemsOf(name);
+      const reason = this.#whyLate(schedule);
+      return reason ? `its copy in the backup ${name} is late: ${reason}` : this.#maintenance.problemsOf(name);
     });
     const uncovered = this.uncovered();
     if (uncovered.length === 0) return ofTargets;
     const names = uncovered.slice(0, NAMES_MAX).join(', ') + (uncovered.length > NAMES_MAX ? ', ...' : '');
     return [...ofTargets, `no backup gets ${names}, because no target is in a region of its placement`];
+  }
+
+  /** The targets of the cluster file that have missed a copy of this store. */
+  late(): readonly string[] {
+    return this.#schedules
+      .filter((one) => this.#whyLate(one) && this.#linkOwner.isDoneHere(TASK))
+      .map(({ name }) => name);
+  }
+
+  #whyLate(schedule: BackupSchedule): string | undefined {
+    const atMs = this.#copies.get(schedule.name)?.completeAtMs;
+    return this.#due.whyLate(schedule, atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
   }
 
   /** The namespaces that no target gets, in a cluster whose file has some. */
@@ -297,6 +326,8 @@ export class Backups implements BackupService {
     this.#timers.get(schedule.name)?.();
     const { clock, bootstrap } = this.#context;
     const cancel = clock.timer(delayMs, () => {
+      if (this.#linkOwner.isDoneHere(TASK)) this.#due.add(schedule.name);
+      else this.#due.delete(schedule.name);
       if (!this.#linkOwner.isDoneHere(TASK) || !bootstrap.isBootstrapped())
         this.#copyAfter(schedule, Math.min(schedule.everyMs, BEGIN_MS_MAX));
       else if (this.#staysCovered(schedule)) {
@@ -315,6 +346,7 @@ export class Backups implements BackupService {
     if (copy?.state !== 'done' || !copy.last || nowMs - copy.startedAtMs >= IDLE_CHECK_MS) return false;
     if (!isUpToDate(copy.last, this.#context) || this.#maintenance.isDue(name)) return false;
     copy.completeAtMs = nowMs;
+    this.#due.delete(name);
     return true;
   }
 
@@ -337,6 +369,8 @@ export class Backups implements BackupService {
       startedAtMs: this.#context.clusterClock.wallMs(),
       progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
       completeAtMs: before?.completeAtMs ?? null,
+      uploadedAtMs: before?.uploadedAtMs ?? 0,
+      isTargetFailing: before?.state === 'failed',
       last: place.publicKey === before?.place.publicKey ? before?.last : undefined,
       backup: place.publicKey === before?.place.publicKey ? before?.backup : undefined,
     };
@@ -372,25 +406,61 @@ export class Backups implements BackupService {
     let last = before;
     do {
       copy.isAskedAgain = false;
-      const { end, completeAtMs } = await copyStore(this.#context, backup, {
-        targetName: place.target,
-        last,
-        progress,
-        publicKey: place.publicKey,
-        region: schedule?.region,
-        bytesPerSecond: schedule?.bytesPerSecond,
-        limits: this.#limits,
-        onTransacted: this.cuts.onTransacted,
-        onRead: this.cuts.takeWaiting(place.target),
-        onCovered: (untilMs) => {
-          copy.completeAtMs = untilMs === null ? null : (copy.completeAtMs ?? untilMs);
-        },
-        ensureGoingOn: () => this.#ensureGoingOn(),
-      });
+      const renewal = this.#renewals.get(place.target);
+      if (renewal?.state === 'done') {
+        // The target is listed again, which finds the new copy.
+        [last, progress.upTo] = [undefined, renewal.progress.upTo];
+        this.#renewals.delete(place.target);
+      }
+      const options = { ...this.#optionsOf(copy), last, onRead: this.cuts.takeWaiting(place.target) };
+      const { end, completeAtMs } = await copyStore(this.#context, backup, options);
       last = end;
       copy.last = end;
       copy.completeAtMs = completeAtMs;
+      if (schedule) this.#renewIfDue(backup, copy, end);
     } while (copy.isAskedAgain);
+    this.#due.delete(place.target);
+  }
+
+  #optionsOf(copy: Copy): CopyOptions {
+    const { place, schedule, progress, isTargetFailing } = copy;
+    return {
+      targetName: place.target,
+      last: undefined,
+      progress,
+      publicKey: place.publicKey,
+      region: schedule?.region,
+      bytesPerSecond: schedule?.bytesPerSecond,
+      limits: this.#limits,
+      brake: this.#brake,
+      patienceMs: Math.max(PATIENT_SHARE * (schedule?.everyMs ?? Number.POSITIVE_INFINITY), PATIENT_MS_MIN),
+      isTargetFailing,
+      onTransacted: this.cuts.onTransacted,
+      onRead: undefined,
+      onCovered: (untilMs) => {
+        copy.completeAtMs = untilMs === null ? null : (copy.completeAtMs ?? untilMs);
+      },
+      onUploaded: () => {
+        [copy.uploadedAtMs, copy.isTargetFailing] = [this.#context.clusterClock.wallMs(), false];
+        this.#due.onUploaded(place.target);
+      },
+      ensureGoingOn: () => this.#ensureGoingOn(),
+    };
+  }
+
+  #renewIfDue(backup: Backup, copy: Copy, end: OwnSegment): void {
+    const { clusterClock, log } = this.#context;
+    const { place, schedule } = copy;
+    const renewal = this.#renewals.get(place.target) ?? new Renewal(end);
+    renewal.old = end;
+    if (!isDueForRenewal(end, clusterClock.wallMs())) this.#renewals.delete(place.target);
+    else if (renewal.state === 'waiting' && !this.#isStopping) {
+      this.#renewals.set(place.target, renewal);
+      const renewed = renewal
+        .run(this.#context, backup, this.#optionsOf(copy))
+        .then(() => this.#start(place, schedule));
+      inBackground(log, 'the weekly full copy of a backup', renewed);
+    }
   }
 
   #onEnd(copy: Copy, before: Copy | undefined, problem: string | undefined): void {
@@ -405,8 +475,11 @@ export class Backups implements BackupService {
     if (copy.isForCut) return;
     const isRequested = this.#requested.delete(place.target);
     if (problem === undefined && !this.#isStopping) this.cuts.ask(place.target, isRequested);
-    if (schedule)
-      this.#copyAfter(schedule, problem === undefined ? schedule.everyMs : Math.min(schedule.everyMs, RETRY_MS_MAX));
+    if (!schedule) return;
+    const { everyMs } = schedule;
+    // After a long copy the pause is shorter, so that less piles up for the next one.
+    const tookMs = Math.min(Math.max(0, this.#context.clusterClock.wallMs() - copy.startedAtMs), everyMs / 2);
+    this.#copyAfter(schedule, problem === undefined ? everyMs - tookMs : Math.min(everyMs, RETRY_MS_MAX));
   }
 
   #ensureGoingOn(): void {

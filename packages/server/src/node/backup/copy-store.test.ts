@@ -8,6 +8,7 @@ import { newMetrics } from '../store/context.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { type CopyOptions, copyStore } from './copy-store.ts';
 import { copiesOf, listBackup } from './listing.ts';
+import { CommitBrake } from './pace.ts';
 import { type BackupRow, segmentRows } from './segment.ts';
 
 const HOUR_MS = 3_600_000;
@@ -39,6 +40,10 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       targetName: 'main',
       last: undefined,
       progress: { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 },
+      brake: new CommitBrake(context),
+      patienceMs: 0,
+      isTargetFailing: false,
+      onUploaded: () => {},
       onCovered: () => {},
       onTransacted: () => {},
       onRead: undefined,

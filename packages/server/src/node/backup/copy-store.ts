@@ -10,6 +10,7 @@ import { isCovered, noteSettings } from './copy-notes.ts';
 import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';
 import { type OwnSegment, remember } from './own-segments.ts';
+import { type CommitBrake, Pace, type PaceOptions } from './pace.ts';
 import type { PackPeriods } from './pack-segments.ts';
 import { type PageToCopy, pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
 import { isTransacted, SegmentWriter } from './segment.ts';
@@ -40,12 +41,15 @@ export interface CopyProgress {
   share: number;
 }
 
-export interface CopyOptions extends CopySearch {
+export interface CopyOptions extends CopySearch, Pick<PaceOptions, 'patienceMs' | 'isTargetFailing'> {
+  readonly brake: CommitBrake;
   /** The name or URL of the target, under which the store remembers its last segments. */
   readonly targetName: string;
   /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
   readonly last: OwnSegment | undefined;
   readonly progress: CopyProgress;
+  /** Called when the target has taken a segment. */
+  readonly onUploaded: () => void;
   /** Called for each row of a key that has been in a transaction. */
   readonly onTransacted: () => void;
   /** Set if the copy is for a cut. It is called once the last page is read, and gives the cut's id if the end may be marked with it. */
@@ -72,13 +76,14 @@ export async function copyStore(
   backup: Backup,
   options: CopyOptions,
 ): Promise<{ readonly end: OwnSegment; readonly completeAtMs: number }> {
-  const { last, onRead } = options;
+  const { last, onRead, brake, patienceMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
   if (context.lostKeys.hasAny) throw new Error('damaged files of the store held keys that it does not have again');
   await context.store.shared?.refresh();
   const start = await startOf(context, backup.target, options);
   if (last && start.before === last && !onRead && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
-  const end = await addSegments(context, backup, start, options);
+  const pace = new Pace(context, brake, { page, patienceMs, isTargetFailing, isUrgent: onRead !== undefined });
+  const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
   return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
 }
@@ -104,20 +109,23 @@ async function addSegments(
   context: Dependencies,
   backup: Backup,
   { store: id, copy, epoch, beganAt, before, from }: Start,
+  pace: Pace,
   options: CopyOptions,
 ): Promise<OwnSegment | undefined> {
   const { store, clock } = context;
   const { target } = backup;
-  const { progress, bytesPerSecond, limits = SEGMENT_LIMITS, ensureGoingOn, onRead } = options;
-  const pages = pagesToCopy(context, from, limits.page);
+  const { progress, bytesPerSecond, ensureGoingOn, onRead } = options;
+  const pages = pagesToCopy(context, from, pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is written while the next one is read.
-  let writing: Promise<void> = Promise.resolve();
+  let writing: Promise<void> | undefined;
+  let isWriting = false;
   let recent = before ? [before] : [];
   let oldest = before;
   for (;;) {
     const { segment, page, landmarks } = await readSegment(context, pages, options);
     const { upTo, atMs, isEnd, share } = page;
+    if (isEnd) pace.end();
     const after = recent.at(-1)?.upTo ?? NO_SEQUENCE;
     // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such range, so they get the
     // serial numbers 1, 2, 3 and so on instead. These never exceed `beganAt`, because each numbered segment has a row that no later one
@@ -132,20 +140,24 @@ async function addSegments(
       backup.encode(segment.take(BACKUP_FORMAT)),
       remember(store, options.targetName, recent),
     ]);
-    await writing;
+    if (writing) await pace.waitFor(isWriting ? writing : undefined);
     ensureGoingOn();
     if (store.id !== id) throw new Error('the store has taken a new id');
     // Most removals wait for a running copy. The exceptions are those that began earlier, and those made by anti-entropy repair.
     if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;
-    writing = target.write(segmentName(name), stored).then(() => {
+    const uploaded = target.write(segmentName(name), stored).then(() => {
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;
       progress.records += rows;
       progress.bytes += bytes;
+      options.onUploaded();
+    });
+    isWriting = true;
+    writing = Promise.all([uploaded, bytesPerSecond && sleep(clock, (1_000 * bytes) / bytesPerSecond)]).then(() => {
+      isWriting = false;
     });
     // Avoid an unhandled rejection. The error is not lost, because `writing` is awaited later.
     writing.catch(() => undefined);
-    if (bytesPerSecond !== undefined) await sleep(clock, (1_000 * bytes) / bytesPerSecond);
     oldest ??= name;
     if (!isEnd) continue;
     await writing;

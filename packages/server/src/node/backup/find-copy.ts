@@ -13,10 +13,14 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'localStore' 
 
 /** After this time a new full copy is begun, so that a restore never has to read more than a week of incremental segments. */
 const COPY_AGAIN_MS = 7 * 24 * 3_600_000;
+/** A scheduled backup begins the next copy so much earlier, and goes on with the old one meanwhile. */
+const RENEWAL_MS = 12 * 3_600_000;
 /** If the store has not changed for this long, an empty segment is written, to show that backups are still running. */
 const QUIET_MS_MAX = 3_600_000;
 
 export interface CopySearch extends CopySettings {
+  /** If set, only a later copy than the one with this number is continued. */
+  readonly replaces?: number;
   /** Learns up to when the target has this store, as soon as the target was listed. */
   readonly onCovered: (untilMs: number | null) => void;
 }
@@ -35,11 +39,23 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   const nowMs = clusterClock.wallMs();
   const ends = listing.segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
   search.onCovered(ends.length === 0 ? null : ends.reduce((last, { atMs }) => Math.max(last, atMs), 0));
-  const newest = copiesOf(listing.segments).at(-1);
+  const copies = copiesOf(listing.segments);
+  const newest = copies.at(-1);
   if (!newest) return { latest: undefined, usable: undefined };
   // Another node of the store may have added segments while the target was listed.
   await store.shared?.refresh();
-  return { latest: lastOf(newest), usable: await usableEnd(context, target, listing, newest, search) };
+  const latest = lastOf(newest);
+  // A complete copy comes before an unfinished one that is to replace it, because it gives a restore point at once.
+  const complete = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
+  for (const copy of new Set([complete ?? newest, newest])) {
+    const usable = await usableEnd(context, target, listing, copy, search);
+    if (usable && usable.copy > (search.replaces ?? 0)) return { latest, usable };
+  }
+  return { latest, usable: undefined };
+}
+
+export function isDueForRenewal({ copy }: SegmentName, nowMs: number): boolean {
+  return nowMs - copy > COPY_AGAIN_MS - RENEWAL_MS;
 }
 
 function lastOf(copy: readonly SegmentName[]): SegmentName {

@@ -3,14 +3,18 @@ import { expect, it } from 'vitest';
 import { leadCut } from './lead-cut.ts';
 
 /** Leads a cut of two nodes. The calls in `lost` get no answer, once for each time that they are listed. */
-async function cut(lost: string[], lastCuts: Record<string, string> = {}) {
+async function cut(lost: string[], lastCuts: Record<string, string> = {}, callMs = 0) {
   const calls: string[] = [];
-  const members = await leadCut(['a', 'b'] as NodeName[], async (node, step) => {
-    calls.push(`${step} ${node}`);
-    if (lost[0] !== calls.at(-1)) return [true, lastCuts[node] ?? null];
-    lost.shift();
-    return undefined;
-  });
+  const members = await leadCut(
+    ['a', 'b'] as NodeName[],
+    async (node, step) => {
+      calls.push(`${step} ${node}`);
+      if (lost[0] !== calls.at(-1)) return [true, lastCuts[node] ?? null];
+      lost.shift();
+      return undefined;
+    },
+    () => callMs * calls.length,
+  );
   return [members.join(' '), calls.slice(2).join(', ')];
 }
 
@@ -23,6 +27,13 @@ it.each([
   [['release b', 'release b'], 'a', 'hold a, hold b, copy a, copy b, release a, release b, release b'],
 ])('a cut that loses the calls %j has the stores %s, and ends every hold', async (lost, members, calls) => {
   expect(await cut([...lost])).toEqual([members, calls]);
+});
+
+it.each([
+  [['prepare b'], /^prepare a, hold a/],
+  [[], /^(prepare a, prepare b, ){2}hold a/],
+])('after a long wait, the stores catch up again before they are held, without %j', async (lost, calls) => {
+  expect((await cut([...lost], {}, 600))[1]).toMatch(calls);
 });
 
 it('holds no writes only if all stores are unchanged since the same cut', async () => {

@@ -3,6 +3,8 @@ import type { CutCall, CutResult } from '@meridian/core/protocol/calls';
 
 /** How long the backup of a store may take to catch up before a cut. No writes are blocked during this step. */
 export const PREPARE_MS = 5_000;
+/** Writes pile up at the stores that wait for the slowest one. So after a longer wait than this they catch up again, at most so often. */
+const [PREPARED_MS, REPEATS_MAX] = [1_000, 2];
 /**
  * The timeouts of the steps `hold` and `copy` add up to less than `HOLD_MS_MAX`. So the holds of the other stores do not expire while the
  * leader waits for a store that does not answer.
@@ -19,14 +21,16 @@ export type CallStep = (node: NodeName, step: CutCall[1], timeoutMs: number) => 
  * store were released right after its own copy, it could resolve a transaction while other stores are still being copied, and those later
  * copies could show the transaction without the traces that a restore needs.
  */
-export async function leadCut(nodes: readonly NodeName[], call: CallStep): Promise<readonly NodeName[]> {
+export async function leadCut(
+  nodes: readonly NodeName[],
+  call: CallStep,
+  nowMs: () => number,
+): Promise<readonly NodeName[]> {
   const doneBy = async (asked: readonly NodeName[], step: CutCall[1], timeoutMs: number) => {
     const answers = await Promise.all(asked.map((node) => call(node, step, timeoutMs)));
     return asked.filter((_node, at) => answers[at]?.[0]);
   };
-  const answers = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
-  const ready = nodes.filter((_node, at) => answers[at]?.[0]);
-  const lastCuts = new Set(answers.flatMap((answer) => (answer?.[0] ? [answer[1]] : [])));
+  const { ready, lastCuts } = await prepare(nodes, call, nowMs, REPEATS_MAX);
   // All ready stores were in the same earlier cut, and none has changed since, so that cut is still valid.
   if (lastCuts.size === 1 && !lastCuts.has(null)) return ready;
   const copied = await doneBy(await doneBy(ready, 'hold', HOLD_CALL_MS), 'copy', COPY_CALL_MS);
@@ -38,4 +42,18 @@ export async function leadCut(nodes: readonly NodeName[], call: CallStep): Promi
     }),
   );
   return copied.filter((node) => lasted[ready.indexOf(node)]?.[0]);
+}
+
+/** Lets the copies catch up. Returns the nodes whose copies have, and the cuts at which these end. */
+async function prepare(
+  nodes: readonly NodeName[],
+  call: CallStep,
+  nowMs: () => number,
+  repeatsLeft: number,
+): Promise<{ readonly ready: readonly NodeName[]; readonly lastCuts: ReadonlySet<string | null> }> {
+  const beganAtMs = nowMs();
+  const answers = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
+  const ready = nodes.filter((_node, at) => answers[at]?.[0]);
+  if (repeatsLeft > 0 && nowMs() - beganAtMs > PREPARED_MS) return prepare(ready, call, nowMs, repeatsLeft - 1);
+  return { ready, lastCuts: new Set(answers.flatMap((answer) => (answer?.[0] ? [answer[1]] : []))) };
 }

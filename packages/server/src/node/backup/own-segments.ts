@@ -43,6 +43,11 @@ export function asOwn(store: Notes, segment: SegmentName): OwnSegment | undefine
   return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };
 }
 
+/** The last segment for each target whose copy has not reached its end. */
+export function unfinishedCopies(store: Notes): readonly Remembered[] {
+  return [...new Map(rememberedIn(store).map((one) => [one.target, one])).values()].filter(({ isEnd }) => !isEnd);
+}
+
 /**
  * Call it before the upload, so that a crash after the upload loses nothing. `segments` are all with which the copy may end then. A store
  * that takes no writes needs its backup most, so its failure is ignored.
@@ -60,7 +65,7 @@ export async function remember(store: Store, target: string, segments: readonly 
     }),
   );
   try {
-    await store.update([], (view) => {
+    await store.queue.updateFirst((view) => {
       const all = rememberedIn(view);
       const earlier = all.filter((one) => one.target === target && !added.some((other) => isSame(one, other)));
       const kept = [...all.filter((one) => one.target !== target), ...[...earlier, ...added].slice(-OF_TARGET_MAX)];

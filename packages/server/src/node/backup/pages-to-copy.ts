@@ -1,11 +1,11 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import type { PageLimits, RowPage, Store, StoredRow } from '../../ports/store.ts';
-import { restAfter, yieldToOthers } from '../runtime/timing.ts';
+import type { RowPage, Store, StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
 import { above } from '../store/pages.ts';
 import type { OwnSegment } from './own-segments.ts';
+import type { Pace } from './pace.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'metrics' | 'store'>;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'store'>;
 
 export interface PageToCopy {
   readonly rows: readonly StoredRow[];
@@ -20,15 +20,6 @@ export interface PageToCopy {
 }
 
 const [FIRST_KEY, BEYOND_ALL_KEYS] = ['\0', '\u{10ffff}'] as [RecordKey, RecordKey];
-/** A node that has served no client for this long copies at full speed. */
-const IDLE_AFTER_MS = 1_000;
-/** While clients are being served, pages are smaller by this factor, so that a page delays a request by less than a millisecond. */
-const BUSY_DIVISOR = 16;
-/**
- * While clients are served, a backup pauses after each page for as long as the page took, but at most this long. A slower page was mostly
- * waiting for the disk or the target, which delays no client.
- */
-const REST_MS_MAX = 20;
 
 export interface ReadFrom {
   /** The rows above this sequence are read in sequence order. */
@@ -54,18 +45,18 @@ export async function readBehind(store: Store, segment: OwnSegment): Promise<Rea
 export async function* pagesToCopy(
   context: Dependencies,
   { after, key }: ReadFrom,
-  limits: PageLimits,
+  pace: Pace,
 ): AsyncGenerator<PageToCopy, never> {
   const { store, clusterClock } = context;
-  const pace = new Pace(context, limits);
   let upTo = after;
   if (key !== undefined) yield* pagesByKey(context, key, upTo, pace);
+  pace.beginChanges();
   for (;;) {
     const atMs = clusterClock.wallMs();
-    const page = await store.changes(upTo, pace.begin());
+    const page = await store.changes(upTo, pace.beginPage());
     upTo = page.upTo;
     yield { rows: page.rows, upTo, atMs, isEnd: page.isComplete, share: upTo / Math.max(1, store.sequence) };
-    await pace.rest();
+    await pace.restAfter(page.rows);
   }
 }
 
@@ -80,7 +71,7 @@ async function* pagesByKey(
 ): AsyncGenerator<PageToCopy> {
   const { records } = await store.metrics();
   const scan = (from: RecordKey): Promise<RowPage> => {
-    const scanning = store.scan(from, BEYOND_ALL_KEYS, pace.begin());
+    const scanning = store.scan(from, BEYOND_ALL_KEYS, pace.beginPage());
     // Avoid an unhandled rejection if the copy ends before it awaits this prefetched page.
     scanning.catch(() => undefined);
     return scanning;
@@ -89,7 +80,7 @@ async function* pagesByKey(
     const { rows, isComplete } = await scanning;
     const last = isComplete ? undefined : rows.at(-1);
     if (last) {
-      await pace.rest();
+      await pace.restAfter(rows);
       // The disk reads the next page while this one is used.
       scanning = scan(above(last.key));
     }
@@ -97,41 +88,5 @@ async function* pagesByKey(
     const [atMs, share] = [clusterClock.wallMs(), read / Math.max(records, read + 1)];
     yield { rows: rows.filter(({ sequence }) => sequence <= upTo), upTo: undefined, atMs, isEnd: false, share };
     if (!last) return;
-  }
-}
-
-/** Throttles a backup while the node serves clients: it reads smaller pages, and pauses so that clients get half of the time. */
-class Pace {
-  readonly #context: Dependencies;
-  readonly #limits: PageLimits;
-  #served = 0;
-  #servedAtMs = 0;
-  #beganAtMs = 0;
-
-  constructor(context: Dependencies, limits: PageLimits) {
-    this.#context = context;
-    this.#limits = limits;
-    this.#servedAtMs = context.clock.monotonicMs();
-  }
-
-  /** Returns the limits of the next page. */
-  begin(): PageLimits {
-    const { clock, metrics } = this.#context;
-    this.#beganAtMs = clock.monotonicMs();
-    const served = metrics.readsLocal + metrics.readsQuorum + metrics.readsByLease + metrics.writesAcknowledged;
-    if (served !== this.#served) [this.#served, this.#servedAtMs] = [served, this.#beganAtMs];
-    if (!this.#isBusy) return this.#limits;
-    const { rowsMax, bytesMax } = this.#limits;
-    return { rowsMax: Math.ceil(rowsMax / BUSY_DIVISOR), bytesMax: Math.ceil(bytesMax / BUSY_DIVISOR) };
-  }
-
-  rest(): Promise<void> {
-    const { clock } = this.#context;
-    if (!this.#isBusy) return yieldToOthers(clock);
-    return restAfter(clock, Math.max(this.#beganAtMs, clock.monotonicMs() - REST_MS_MAX));
-  }
-
-  get #isBusy(): boolean {
-    return this.#beganAtMs - this.#servedAtMs < IDLE_AFTER_MS;
   }
 }

@@ -72,7 +72,7 @@ async function keysIn(backup: TestCluster['simulated']['backups'], more = {}, na
 }
 
 describe('a scheduled backup', () => {
-  it('reports a namespace that no target gets, and a copy that hangs', () =>
+  it('reports a namespace that no target gets', () =>
     onCluster(
       { us: 1, eu: 1 },
       async (cluster) => {
@@ -82,11 +82,6 @@ describe('a scheduled backup', () => {
         await cluster.node('us-1').service.namespaces.put('private', { placement: { eu: 1 } }, optionsOf());
         expect(await problems()).toEqual([expect.stringContaining('no backup gets private')]);
         expect(cluster.node('us-1').metrics().namespacesWithoutBackup).toEqual(['private']);
-        cluster.simulated.backups.onWrite = () => new Promise(() => {});
-        await writeFor(cluster, 2);
-        for (const member of cluster.simulated.members) cluster.simulated.jumpClock(member, 3_600_000);
-        await sleep(cluster, 3_000);
-        expect(await problems()).toContain('its copy in the backup main is more than 30 minutes late');
       },
       schedule({ region: 'us' }),
     ));

@@ -199,6 +199,14 @@ export const ALERT_RULES: readonly AlertRule[] = [
       quotas.filter(({ bytes, quotaBytes }) => bytes / quotaBytes > 0.8).map(({ name }) => name),
   },
   {
+    name: 'MeridianBackupLate',
+    severity: 'ticket',
+    forMs: 0,
+    label: 'target',
+    summary: 'the backup {} has missed a copy of a store',
+    find: ({ node }) => node.lateBackups,
+  },
+  {
     name: 'MeridianNamespaceNotBackedUp',
     severity: 'ticket',
     forMs: 15 * MINUTE,

@@ -17,6 +17,7 @@ function started() {
     peers: [],
     backups: [],
     quotas: [],
+    lateBackups: [],
     namespacesWithoutBackup: [],
     slow: { links: [] },
     removal: { waitingFor: [] },

@@ -1,0 +1,44 @@
+import type { BackupSchedule } from '../../ports/backup-target.ts';
+import type { Clock } from '../../ports/clock.ts';
+
+/** A copy that is due is late if the target has taken nothing for this long. */
+const STALLED_MS = 45_000;
+/** It is also late if the last restore point is older than both of these: so many pauses of its schedule, and this time. */
+const [PAUSES_MAX, AGE_MS_MAX] = [3, 45_000];
+/** The time to catch up for a node that has just started, or has taken over from another node of its store. */
+const GRACE_MS = 20_000;
+
+/** Knows which scheduled copies are due, and which of them are late. A copy stays due, through all its attempts, until it has ended. */
+export class DueCopies {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #due = new Map<string, { readonly sinceMs: number; movedAtMs: number }>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  add(target: string): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.#due.has(target)) this.#due.set(target, { sinceMs: nowMs, movedAtMs: nowMs });
+  }
+
+  onUploaded(target: string): void {
+    const due = this.#due.get(target);
+    if (due) due.movedAtMs = this.#clock.monotonicMs();
+  }
+
+  delete(target: string): void {
+    this.#due.delete(target);
+  }
+
+  /** Says why the copy is late, or returns `undefined`. `ageMs` is that of the last restore point, if one is known. */
+  whyLate({ name, everyMs }: BackupSchedule, ageMs: number | undefined): string | undefined {
+    const due = this.#due.get(name);
+    const nowMs = this.#clock.monotonicMs();
+    if (!due || nowMs - due.sinceMs < GRACE_MS) return undefined;
+    if (nowMs - due.movedAtMs > STALLED_MS)
+      return `nothing has reached the target for over ${STALLED_MS / 1_000} seconds`;
+    const isOld = (ageMs ?? nowMs - due.sinceMs) > Math.max(PAUSES_MAX * everyMs, AGE_MS_MAX);
+    return isOld ? 'a full copy is still running, or the target is too slow' : undefined;
+  }
+}

@@ -1,0 +1,177 @@
+import type { CancelTimer } from '../../ports/clock.ts';
+import type { PageLimits, StoredRow } from '../../ports/store.ts';
+import { restAfter, yieldToOthers } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'metrics' | 'store'>;
+
+/** A node that has served no client for this long copies at full speed. */
+const IDLE_AFTER_MS = 1_000;
+/** While clients are being served, pages are smaller by this factor, so that a page delays a request by less than a millisecond. */
+const BUSY_DIVISOR = 16;
+/**
+ * While clients are served, a backup pauses after each page for as long as the page took, but at most this long. A slower page was mostly
+ * waiting for the disk, which delays no client.
+ */
+const REST_MS_MAX = 20;
+/** A copy reads this many times as much as is written meanwhile. So it catches up with ten seconds of steady writes within five. */
+const LEAD = 3;
+/** In pages: how far a copy can be ahead of that rate, how far behind it may be before commits wait, and the most that it has to make up. */
+const DEBT = { min: -1, braking: 4, max: 32 };
+/** A commit waits for a copy for at most this long, which is far below the timeouts of requests. */
+const PAUSE_MS_MAX = 400;
+/** The other nodes of a shared store do not wait, so its pages grow up to this factor. The database does most of their work. */
+const SHARED_GROWTH_MAX = 8;
+
+export interface PaceOptions {
+  readonly page: PageLimits;
+  /** For how long changes may be read with pauses for clients. */
+  readonly patienceMs: number;
+  /** Whether the copy comes before all writes, because a cut is waiting for it. */
+  readonly isUrgent: boolean;
+  readonly isTargetFailing: boolean;
+}
+
+/** Pauses the commits of the store while any of its running copies is behind. */
+export class CommitBrake {
+  readonly #context: Dependencies;
+  readonly #paces = new Set<Pace>();
+  #isListening = false;
+  #cancelPause: CancelTimer | undefined;
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  add(pace: Pace): void {
+    if (!this.#isListening) this.#context.store.onCommit(({ rows }) => this.#onCommit(rows));
+    this.#isListening = true;
+    this.#paces.add(pace);
+  }
+
+  remove(pace: Pace): void {
+    this.#paces.delete(pace);
+    this.releaseIfFree();
+  }
+
+  releaseIfFree(): void {
+    if (this.#cancelPause && !this.#isNeeded) this.#release();
+  }
+
+  get #isNeeded(): boolean {
+    return [...this.#paces].some(({ isBehind }) => isBehind);
+  }
+
+  #onCommit(rows: readonly StoredRow[]): void {
+    if (this.#paces.size === 0) return;
+    for (const pace of this.#paces) pace.onWritten(rows);
+    if (this.#cancelPause || !this.#isNeeded) return;
+    this.#context.store.queue.setPaused(true);
+    this.#cancelPause = this.#context.clock.timer(PAUSE_MS_MAX, () => this.#release());
+  }
+
+  #release(): void {
+    this.#cancelPause?.();
+    this.#cancelPause = undefined;
+    this.#context.store.queue.setPaused(false);
+  }
+}
+
+/**
+ * The speed of one running copy. A store keeps only the latest row of each key, so a copy has a state that can be restored only when it
+ * reaches the last write. It therefore has to be faster than the writers:
+ *
+ * 1. While it is, it reads small pages, and leaves half of the time to clients.
+ * 2. Otherwise it reads full pages without a pause.
+ * 3. If that is not enough, commits wait for it. Larger pages would not help, since a page takes several turns of the event loop for each
+ *    few hundred rows, and each turn can commit a thousand.
+ *
+ * Commits wait only for the work of this node. They never wait for the target, nor for a copy whose target is the slower part.
+ */
+export class Pace {
+  readonly #context: Dependencies;
+  readonly #brake: CommitBrake;
+  readonly #options: PaceOptions;
+  /** How many pages the copy should have read by now, and has not. */
+  #debt: number;
+  #isHeldByTarget: boolean;
+  #served = 0;
+  #servedAtMs: number;
+  #pageBeganAtMs = 0;
+  #segmentBeganAtMs: number;
+  #hurriesFromMs = Number.POSITIVE_INFINITY;
+
+  constructor(context: Dependencies, brake: CommitBrake, options: PaceOptions) {
+    this.#context = context;
+    this.#brake = brake;
+    this.#options = options;
+    this.#debt = options.isUrgent ? DEBT.max : 0;
+    this.#isHeldByTarget = options.isTargetFailing;
+    this.#servedAtMs = context.clock.monotonicMs();
+    this.#segmentBeganAtMs = this.#servedAtMs;
+    brake.add(this);
+  }
+
+  /** Call it when the last page is read, or the copy has failed. */
+  end(): void {
+    this.#brake.remove(this);
+  }
+
+  get isBehind(): boolean {
+    return this.#debt > DEBT.braking && !this.#isHeldByTarget;
+  }
+
+  onWritten(rows: readonly StoredRow[]): void {
+    const most = this.#isHeldByTarget ? Math.max(this.#debt, DEBT.braking) : DEBT.max;
+    this.#debt = Math.min(most, this.#debt + LEAD * this.#pagesIn(rows));
+  }
+
+  /** Call it when only the changes are left to read. */
+  beginChanges(): void {
+    this.#hurriesFromMs = this.#context.clock.monotonicMs() + this.#options.patienceMs;
+  }
+
+  /** Returns the limits of the next page. */
+  beginPage(): PageLimits {
+    const { clock, metrics, store } = this.#context;
+    this.#pageBeganAtMs = clock.monotonicMs();
+    const served = metrics.readsLocal + metrics.readsQuorum + metrics.readsByLease + metrics.writesAcknowledged;
+    if (served !== this.#served) [this.#served, this.#servedAtMs] = [served, this.#pageBeganAtMs];
+    const growth = store.shared ? Math.min(Math.max(1, this.#debt), SHARED_GROWTH_MAX) : 1;
+    const factor = this.#yieldsToClients ? 1 / BUSY_DIVISOR : growth;
+    const { rowsMax, bytesMax } = this.#options.page;
+    return { rowsMax: Math.ceil(factor * rowsMax), bytesMax: Math.ceil(factor * bytesMax) };
+  }
+
+  restAfter(rows: readonly StoredRow[]): Promise<void> {
+    const { clock } = this.#context;
+    this.#debt = Math.max(DEBT.min, this.#debt - this.#pagesIn(rows));
+    this.#brake.releaseIfFree();
+    if (!this.#yieldsToClients) return yieldToOthers(clock);
+    return restAfter(clock, Math.max(this.#pageBeganAtMs, clock.monotonicMs() - REST_MS_MAX));
+  }
+
+  /** Waits for the upload of the previous segment, once the next is ready. `undefined`: it has ended already. */
+  async waitFor(upload: Promise<unknown> | undefined): Promise<void> {
+    const { clock } = this.#context;
+    const readyAtMs = clock.monotonicMs();
+    if (upload) {
+      this.#isHeldByTarget = true;
+      this.#brake.releaseIfFree();
+      await upload;
+    }
+    const nowMs = clock.monotonicMs();
+    this.#isHeldByTarget = nowMs - readyAtMs > Math.max(readyAtMs - this.#segmentBeganAtMs, PAUSE_MS_MAX);
+    this.#segmentBeganAtMs = nowMs;
+  }
+
+  get #yieldsToClients(): boolean {
+    const nowMs = this.#pageBeganAtMs;
+    return this.#debt <= 0 && nowMs < this.#hurriesFromMs && nowMs - this.#servedAtMs < IDLE_AFTER_MS;
+  }
+
+  #pagesIn(rows: readonly StoredRow[]): number {
+    const { rowsMax, bytesMax } = this.#options.page;
+    return rows.length / rowsMax + rows.reduce((sum, { record }) => sum + record.length, 0) / bytesMax;
+  }
+}

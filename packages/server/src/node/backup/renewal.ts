@@ -1,0 +1,43 @@
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import type { Backup } from '../../ports/backup-target.ts';
+import { type CopyOptions, type CopyProgress, copyStore } from './copy-store.ts';
+import { canBeContinued } from './find-copy.ts';
+import type { OwnSegment } from './own-segments.ts';
+
+/** The weekly full copy of a scheduled backup. It is made while the old copy goes on, so that restore points keep coming. */
+export class Renewal {
+  readonly progress: CopyProgress = { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 };
+  state: 'waiting' | 'running' | 'done' = 'waiting';
+  /** The last segment of the scheduled copies. The renewal gives up once they have to begin a full copy themselves. */
+  old: OwnSegment;
+
+  constructor(old: OwnSegment) {
+    this.old = old;
+  }
+
+  /** Begins the new copy, or resumes it. `options` are those of the scheduled copies. @throws as `copyStore` */
+  async run(context: Parameters<typeof copyStore>[0], backup: Backup, options: CopyOptions): Promise<void> {
+    const { copy } = this.old;
+    this.state = 'running';
+    try {
+      await copyStore(context, backup, {
+        ...options,
+        targetName: `${options.targetName} (next)`,
+        replaces: copy,
+        progress: this.progress,
+        patienceMs: Number.POSITIVE_INFINITY,
+        onCovered: () => {},
+        onUploaded: () => {},
+        ensureGoingOn: () => {
+          options.ensureGoingOn();
+          const caughtUp = { ...this.old, upTo: context.store.sequence };
+          if (this.old.copy !== copy || !canBeContinued(caughtUp, context)) throw new Error('the old copy has ended');
+        },
+      });
+      this.state = 'done';
+    } catch (error) {
+      this.state = 'waiting';
+      throw error;
+    }
+  }
+}
