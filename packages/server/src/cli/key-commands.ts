@@ -167,7 +167,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--skip-unmovable', 'servers: copy the other keys if some cannot move')
     .option('--replace', 'servers: overwrite keys that Meridian has already')
     .option('--prune', 'servers: first name and delete the keys under --prefix that only Meridian has')
-    .option('--yes', 'do not ask before --prune deletes; without a terminal it never asks')
+    .option('--yes', 'do not ask before --prune deletes; a script needs it to delete more than 90% of the keys')
     .option('--dry-run', 'servers: only say what cannot move, and what --prune would delete')
     .option('--in-flight <COUNT>', 'how many batches to send at once', '4')
     .option('--json', 'print the summary as JSON')

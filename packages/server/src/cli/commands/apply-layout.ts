@@ -43,7 +43,7 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
     );
   const plan = await showPlan(client, regions, flags, dependencies);
   if (!regions && plan.moves.length === 0) return printOutcome('Nothing was changed.', present, flags, dependencies);
-  await confirm('Change the layout? Requests are served meanwhile.', flags, dependencies, { plan });
+  await confirm('Change the layout? Requests are served meanwhile.', flags, dependencies, { fields: { plan } });
   const begun = await client.changeLayout(regions && wantedOf(regions), plan.version);
   const { reason } = await follow(client, begun, flags, dependencies);
   const layout = await client.layout();

@@ -44,7 +44,7 @@ async function removeAll(prefix: string, flags: DeleteFlags, dependencies: Depen
     const count = await client.deletePrefix(prefix, { dryRun: true });
     if (count === 0) throw new CommandFailure(EXIT.notFound, `No key begins with ${JSON.stringify(prefix)}.`);
     const question = `Delete ${countText(count)} ${count === 1 ? 'key that begins' : 'keys that begin'} with ${JSON.stringify(prefix)}?`;
-    await confirm(question, flags, dependencies, { keys: count });
+    await confirm(question, flags, dependencies, { fields: { keys: count } });
     const progress = startProgress(dependencies, 'deleted', count, flags);
     try {
       return await client.deletePrefix(prefix, { onProgress: (done) => progress.update(done, done) });

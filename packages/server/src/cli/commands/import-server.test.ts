@@ -100,16 +100,37 @@ describe('import --prune', () => {
 
   it('asks a person first', async () => {
     await putOld('b');
-    expect(await importing('--prune', { isInteractive: true, stdin: 'n\n' })).toMatchObject(failure('Delete 1 key?'));
+    expect(await importing('--prune', { isInteractive: true, stdin: 'n\n' })).toMatchObject(
+      failure('Delete 1 of 1 key?'),
+    );
     expect(await stored()).toEqual(['b=old']);
   });
 
   it('needs --yes if the source is empty, also in a script', async () => {
     await putOld('b');
     delete etcd.values.a;
-    expect(await importing('--prune')).toMatchObject(failure('The source is empty'));
+    expect(await importing('--prune')).toMatchObject(failure('would delete 1 of 1 key'));
     expect(await stored()).toEqual(['b=old']);
     expect([(await importing('--prune --yes')).code, await stored()]).toEqual([0, []]);
+  });
+
+  const others = (count: number) => Array.from({ length: count }, (_none, at) => `a${at}`);
+
+  it.each([
+    ['no key', others(2), ''],
+    ['less than a tenth of the keys', ['a', ...others(10)], ''],
+    ['no key under its own prefix', [...others(2), 'b'], '?prefix=a'],
+  ])('changes nothing in a script if the source has %s', async (_what, keys, query) => {
+    await putOld(...keys);
+    etcd.url += query;
+    const before = await stored();
+    expect(await importing('--prune --replace')).toMatchObject(failure('add --yes'));
+    expect(await stored()).toEqual(before);
+  });
+
+  it('does not hold up a script whose source has lost most keys since a trial', async () => {
+    await putOld('a', ...others(9));
+    expect([(await importing('--prune --replace')).code, await stored()]).toEqual([0, ['a=new']]);
   });
 
   it('changes nothing with --dry-run, and lists the keys in a private file', async () => {

@@ -5,7 +5,7 @@ import { countText, durationText, plural } from '@meridian/client/reports/figure
 import type { NamespaceInfo } from '@meridian/client/types';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, clientAt, settingsFor, withClient } from '../client.ts';
-import { type ConfirmFlags, confirmOnTerminal } from '../confirm.ts';
+import { type ConfirmFlags, confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printLine, printNote } from '../output/print.ts';
@@ -59,7 +59,7 @@ export async function importServer(
       // Every region reads a strong namespace as this one does.
       const regions = target?.mode === 'eventual' ? await otherRegions(client, target, flags, dependencies) : [];
       const copying = { source, client, regions: regions ?? [], prefix: rules.prefix, sending };
-      const extra = flags.prune ? await keysHere(copying, false) : [];
+      const { keys: extra, of: present } = flags.prune ? await keysHere(copying, false) : { keys: [], of: 0 };
       if (extra.length > 0)
         await printNote(
           dependencies.stderr,
@@ -67,7 +67,7 @@ export async function importServer(
           flags,
         );
       if (flags.dryRun) return flags.json ? await printLine(dependencies.stdout, JSON.stringify(survey)) : undefined;
-      await move(copying, { survey, extra, bookmark }, flags, dependencies);
+      await move(copying, { survey, extra, present, bookmark }, flags, dependencies);
       if (!regions)
         await printNote(
           dependencies.stderr,
@@ -123,19 +123,23 @@ async function report(source: ServerSource, flags: ServerImportFlags, dependenci
 
 /** After a cut-over, Meridian has the newer values. */
 async function refuseToReplace(copying: Copying): Promise<void> {
-  const shared = Examples.of(await keysHere(copying, true));
+  const shared = Examples.of((await keysHere(copying, true)).keys);
   if (shared.count === 0) return;
   const advice = 'Nothing was written. To overwrite them, add --replace. Or use another --namespace, or a --prefix.';
   throw new CommandFailure(EXIT.failed, `${shared.line('Meridian has already')}. ${advice}`);
 }
 
+interface Plan {
+  readonly survey: Survey;
+  /** The keys that `--prune` deletes, of so many that are `present`. */
+  readonly extra: readonly string[];
+  readonly present: number;
+  readonly bookmark: Bookmark;
+}
+
 async function move(
   copying: Copying,
-  {
-    survey,
-    extra,
-    bookmark,
-  }: { readonly survey: Survey; readonly extra: readonly string[]; readonly bookmark: Bookmark },
+  { survey, extra, present, bookmark }: Plan,
   flags: ServerImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
@@ -145,12 +149,8 @@ async function move(
   if (reached) await say(`Going on after ${plural(reached.written, 'key')}. To begin again, delete ${bookmark.name}.`);
   else if (!flags.replace) await refuseToReplace(copying);
   if (extra.length > 0) {
-    if (survey.keys === 0 && !flags.yes)
-      throw new CommandFailure(
-        EXIT.failed,
-        'The source is empty, so nothing was deleted. If that is right, add --yes.',
-      );
-    await confirmOnTerminal(`Delete ${plural(extra.length, 'key')}?`, flags, dependencies);
+    const question = `Delete ${countText(extra.length)} of ${plural(present, 'key')}?`;
+    await confirm(question, flags, dependencies, { loss: { keys: extra.length, of: present } });
     const deleting = startProgress(dependencies, 'deleted', extra.length, flags);
     await prune(copying, extra, (done) => deleting.update(done, done)).finally(() => deleting.stop());
     await say(`deleted ${plural(extra.length, 'key')}`);

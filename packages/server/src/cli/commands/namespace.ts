@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { bytesText, durationText, momentText } from '@meridian/client/reports/figures';
 import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
 import { type ClientFlags, clientOf, endpointOf, findNamespace } from '../client.ts';
-import { confirmOnTerminal } from '../confirm.ts';
+import { confirm } from '../confirm.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
@@ -101,7 +101,12 @@ export async function drop(
   dependencies: Dependencies,
 ): Promise<void> {
   if (flags.purge)
-    await confirmOnTerminal(`Remove ${name} with all its keys? Nobody can restore them.`, flags, dependencies);
+    await confirm(
+      `Remove ${name} with all its keys? Nobody can restore them. If the name is in use, this is the live namespace.`,
+      flags,
+      dependencies,
+      { loss: 'named' },
+    );
   const { restorableUntil } = await clientOf(flags, dependencies).dropNamespace(name, { purge: flags.purge ?? false });
   const at = flags.endpoint === undefined ? '' : ` --endpoint ${endpointOf(flags, dependencies)}`;
   const line =

@@ -87,15 +87,16 @@ export async function compare(copying: Copying, onProgress: (compared: number) =
   } finally {
     await ahead.end();
   }
-  return { compared, differing, onlyHere: await keysHere(copying, false) };
+  return { compared, differing, onlyHere: (await keysHere(copying, false)).keys };
 }
 
-/** Meridian's keys under the prefix that the source has too, or those that it does not have. */
+/** Meridian's keys under the prefix that the source has too, or those that it does not have. `of` counts both kinds. */
 export async function keysHere(
   { source, client, prefix, sending }: Copying,
   isInSource: boolean,
-): Promise<readonly string[]> {
+): Promise<{ readonly keys: readonly string[]; readonly of: number }> {
   const keys: string[] = [];
+  let of = 0;
   let cursor: string | undefined;
   do {
     const after = cursor;
@@ -105,9 +106,10 @@ export async function keysHere(
     );
     const there = await source.has(page.items.map(({ key }) => Buffer.from(key.slice(prefix.length))));
     for (const [at, { key }] of page.items.entries()) if (there[at] === isInSource) keys.push(key);
+    of += there.filter((has) => has !== undefined).length;
     ({ cursor } = page);
   } while (cursor !== undefined);
-  return keys;
+  return { keys, of };
 }
 
 /** The `line` of a row is the index of its item. */
