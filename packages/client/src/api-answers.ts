@@ -223,6 +223,17 @@ export interface ErasureStatus {
   /** False for a database, whose files no node can rewrite. */
   readonly hasOwnFiles: boolean;
   readonly answersUntilMs: number | null;
+  readonly unerased?: {
+    /** How many keys may have values that no read returns. */
+    readonly keyCount: number;
+    /** The first of them, as far as the client may read them. */
+    readonly keys: readonly {
+      readonly namespace: string;
+      readonly key: string;
+    }[];
+    /** The namespaces of which an unfinished restore has a copy. */
+    readonly restores: readonly string[];
+  };
   readonly problem: string | null;
 }
 

@@ -311,6 +311,25 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('registers', 'fencingTokensRiseInNamespaceMadeAnew'),
   },
+  'erasure-ignores-lag': {
+    rule: 'an erasure fails while another store lacks a write',
+    edits: [
+      { file: 'packages/server/src/node/gc/erasure.ts', find: 'behind.length > 0', replacement: 'behind.length < 0' },
+    ],
+    foundBy: scenario('erasure', 'erasureFailsWhileReplicaHasReplacedValue'),
+  },
+  'erasure-ignores-purge': {
+    rule: 'an erasure removes the rows of purged namespaces',
+    edits: [
+      { file: 'packages/server/src/node/gc/erasure.ts', find: 'await purge.removeAll(id)', replacement: 'void id' },
+    ],
+    foundBy: scenario('erasure', 'erasureEndsPurgeThatHasFailed'),
+  },
+  'erasure-ignores-chosen-flags': {
+    rule: 'an erasure waits until registers have dropped their former values',
+    edits: [{ file: 'packages/server/src/node/gc/erasure.ts', find: ', this.#parts.chosenFlags]', replacement: ']' }],
+    foundBy: scenario('erasure', 'replacedValuesAreErased'),
+  },
   'erasure-keeps-ledgers': {
     rule: 'an erasure drops the ledger of a deleted key',
     edits: [

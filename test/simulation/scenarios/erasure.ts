@@ -15,16 +15,14 @@ const A_DAY = { keepDeletedSeconds: 86_400 };
 const LAST = { in: 'last' };
 
 /** As the command does it. Returns how many keys each node says that it has left. */
-async function erase(cluster: TestCluster): Promise<readonly number[]> {
+async function erase(cluster: TestCluster, hasProblem = false): Promise<readonly number[]> {
   const statuses = () => NODES.map((node) => cluster.node(node).service.erasure.status());
   for (const step of ['remove', 'erase'] as const) {
     for (const node of NODES) await cluster.node(node).service.erasure.begin(step);
     while (statuses().some(({ phase }) => phase !== 'ended')) await cluster.time.sleep(500);
   }
-  deepStrictEqual(
-    statuses().flatMap(({ problem }) => problem ?? []),
-    [],
-  );
+  const problems = statuses().flatMap(({ problem }) => problem ?? []);
+  deepStrictEqual(problems.length > 0, hasProblem, `the erasure reports these problems: [${problems}]`);
   return statuses().map(({ keysLeft }) => keysLeft);
 }
 
@@ -32,6 +30,14 @@ function rowsOf(cluster: TestCluster, beginning: string): readonly string[] {
   return NODES.flatMap((node) => [...cluster.disk(node).durableKeys()].map(plainKeyOf)).filter((key) =>
     key.startsWith(beginning),
   );
+}
+
+/** The keys whose rows have this text at any node. */
+function keysWith(cluster: TestCluster, text: string): readonly string[] {
+  const keys = NODES.map((node) => cluster.disk(node)).flatMap((disk) =>
+    [...disk.durableKeys()].filter((key) => Buffer.from(disk.durableRecord(key) ?? []).includes(text)),
+  );
+  return [...new Set(keys.map(plainKeyOf))].sort();
 }
 
 async function ledgerOf(cluster: TestCluster, node: string, key: string): Promise<number> {
@@ -102,7 +108,7 @@ export function erasureBesideNodeThatIsCutOff(): Promise<void> {
     isolate(cluster, 'ap-1');
     await deleteKey(cluster, 'eu-1', 'gone');
     ok(
-      (await erase(cluster)).some((left) => left > 0),
+      (await erase(cluster, true)).some((left) => left > 0),
       'a value counts as erased although a replica has it',
     );
     cluster.heal();
@@ -110,3 +116,91 @@ export function erasureBesideNodeThatIsCutOff(): Promise<void> {
     deepStrictEqual([await erase(cluster), rowsOf(cluster, 'gone')], [[0, 0, 0], []]);
   });
 }
+
+export function replacedValuesAreErased(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    const { keyValues } = cluster.node('us-1').service;
+    await createNamespace(cluster, LOCKS.in, { mode: 'strong' });
+    const value = { body: Buffer.from('{"mail":"secret"}'), contentType: 'application/json', ttlSeconds: null };
+    await keyValues.put('default', 'merged', value, undefined, optionsOf());
+    await keyValues.edit('default', 'merged', { kind: 'merge', patch: Buffer.from('{"mail":"new"}') }, optionsOf());
+    for (const text of ['secret', 'new']) await cluster.put('us-1', 'strong', text, LOCKS);
+    deepStrictEqual(keysWith(cluster, 'secret'), ['merged', 'strong']);
+    await erase(cluster);
+    deepStrictEqual(keysWith(cluster, 'secret'), [], 'a replaced value stays');
+  });
+}
+
+/** No tombstone tells that the node which is cut off has an old value. */
+export function erasureFailsWhileReplicaHasReplacedValue(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await cluster.put('us-1', 'key', 'secret');
+    await cluster.settle();
+    isolate(cluster, 'ap-1');
+    await cluster.put('us-1', 'key', 'new');
+    await erase(cluster, true);
+    cluster.heal();
+    await erase(cluster);
+    deepStrictEqual(keysWith(cluster, 'secret'), []);
+  });
+}
+
+export function erasureEndsPurgeThatHasFailed(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createNamespace(cluster, 'tenant', {});
+    await cluster.put('us-1', 'key', 'secret', { in: 'tenant' });
+    const store = cluster.member('us-1').process?.store;
+    ok(store);
+    const scan = store.scan.bind(store);
+    store.scan = (from, ...more) =>
+      from.startsWith('tenant') ? Promise.reject(new Error('failed')) : scan(from, ...more);
+    await cluster.node('us-1').service.drops.purge('tenant', optionsOf());
+    await cluster.time.sleep(1_000);
+    store.scan = scan;
+    deepStrictEqual(keysWith(cluster, 'secret'), ['key']);
+    await erase(cluster);
+    deepStrictEqual(keysWith(cluster, 'secret'), [], 'a value of a purged namespace stays');
+  });
+}
+
+/** One value loses to a put, and one to a delete. The advice of the command must end both. */
+export function erasureNamesKeysWithLosers(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    const named = () =>
+      cluster
+        .node('eu-1')
+        .service.erasure.status()
+        .unerased?.keys.map(({ key }) => key);
+    const keys = ['deleted', 'replaced'];
+    await createNamespace(cluster, LAST.in, { conflict: 'lww' });
+    isolate(cluster, 'ap-1');
+    for (const key of keys) await cluster.put('ap-1', key, 'secret', LAST);
+    await cluster.time.sleep(100);
+    for (const key of [...keys, 'plain']) await cluster.put('us-1', key, 'new', LAST);
+    await deleteKey(cluster, 'us-1', 'deleted', LAST.in);
+    cluster.heal();
+    await erase(cluster);
+    deepStrictEqual([named(), keysWith(cluster, 'secret')], [keys, keys]);
+    for (const key of keys) await deleteKey(cluster, 'us-1', key, LAST.in);
+    await erase(cluster);
+    deepStrictEqual([named(), keysWith(cluster, 'secret')], [[], []]);
+  });
+}
+
+/** Stores get new ids here, and write nothing under them. */
+export function erasureEndsAfterRestarts(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createNamespace(cluster, 'home', { placement: { [cluster.node('us-1').service.region]: 1 } });
+    await cluster.put('us-1', 'key', 'value', { in: 'home' });
+    await cluster.put('us-1', 'key', 'value');
+    for (const node of NODES) cluster.crash(node);
+    cluster.wipe('ap-1');
+    for (const node of NODES) {
+      await cluster.start(node);
+      await cluster.time.sleep(15_000);
+    }
+    deepStrictEqual(await erase(cluster), [0, 0, 0]);
+  });
+}
+
+export const FOR_CI = [erasureEndsAfterRestarts];

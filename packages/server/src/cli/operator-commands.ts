@@ -44,7 +44,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       .command('erase')
       .summary('drop the bytes of deleted and expired keys from all disks')
       .description(
-        'Makes every node remove its deleted and expired keys, with their ledger entries, and rewrite the files of its store. It reports each node, and says what it cannot reach. Ends with exit code 1 unless all nodes have done it.',
+        'Makes every node remove its deleted and expired keys, with their ledger entries, and the old values of replaced fields, and rewrite the files of its store. It reports each node, and says what it cannot reach. Ends with exit code 1 unless all nodes have done it.',
       ),
   )
     .option('--yes', 'do not ask')

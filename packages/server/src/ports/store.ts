@@ -331,6 +331,8 @@ export interface Store {
    * @throws StoreFailedError
    */
   eraseRemoved?(): Promise<void>;
+  /** The names of older copies of the data in the store's folder, which `eraseRemoved` leaves alone: they may have what nobody else has. */
+  olderCopies?(): Promise<readonly string[]>;
   metrics(): Promise<StoreMetrics>;
   /** Called after each commit that wrote records, in order, when all of it is durable and visible. */
   onCommit(listener: (commit: Commit) => void): void;

@@ -10,7 +10,7 @@ interface Rooted {
 }
 
 /** What stands in the place of a blanked field. The name stays, so that a removal still knows that it hides something. */
-const BLANK = Uint8Array.of(0x30);
+export const BLANK = Uint8Array.of(0x30);
 
 /** The stored JSON at those of `paths` that the stored value has. */
 export function storedAt({ root }: Rooted, paths: readonly Path[]): ReadonlyMap<Path, Uint8Array> {
@@ -25,10 +25,16 @@ export function storedAt({ root }: Rooted, paths: readonly Path[]): ReadonlyMap<
   return found;
 }
 
-/** The stored value with `fields` blanked, which come from `storedAt`. `undefined` if that would make it no shorter. */
-export function blanked(object: Rooted, fields: ReadonlyMap<Path, Uint8Array>): Uint8Array | undefined {
-  // The members of a set have no bytes worth taking out.
-  const blanks = [...fields].flatMap(([path, held]) => (held.length > 'true'.length ? [[path, BLANK] as const] : []));
+/**
+ * The stored value with `fields` blanked, which come from `storedAt`. `undefined` if that would make it no shorter. Fields of up to
+ * `keptBytes` stay, by default so that the members of a set do, which have no bytes worth taking out.
+ */
+export function blanked(
+  object: Rooted,
+  fields: ReadonlyMap<Path, Uint8Array>,
+  keptBytes = 'true'.length,
+): Uint8Array | undefined {
+  const blanks = [...fields].flatMap(([path, held]) => (held.length > keptBytes ? [[path, BLANK] as const] : []));
   return blanks.length > 0 ? withStored(object, new Map(blanks)) : undefined;
 }
 

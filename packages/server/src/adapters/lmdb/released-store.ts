@@ -123,6 +123,11 @@ export async function lastWriteOf(path: string): Promise<string | undefined> {
   }
 }
 
+/** The files in which an earlier release has left rows. Its data file is only a marker once its log is gone. */
+export async function releasedFilesIn(path: string): Promise<readonly string[]> {
+  return (await lastWriteOf(path)) === undefined ? [] : [DATA_FILE, ...SEGMENT_FILES];
+}
+
 /** Removes what earlier releases would open. They refuse the store from then on. Durable when it resolves. */
 export async function forgetReleasedStore(path: string): Promise<void> {
   const folder = join(path, 'elsewhere');

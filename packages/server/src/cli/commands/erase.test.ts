@@ -11,6 +11,7 @@ const ENDED: ErasureStatus = {
   waitingFor: [],
   hasOwnFiles: true,
   answersUntilMs: null,
+  unerased: { keyCount: 0, keys: [], restores: [] },
   problem: null,
 };
 const REFUSED: Reply = { status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } };
@@ -55,12 +56,26 @@ describe('meridian erase', () => {
     ['has missed the first step', REFUSED, ended(), 'No. (FORBIDDEN)'],
     ['has missed the second step', ended(), REFUSED, 'No. (FORBIDDEN)'],
     ['has restarted', ended(), ended({ phase: 'none' }), 'the node has restarted'],
+    ['had a problem at first', ended({ problem: 'it lags' }), ended(), 'it lags'],
     ['has a problem', ended(), ended({ problem: 'its disk is full' }), 'its disk is full'],
     ['keeps a key', ended(), ended({ keysLeft: 1, waitingFor: ['eu-1'] }), 'it keeps 1 key, waiting for eu-1'],
   ])('fails if one node %s', async (_what, remove, erase, why) => {
     secondNodeAnswers(remove, erase);
     const { code, out } = await node.run('erase --yes');
     expect([code, out]).toEqual([1, expect.stringContaining(`not erased: ${why}\n`)]);
+  });
+
+  it('names the keys and the restores in which values stay', async () => {
+    const keys = [{ namespace: 'shop', key: 'cart' }];
+    secondNodeAnswers(ended(), ended({ unerased: { keyCount: 2, keys, restores: ['bank'] } }));
+    const { out, err } = await node.run('erase --yes');
+    expect(out).toMatch(/second +erased; old values may stay in 2 keys/);
+    expect(err).toMatch(/"cart" in shop\nThere are more.*from a backup: bank/s);
+  });
+
+  it('promises less for a node of the previous release', async () => {
+    secondNodeAnswers(ended(), { status: 200, body: { ...ENDED, unerased: undefined } });
+    expect((await node.run('erase --yes')).out).toMatch(/second +erased; its release does not check/);
   });
 
   it('names the copies that it cannot reach', async () => {

@@ -9,6 +9,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printAll } from '../output/answers.ts';
 import { printNote } from '../output/print.ts';
+import { notesAfter } from './erase-notes.ts';
 
 interface Report {
   readonly node: string;
@@ -44,33 +45,20 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   const removed = await everywhere('remove');
   await say('Rewriting the stores.');
   const ends = await everywhere('erase');
-  const answersUntilMs = Math.max(0, ...ends.map((end) => (typeof end === 'string' ? 0 : (end.answersUntilMs ?? 0))));
   const reports = ends.map((end, at): Report => {
     const node = nodes[at]?.name ?? '';
     // A node that was missing at first may bring deletes or ledger entries that the others have not had.
     const first = removed[at];
-    const failure = failureIn(end) ?? (typeof first === 'string' ? first : undefined);
-    const done = (end as ErasureStatus).hasOwnFiles ? 'erased' : 'removed from the database, but not from its files';
-    return { node, isErased: failure === undefined, outcome: failure === undefined ? done : `not erased: ${failure}` };
+    const failure = failureIn(end) ?? (typeof first === 'string' ? first : first?.problem);
+    return { node, isErased: !failure, outcome: failure ? `not erased: ${failure}` : outcomeOf(end as ErasureStatus) };
   });
   const rows = reports.map(({ node, outcome }) => [node, outcome]);
   await printAll(reports, [{ title: 'NODE' }, { title: 'DELETED AND EXPIRED KEYS' }], rows, flags, dependencies);
-  await say('Out of reach are backups and exports, disks of nodes that have left, and free blocks of the file system.');
-  await say('Keys that are alive were left alone. They can have the names of removed fields and members.');
-  if (answersUntilMs > 0)
-    await say(
-      `Strong namespaces keep answers to recent transactions and idempotent writes, which can have deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`,
-    );
-  if (removed.some((end) => typeof end !== 'string' && !end.hasOwnFiles))
-    await say(
-      'PostgreSQL keeps removed rows until VACUUM FULL, and in its logs and backups. A cache has them until its TTL ends.',
-    );
-  if (dropped.length > 0)
-    await say(
-      `Dropped namespaces keep their data while they can be restored: ${dropped.map(({ name }) => name).join(', ')}.`,
-    );
+  const statuses = ends.filter((end) => typeof end !== 'string');
+  const names = dropped.map(({ name }) => name);
+  for (const note of notesAfter(statuses, names)) await say(note);
   if (reports.some(({ isErased }) => !isErased))
-    throw new CommandFailure(EXIT.failed, 'Not everything is erased. Run it again when all nodes are well.');
+    throw new CommandFailure(EXIT.failed, 'Not everything is erased. Run it again when the causes above are gone.');
 }
 
 /** The status at the end of a step, or why the node has none. */
@@ -88,13 +76,24 @@ async function run(client: MeridianClient, step: 'remove' | 'erase', say: Say): 
       }
       if (performance.now() - saidMs < PROGRESS_MS) continue;
       saidMs = performance.now();
-      await say(status.phase === 'removing' ? `${plural(status.keysLeft, 'key')} left` : 'rewriting its files');
+      await say(progressOf(status));
     }
     return status.phase === 'ended' ? status : 'the node has restarted';
   } catch (error) {
     await say(errorLine(error));
     return errorLine(error);
   }
+}
+
+function progressOf({ phase, keysLeft }: ErasureStatus): string {
+  if (phase !== 'removing') return 'rewriting its files';
+  return keysLeft > 0 ? `${plural(keysLeft, 'key')} left` : 'waiting for replication, or for a purge';
+}
+
+function outcomeOf({ hasOwnFiles, unerased }: ErasureStatus): string {
+  const done = hasOwnFiles ? 'erased' : 'removed from the database, but not from its files';
+  if (!unerased) return `${done}; its release does not check replaced values, purged namespaces or damaged files`;
+  return unerased.keyCount === 0 ? done : `${done}; old values may stay in ${plural(unerased.keyCount, 'key')}`;
 }
 
 function failureIn(end: ErasureStatus | string): string | undefined {

@@ -4,12 +4,21 @@ import { jsonHandler } from '../response/handler.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { model, NoQuery, nullable, oneOf, strictModel } from './schemas.ts';
 
+const Unerased = model('Unerased', {
+  keyCount: Type.Integer({ description: 'How many keys may have values that no read returns.' }),
+  keys: Type.Array(model('UnerasedKey', { namespace: Type.String(), key: Type.String() }), {
+    description: 'The first of them, as far as the client may read them.',
+  }),
+  restores: Type.Array(Type.String(), { description: 'The namespaces of which an unfinished restore has a copy.' }),
+});
+
 const ErasureStatus = model('ErasureStatus', {
   phase: oneOf(['none', 'removing', 'rewriting', 'ended']),
   keysLeft: Type.Integer({ description: 'The deleted and expired keys that the store still has.' }),
   waitingFor: Type.Array(Type.String(), { description: 'The stores for which their removal waits.' }),
   hasOwnFiles: Type.Boolean({ description: 'False for a database, whose files no node can rewrite.' }),
   answersUntilMs: nullable(Type.Number({ description: 'Until when answers to requests with idempotency keys stay.' })),
+  unerased: Type.Optional(Unerased),
   problem: nullable(Type.String({ description: 'Why it has failed.' })),
 });
 

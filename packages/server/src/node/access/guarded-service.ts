@@ -157,6 +157,10 @@ class ClientGuard implements Guard {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, name);
   }
 
+  mayRead(namespace: string, key: string): boolean {
+    return this.mode === 'log' || allows(this.#client.permissions, 'read', namespace, key);
+  }
+
   mayChange(namespace: string, key: string): boolean {
     const { permissions } = this.#client;
     return (

@@ -6,7 +6,12 @@ import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { Erasure } from './erasure.ts';
 
 /** An erasure at a store whose garbage collection removes nothing, and whose files cannot be rewritten. */
-function erasureAt({ store, clock }: StoreAlone, isPeerLive = true) {
+function erasureAt(
+  { store, clock }: StoreAlone,
+  isPeerLive = true,
+  eraseNow = (): Promise<void> => Promise.reject(new Error('no room')),
+  isChanging = false,
+) {
   const keptRows = { isWaived: false };
   const erasure = new Erasure(
     stub({
@@ -15,13 +20,16 @@ function erasureAt({ store, clock }: StoreAlone, isPeerLive = true) {
       clusterClock: clock,
       lifecycle: {},
       log: SILENT_LOG,
-      peers: { isStoreLive: () => isPeerLive },
+      peers: { isStoreLive: () => isPeerLive, otherStores: () => [] },
+      catalog: { layout: { isChanging }, all: () => [], dropped: () => [], restorable: () => [] },
     }),
     stub({
       keptRows,
       removal: { metrics: () => ({ waitingFor: [{ store: 'eu' }] }) },
       traceSweep: { watchPresent: () => () => true },
-      leftoverBytes: { eraseNow: () => Promise.reject(new Error('no room')) },
+      chosenFlags: { watchPresent: () => () => true },
+      purge: {},
+      leftoverBytes: { eraseNow },
     }),
   );
   return { erasure, keptRows };
@@ -39,6 +47,15 @@ describe('an erasure', () => {
       expect(erasure.status()).toMatchObject({ phase: 'ended', waitingFor: [], problem });
     }),
   );
+
+  it('fails while the layout changes, and names the older copies that the store keeps', () =>
+    onStore(async (alone) => {
+      Object.assign(alone.store, { olderCopies: async () => ['leveldb-damaged'] });
+      const { erasure } = erasureAt(alone, true, async () => {}, true);
+      await erasure.begin('erase');
+      await alone.time.sleep(1_000);
+      expect(erasure.status().problem).toMatch(/^the layout is changing; .*: leveldb-damaged$/);
+    }));
 
   it.each([
     [70_000, true],

@@ -1,22 +1,31 @@
-import type { Sequence } from '@meridian/core/base/ids';
+import type { Sequence, StoreName } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
+import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { deadFromMs, decodeStored, unseenFromMs } from '@meridian/core/replication/stored-record';
 import type { DeadPlace, RecordWrite, StoredRow } from '../../ports/store.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { Purge } from '../namespaces/purge.ts';
 import { inBackground, restAfter, sleep } from '../runtime/timing.ts';
 import type { ErasureService, ErasureStatus, ErasureStep } from '../service/erasure.ts';
 import type { NodeContext } from '../store/context.ts';
+import { eraseLiveRows } from './erase-live-rows.ts';
 import type { GarbageCollector } from './garbage-collector.ts';
 import type { KeptRows } from './kept-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'peers' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'log' | 'peers' | 'store' | 'valueCompressor'
+>;
 
 interface Parts {
   readonly keptRows: KeptRows;
   readonly removal: GarbageCollector;
   readonly traceSweep: { watchPresent(): () => boolean };
+  readonly chosenFlags: { watchPresent(): () => boolean };
+  readonly purge: Purge;
   readonly leftoverBytes: { eraseNow(): Promise<void> };
 }
 
@@ -27,18 +36,22 @@ const STUCK_MS = 70_000;
 /** The same while some rows wait for a store that is down. That is one usual pause. */
 const ABSENT_MS = 12_000;
 /** The traces of a transaction are tidied within this time. A key that has some for longer is in ever new transactions. */
-const TRACES_MS = 30_000;
+const SETTLE_MS = 30_000;
 
 /**
  * Drops the bytes of deleted and expired keys from this node's store. Garbage collection removes their rows by its usual rules, only without
- * keeping them for watchers. Then the store rewrites its files.
+ * keeping them for watchers. Then replaced fields are blanked, and the store rewrites its files.
  *
  * Replicas merge their ledgers, so an erasure is complete only when every node has done it.
  */
 export class Erasure implements ErasureService {
   readonly #context: Dependencies;
   readonly #parts: Parts;
-  #state: Pick<ErasureStatus, 'phase' | 'keysLeft' | 'problem'> = { phase: 'none', keysLeft: 0, problem: null };
+  #state: Pick<ErasureStatus, 'phase' | 'keysLeft' | 'problem' | 'unerased'> = {
+    phase: 'none',
+    keysLeft: 0,
+    problem: null,
+  };
   /** The steps that were asked for and have not ended. They run one after the other. */
   #open = 0;
   #answersUntilMs: number | null = null;
@@ -63,34 +76,71 @@ export class Erasure implements ErasureService {
   async begin(step: ErasureStep): Promise<ErasureStatus> {
     if (this.#open++ === 0) this.#state = { phase: 'removing', keysLeft: 0, problem: null };
     this.#last = this.#last.then(async () => {
-      const problem = await this.#run(step).then(
-        () => null,
-        (error: unknown) => (error as Error).message,
-      );
+      const problem = await this.#run(step).catch((error: unknown) => (error as Error).message);
       this.#state = { ...this.#state, problem, phase: --this.#open === 0 ? 'ended' : 'removing' };
     });
     inBackground(this.#context.log, 'erasing deleted keys', this.#last);
-    return this.status();
+    // Only `status` checks who may see the names of keys.
+    return { ...this.status(), unerased: undefined };
   }
 
-  async #run(step: ErasureStep): Promise<void> {
-    const { keptRows, leftoverBytes } = this.#parts;
+  /** Does all that it can, and then returns why that is not enough, or `null`. */
+  async #run(step: ErasureStep): Promise<string | null> {
+    const { catalog, store } = this.#context;
+    const { keptRows, leftoverBytes, purge } = this.#parts;
+    await store.shared?.refresh();
+    const upTo = store.sequence;
+    const problems = catalog.layout.isChanging ? ['the layout is changing'] : [];
     keptRows.isWaived = true;
-    await this.#untilRemoved().finally(() => {
+    try {
+      await this.#untilSettled();
+      const behind = await this.#untilReplicated();
+      if (behind.length > 0) problems.push(`its writes have not reached ${behind.join(', ')}`);
+      for (const id of catalog.dropped()) await purge.removeAll(id);
+      await this.#untilRemoved();
+    } finally {
       keptRows.isWaived = false;
-    });
-    if (step === 'remove') return;
-    this.#state = { ...this.#state, phase: 'rewriting' };
-    await leftoverBytes.eraseNow();
+    }
+    if (step === 'erase') {
+      this.#state = { ...this.#state, phase: 'rewriting' };
+      const unerased = await eraseLiveRows(this.#context, upTo);
+      this.#state = { ...this.#state, unerased };
+      await leftoverBytes.eraseNow();
+      const copies = (await store.olderCopies?.()) ?? [];
+      if (copies.length > 0)
+        problems.push(`older copies stay in its store's folder until you delete them: ${copies.join(', ')}`);
+    }
+    return problems.join('; ') || null;
+  }
+
+  /** The row of a strong key has its former value until the traces of a transaction are gone, and the next value is marked as chosen. */
+  async #untilSettled(): Promise<void> {
+    const { clock } = this.#context;
+    for (const part of [this.#parts.traceSweep, this.#parts.chosenFlags]) {
+      const [isSettled, endMs] = [part.watchPresent(), clock.monotonicMs() + SETTLE_MS];
+      while (!isSettled() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_EVERY_MS);
+    }
+  }
+
+  /** A store that lacks a write still has the value that it has replaced. Returns the stores for which it has waited in vain. */
+  async #untilReplicated(): Promise<readonly StoreName[]> {
+    const { catalog, clock, lifecycle, peers, store } = this.#context;
+    const [{ id, sequence }, startedAtMs] = [store, clock.monotonicMs()];
+    const hasAll = ({ applied }: Peer) => sequenceIn(applied, id) >= sequence;
+    for (;;) {
+      const behind = peers
+        .otherStores()
+        .flatMap(([name, nodes]) => (catalog.layout.isWithout(name) || nodes.some(hasAll) ? [] : name));
+      const waitMs = behind.every((name) => peers.isStoreLive(name)) ? STUCK_MS : ABSENT_MS;
+      if (behind.length === 0 || lifecycle.isStopping || clock.monotonicMs() - startedAtMs > waitMs) return behind;
+      await sleep(clock, LOOK_EVERY_MS);
+    }
   }
 
   /** Keys that die meanwhile are not waited for, so that it ends under any load. */
   async #untilRemoved(): Promise<void> {
     const { clock, clusterClock, peers, store } = this.#context;
     const atMs = Math.floor(clusterClock.wallMs());
-    // A key that a transaction has deleted is not among the dead rows while it has traces, and may still have its value.
-    const [areTidied, endMs] = [this.#parts.traceSweep.watchPresent(), clock.monotonicMs() + TRACES_MS];
-    while (!areTidied() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_EVERY_MS);
     let answersUntilMs = 0;
     await this.#eachPage(TIME_MS_MAX, (rows) => {
       for (const { record } of rows)

@@ -35,7 +35,7 @@ export class Purge {
 
   #run(id: NamespaceId): void {
     const { log } = this.#context;
-    this.#removeAll(id).then(
+    this.removeAll(id).then(
       (removed) =>
         removed > 0 && log.info({ namespaceId: id, removed }, 'a dropped namespace was removed from this store'),
       (error: unknown) =>
@@ -46,7 +46,8 @@ export class Purge {
     );
   }
 
-  async #removeAll(id: NamespaceId): Promise<number> {
+  /** Resolves with the number of rows that it has removed. It may run beside a purge of the same namespace. */
+  async removeAll(id: NamespaceId): Promise<number> {
     const { store } = this.#context;
     let removed = 0;
     for await (const rows of pagesOf(store, id, PAGE)) {

@@ -1,12 +1,22 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import type { Caller } from './request.ts';
-import { onCluster, type Rights } from './rights.ts';
+import { type Guard, onCluster, type Rights } from './rights.ts';
 
 /**
  * `remove` waits until the rows of deleted and expired keys are gone from this node's store. Once every node has done that, all of them
- * have got all deletes. `erase` removes in the same way, and then rewrites the store's files.
+ * have got all deletes. `erase` removes in the same way, blanks replaced fields, and then rewrites the store's files.
  */
 export type ErasureStep = 'remove' | 'erase';
+
+/** What an erasure has had to leave in the store. */
+export interface Unerased {
+  /** How many keys may have values that no read returns, such as those of a ledger. */
+  readonly keyCount: number;
+  /** The first of them. */
+  readonly keys: readonly { readonly namespace: string; readonly key: string }[];
+  /** The namespaces of which an unfinished restore has a copy. */
+  readonly restores: readonly string[];
+}
 
 export interface ErasureStatus {
   /** `none` until one is asked for, also after a restart. */
@@ -19,6 +29,8 @@ export interface ErasureStatus {
   readonly hasOwnFiles: boolean;
   /** Until when strong namespaces keep answers to requests with idempotency keys, which can have deleted values. */
   readonly answersUntilMs: number | null;
+  /** Set once the step `erase` has looked at all rows. */
+  readonly unerased?: Unerased | undefined;
   /** Why it has failed. */
   readonly problem: string | null;
 }
@@ -32,5 +44,13 @@ export interface ErasureService {
 
 export const ERASURE_RIGHTS: Rights<ErasureService> = {
   begin: onCluster('admin', { act: 'erase deleted keys' }),
-  status: onCluster('monitor'),
+  status: { ...onCluster('monitor'), show: withPermittedNames },
 };
+
+function withPermittedNames(guard: Guard, status: ErasureStatus): ErasureStatus {
+  const { unerased } = status;
+  if (!unerased) return status;
+  const keys = unerased.keys.filter(({ namespace, key }) => guard.mayRead(namespace, key));
+  const restores = unerased.restores.filter((name) => guard.sees({ name }));
+  return { ...status, unerased: { ...unerased, keys, restores } };
+}

@@ -225,3 +225,13 @@ it('a batch runs only the writes that are allowed, and has a refusal in the plac
   );
   expect(outcomes).toMatchObject([{ code: 'FORBIDDEN' }, { key: 'a/1' }, { code: 'FORBIDDEN' }, { key: 'a/3' }]);
 });
+
+it('names to a client only those unerased keys that it may read', async () => {
+  const keys = ['a/1', 'b/1'].map((key) => ({ namespace: 'shop', key }));
+  const status = () => ({ unerased: { keyCount: 2, keys, restores: [] } });
+  expect(await callWith([...everywhere(['monitor']), ...inShop(['read'])], 'erasure.status', [CALLER], status)).toEqual(
+    {
+      unerased: { keyCount: 2, keys: [keys[0]], restores: [] },
+    },
+  );
+});

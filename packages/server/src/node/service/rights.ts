@@ -63,6 +63,7 @@ export interface Guard {
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
   checkAnythingIn(namespace: string, caller: Caller): void;
+  mayRead(namespace: string, key: string): boolean;
   /** Whether the client may write or delete this key. */
   mayChange(namespace: string, key: string): boolean;
   /** Whether the client may write or delete at least one key of the namespace. */

@@ -71,6 +71,7 @@ export function connectUpkeep(
     mayRemoveUpTo: backups.copiedUpTo,
     everyMs: removeEveryMs,
   });
+  const purge = new Purge(context);
   return {
     removeAbsent,
     damagedRecords: damaged,
@@ -84,8 +85,8 @@ export function connectUpkeep(
     removedKeys,
     tombstoneQuestions: questions,
     removal,
-    erasure: new Erasure(context, { keptRows, removal, traceSweep, leftoverBytes }),
-    purge: new Purge(context),
+    erasure: new Erasure(context, { keptRows, removal, traceSweep, chosenFlags, purge, leftoverBytes }),
+    purge,
   };
 }
 

@@ -160,6 +160,7 @@ describe('a store that was damaged while it was closed', () => {
     expect(store.note('kept')).toBe(loss === 'all' ? undefined : 'yes');
     const kept = await readFile(join(path, 'leveldb-damaged', 'rows', name), 'base64').catch(() => undefined);
     expect(kept).toBe(before.get(inRows(name)));
+    expect(await store.olderCopies?.()).toEqual(['leveldb-damaged']);
   });
 
   it('keeps later writes and removals, from the log', async () => {

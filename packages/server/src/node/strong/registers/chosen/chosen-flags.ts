@@ -128,6 +128,12 @@ export class ChosenFlags {
     return (flag !== undefined && flag.queuedAtMs < dueMs) || this.#failedAtMs > dueMs;
   }
 
+  /** Returns a check of whether each flag that is in memory now has been written to its row, or overtaken by a later one. */
+  watchPresent(): () => boolean {
+    const present = [...this.#flags].map(([key, { ballot }]) => ({ key, ballot }));
+    return () => !present.some(({ key, ballot }) => this.#isLatest(key, ballot));
+  }
+
   *keys(): Generator<RecordKey> {
     for (const [key] of this.#flags) yield key;
   }

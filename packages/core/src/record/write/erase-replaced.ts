@@ -1,0 +1,67 @@
+// What an erasure can take out of a record that stays, and what it has to leave there.
+
+import { sameDot } from '../causality/dot.ts';
+import type { FieldEntry } from '../entries/crdt-entry.ts';
+import { changesIn } from '../entries/crdt-table.ts';
+import type { Sibling, VersionedRecord } from '../entries/record.ts';
+import { isPlain } from '../legacy/sibling-kinds.ts';
+import { type Compression, plainBytesOf, typeOfValue } from '../values/compressed-value.ts';
+import { type ObjectType, releasedCollectionOf } from '../values/object-types.ts';
+import { OBJECT_TYPES, rootOf } from '../values/paths.ts';
+import { BLANK, blanked, storedAt } from '../values/stored-fields.ts';
+import { hiddenValues } from '../view/hidden-values.ts';
+import type { ShownKey, StoredValue } from '../view/shown-key.ts';
+
+/**
+ * The record with all fields blanked that edits have replaced in its values, or `undefined` if there are none. An edit does this only for
+ * removed and large fields of the winner. The key shows the same afterwards, and merges keep the blanked form, because it is shorter.
+ */
+export function withoutReplaced(key: ShownKey, { compress }: Compression): VersionedRecord | undefined {
+  const { record } = key;
+  const siblings = record.siblings.map((stored) => {
+    const body = mayBeBlanked(stored) ? blankedBody(key, stored) : undefined;
+    if (!body || body.length >= plainBytesOf(stored)) return stored;
+    return { ...stored, ...compress({ body, contentType: typeOfValue(stored as StoredValue) }) };
+  });
+  return siblings.some((one, at) => one !== record.siblings[at]) ? { ...record, siblings } : undefined;
+}
+
+/** A folded value wins over its other forms whatever its length, also over one whose fold has replaced the changes that hide its blanks. */
+function mayBeBlanked(stored: Sibling): boolean {
+  return isPlain(stored) && !stored.notes?.foldedMs && !isReleasedCollection(stored);
+}
+
+function isReleasedCollection(stored: Sibling): boolean {
+  return stored.body !== null && releasedCollectionOf(typeOfValue(stored as StoredValue)) !== undefined;
+}
+
+function blankedBody(key: ShownKey, stored: Sibling): Uint8Array | undefined {
+  if (!stored.body || !key.record.changes) return undefined;
+  const value = stored as StoredValue;
+  const object = key.objectOf({ ...value, writer: value.dot.store, sources: [value] });
+  if (typeof object !== 'object' || object.type === 'set') return undefined;
+  const replacing = fieldsOf(key, object.type).filter(({ over }) => over.some((dot) => sameDot(dot, value.dot)));
+  const paths = replacing.map(({ path }) => path);
+  return blanked(object, storedAt(object, paths), BLANK.length);
+}
+
+function fieldsOf({ parts }: ShownKey, type: ObjectType): readonly FieldEntry[] {
+  return changesIn(parts.table.pagesOfFields(rootOf(type))).filter((change) => change.kind === 'field');
+}
+
+/** Whether the record may have a value, or a member of a set, that no read of the key returns. Only a delete of the key ends those. */
+export function hasUnshown(key: ShownKey): boolean {
+  const { record, parts, values, showing } = key;
+  const isShown = ({ dot }: Sibling) => values.some(({ sources }) => sources.some((one) => sameDot(one.dot, dot)));
+  const hidesSome = (one: Sibling) => !isShown(one) || isReleasedCollection(one) || blankedBody(key, one) !== undefined;
+  const hasStrayFields = (type: ObjectType) =>
+    !values.some(({ object }) => object?.type === type) && fieldsOf(key, type).some(({ value }) => value);
+  return (
+    record.ledger.length > 0 ||
+    parts.siblings.some((one) => one.body && hidesSome(one)) ||
+    [...parts.former, ...parts.late].some((change) => change.kind === 'field') ||
+    OBJECT_TYPES.some(hasStrayFields) ||
+    fieldsOf(key, 'set').some(({ value }) => !value) ||
+    (showing.isLww && hiddenValues(key).length > 0)
+  );
+}

@@ -1,0 +1,48 @@
+import type { ErasureStatus } from '@meridian/client/types';
+
+/**
+ * Statistics have samples of keys and values. `ANALYZE` leaves those of an empty table as they are, but setting the type of a column
+ * drops them. A recycled file of the log keeps its old content until it is used again, so the log is moved through all its files.
+ */
+const POSTGRES_STATEMENTS = [
+  'SET search_path = meridian;',
+  'ALTER TABLE records ALTER key TYPE bytea, ALTER record TYPE bytea;',
+  'ALTER TABLE dead_rows ALTER key TYPE bytea;',
+  'ALTER TABLE dead_walk ALTER place TYPE bytea;',
+  'ALTER TABLE notes ALTER notes TYPE text;',
+  'VACUUM (FULL, ANALYZE) records, dead_rows, dead_walk, notes;',
+  'VACUUM FULL pg_statistic;',
+  'ALTER SYSTEM SET wal_recycle = off;',
+  'SELECT pg_reload_conf();',
+  "SELECT pg_create_restore_point('erase'), pg_switch_wal() FROM pg_ls_waldir();",
+  'CHECKPOINT;',
+  'ALTER SYSTEM RESET wal_recycle;',
+  'SELECT pg_reload_conf();',
+];
+
+/** Says where values can still be after an erasure, and what to do about it. `dropped` are the namespaces that can be restored. */
+export function* notesAfter(ends: readonly ErasureStatus[], dropped: readonly string[]): Generator<string> {
+  const unerased = ends.flatMap((end) => end.unerased ?? []);
+  if (unerased.some(({ keyCount }) => keyCount > 0)) {
+    yield 'Some keys may have values that lost a conflict, expired or were replaced, or removed members of a set. To be rid of those, delete the key, erase, and write it again.';
+    yield* new Set(
+      unerased.flatMap(({ keys }) => keys.map(({ namespace, key }) => `  ${JSON.stringify(key)} in ${namespace}`)),
+    );
+    if (unerased.some(({ keyCount, keys }) => keyCount > keys.length))
+      yield 'There are more. Each node names only its first ones, and only those that you may read.';
+  }
+  yield 'Out of reach are backups and exports, logs, disks of nodes that have left, and free blocks of the file system.';
+  yield 'Keys that are alive can have the names of removed fields, short hashes of replaced ones, and earlier sums of counters.';
+  const answersUntilMs = Math.max(0, ...ends.map((end) => end.answersUntilMs ?? 0));
+  if (answersUntilMs > 0)
+    yield `Strong namespaces keep answers to recent transactions and idempotent writes, which can have deleted values. Run it again after ${new Date(answersUntilMs).toISOString()}.`;
+  if (ends.some(({ hasOwnFiles }) => !hasOwnFiles)) {
+    yield "PostgreSQL keeps removed rows in its tables, statistics and write-ahead log. Run this in each store's database as a superuser, with the store's schema in the first line, while no long transaction is open. It locks the store while it is rewritten.";
+    yield* POSTGRES_STATEMENTS.map((statement) => `  ${statement}`);
+    yield 'That leaves its backups and standbys, and the log that an archive, a replication slot or wal_keep_size keeps. A cache has the rows until its TTL ends.';
+  }
+  if (dropped.length > 0) yield `Dropped namespaces keep their data while they can be restored: ${dropped.join(', ')}.`;
+  const restores = new Set(unerased.flatMap((one) => one.restores));
+  if (restores.size > 0)
+    yield `Unfinished restores keep what they have copied from a backup: ${[...restores].join(', ')}.`;
+}

@@ -1,0 +1,71 @@
+import { plainKeyOf, type Sequence } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { ShownKey } from '@meridian/core/record/view/shown-key';
+import { hasUnshown, withoutReplaced } from '@meridian/core/record/write/erase-replaced';
+import { deadFromMs, isReadable } from '@meridian/core/replication/stored-record';
+import type { StoredRow } from '../../ports/store.ts';
+import type { Unerased } from '../service/erasure.ts';
+import type { NodeContext } from '../store/context.ts';
+import { pagesOf } from '../store/pages.ts';
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'store' | 'valueCompressor'>;
+
+/** Pages are small, because their objects are parsed without a pause. */
+const PAGE = { rowsMax: 256, bytesMax: 256 * 1024 };
+/** Bounds the size of the status. */
+const KEYS_NAMED_MAX = 100;
+
+/** Blanks the replaced fields of all keys, and says which keys have more than they show. The erasure began at the sequence `upTo`. */
+export async function eraseLiveRows(context: Dependencies, upTo: Sequence): Promise<Unerased> {
+  const { catalog, clock, lifecycle, store } = context;
+  const keys: Unerased['keys'][number][] = [];
+  let keyCount = 0;
+  for (const namespace of catalog.all())
+    for await (const rows of pagesOf(store, namespace.id, PAGE, clock)) {
+      if (lifecycle.isStopping) throw new Error('the node is stopping');
+      for (const { key } of await erasePage(context, namespace, rows, upTo))
+        if (keyCount++ < KEYS_NAMED_MAX) keys.push({ namespace: namespace.name, key: plainKeyOf(key) });
+    }
+  return { keyCount, keys, restores: catalog.restorable().flatMap(({ name, isFilling }) => (isFilling ? name : [])) };
+}
+
+/** Returns the rows in which something stays. */
+async function erasePage(
+  { clusterClock, store, valueCompressor: { atOnce } }: Dependencies,
+  { conflict }: Namespace,
+  rows: readonly StoredRow[],
+  upTo: Sequence,
+): Promise<readonly StoredRow[]> {
+  const showing = { nowMs: clusterClock.wallMs(), isLww: conflict === 'lww', decompress: atOnce.decompress };
+  const shown = (bytes: Uint8Array) => new ShownKey(decodeRecord(bytes), showing);
+  const keepsSome = ({ record, sequence }: StoredRow): boolean => {
+    if (!isReadable(record)) return true;
+    if (isRegisterBytes(record)) return sequence <= upTo && hasTwoValues(record);
+    return (deadFromMs(record) ?? Number.POSITIVE_INFINITY) > showing.nowMs && hasUnshown(shown(record));
+  };
+  const found = rows.filter(keepsSome);
+  if (found.length === 0) return [];
+  const keys = found.map(({ key }) => key);
+  const after = await store.update(keys, (view) => {
+    const present = found.flatMap((row, at) => {
+      const bytes = view.record(at);
+      if (!bytes) return [];
+      const erased = !isRegisterBytes(bytes) && isReadable(bytes) && withoutReplaced(shown(bytes), atOnce);
+      return { ...row, record: erased ? encodeRecord(erased) : bytes, isChanged: Boolean(erased) };
+    });
+    return {
+      writes: present.flatMap(({ key, record, isChanged }) => (isChanged ? { key, record } : [])),
+      result: present,
+    };
+  });
+  return after.filter(keepsSome);
+}
+
+/** A register keeps its former value until it learns that the next one is chosen, or that a transaction is committed. */
+function hasTwoValues(bytes: Uint8Array): boolean {
+  const { accepted, committed } = decodeRegister(bytes);
+  const isReplaced = accepted?.value?.version !== committed?.value?.version || accepted?.value?.traces?.intent?.next;
+  return Boolean(committed?.value?.body && isReplaced);
+}
