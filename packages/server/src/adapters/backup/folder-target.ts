@@ -82,6 +82,8 @@ class FolderTarget implements BackupTarget {
   readonly #folderMode: number;
   readonly #run: Run;
   #isPrepared = false;
+  /** The folder of the last object. The folders above it need no further sync. */
+  #durableFolder: string | undefined;
 
   constructor(root: string, folderMode: number, run: Run) {
     this.#run = run;
@@ -94,7 +96,8 @@ class FolderTarget implements BackupTarget {
     return this.#use(name, async (path) => {
       if (!(await isThere(path))) await this.#create(path, bytes);
       // Also for an object that was there, because its writer may have crashed before it did this.
-      await syncDirectories(dirname(path), this.#partials);
+      await syncDirectories(dirname(path), dirname(path) === this.#durableFolder ? path : this.#partials);
+      this.#durableFolder = dirname(path);
     });
   }
 
@@ -144,7 +147,8 @@ class FolderTarget implements BackupTarget {
       } finally {
         await handle.close();
       }
-      await mkdir(dirname(path), { recursive: true, mode: this.#folderMode });
+      const created = await mkdir(dirname(path), { recursive: true, mode: this.#folderMode });
+      if (created !== undefined) this.#durableFolder = undefined;
       await rename(partial, path);
     } catch (error) {
       await rm(partial, { force: true }).catch(() => undefined);

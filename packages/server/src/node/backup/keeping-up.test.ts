@@ -52,7 +52,7 @@ describe.each(ENGINES)('the backup of %s store', (_name, regions) => {
         slowReads(cluster);
         const { ageSeconds, writeMs } = await writeFor(cluster, 15);
         expect(ageSeconds).toBeLessThanOrEqual(6);
-        expect(writeMs).toBeLessThan(500);
+        expect(writeMs).toBeLessThan(1_100);
       },
       every(2_000),
     ));

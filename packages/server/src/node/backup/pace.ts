@@ -18,10 +18,15 @@ const REST_MS_MAX = 20;
 const LEAD = 3;
 /** In pages: how far a copy can be ahead of that rate, how far behind it may be before commits wait, and the most that it has to make up. */
 const DEBT = { min: -1, braking: 4, max: 32 };
-/** A commit waits for a copy for at most this long, which is far below the timeouts of requests. */
-const PAUSE_MS_MAX = 400;
-/** The other nodes of a shared store do not wait, so its pages grow up to this factor. The database does most of their work. */
-const SHARED_GROWTH_MAX = 8;
+/** A commit waits for a copy for at most this long, so that the store never counts as stalled. */
+const PAUSE_MS_MAX = 1_000;
+/** The target is the slower part if a segment waits for it longer than this, and so many times as long as it took to make. */
+const [TARGET_WAIT_MS, TARGET_WAIT_TIMES] = [400, 2];
+/**
+ * The bytes of a page grow with the debt up to this factor, since beginning a page costs much where values are large. In a shared store
+ * its rows grow too, because the other nodes do not wait.
+ */
+const GROWTH_MAX = 8;
 
 export interface PaceOptions {
   readonly page: PageLimits;
@@ -65,9 +70,18 @@ export class CommitBrake {
   #onCommit(rows: readonly StoredRow[]): void {
     if (this.#paces.size === 0) return;
     for (const pace of this.#paces) pace.onWritten(rows);
+    this.#pauseIfNeeded();
+  }
+
+  #pauseIfNeeded(): void {
     if (this.#cancelPause || !this.#isNeeded) return;
-    this.#context.store.queue.setPaused(true);
-    this.#cancelPause = this.#context.clock.timer(PAUSE_MS_MAX, () => this.#release());
+    const { store, clock } = this.#context;
+    store.queue.setPaused(true);
+    this.#cancelPause = clock.timer(PAUSE_MS_MAX, () => {
+      // This lets one commit begin.
+      this.#release();
+      clock.soon(() => this.#pauseIfNeeded());
+    });
   }
 
   #release(): void {
@@ -137,10 +151,11 @@ export class Pace {
     this.#pageBeganAtMs = clock.monotonicMs();
     const served = metrics.readsLocal + metrics.readsQuorum + metrics.readsByLease + metrics.writesAcknowledged;
     if (served !== this.#served) [this.#served, this.#servedAtMs] = [served, this.#pageBeganAtMs];
-    const growth = store.shared ? Math.min(Math.max(1, this.#debt), SHARED_GROWTH_MAX) : 1;
+    const growth = Math.min(Math.max(1, this.#debt), GROWTH_MAX);
     const factor = this.#yieldsToClients ? 1 / BUSY_DIVISOR : growth;
     const { rowsMax, bytesMax } = this.#options.page;
-    return { rowsMax: Math.ceil(factor * rowsMax), bytesMax: Math.ceil(factor * bytesMax) };
+    const rowsFactor = store.shared ? factor : Math.min(1, factor);
+    return { rowsMax: Math.ceil(rowsFactor * rowsMax), bytesMax: Math.ceil(factor * bytesMax) };
   }
 
   restAfter(rows: readonly StoredRow[]): Promise<void> {
@@ -161,7 +176,8 @@ export class Pace {
       await upload;
     }
     const nowMs = clock.monotonicMs();
-    this.#isHeldByTarget = nowMs - readyAtMs > Math.max(readyAtMs - this.#segmentBeganAtMs, PAUSE_MS_MAX);
+    const madeInMs = readyAtMs - this.#segmentBeganAtMs;
+    this.#isHeldByTarget = nowMs - readyAtMs > Math.max(TARGET_WAIT_TIMES * madeInMs, TARGET_WAIT_MS);
     this.#segmentBeganAtMs = nowMs;
   }
 
