@@ -1,12 +1,12 @@
 // @module-tag release/storage
 
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
+import { zeroSector } from '../../support/zero-sector.ts';
 
 const KEYS = Array.from({ length: 1_500 }, (_none, at) => `cart-${at}`);
-const SECTOR_BYTES = 4_096;
 const textOf = (key: string) => `the value of ${key}`.repeat(4);
 
 let cluster: Cluster;
@@ -20,17 +20,6 @@ async function fill(): Promise<void> {
   for (let at = 0; at < KEYS.length; at += 50)
     await Promise.all(KEYS.slice(at, at + 50).map((key) => client.put(key, textOf(key), { consistency: 'quorum' })));
   await cluster.process('us-1').stop();
-}
-
-/** Overwrites a sector with records in the largest table of us-1. Returns the name of the file. */
-async function zeroSector(): Promise<string> {
-  const rows = join(cluster.storeFolder('us-1'), 'leveldb', 'rows');
-  const names = (await readdir(rows)).filter((name) => name.endsWith('.ldb'));
-  const tables = await Promise.all(names.map(async (name) => ({ name, bytes: await readFile(join(rows, name)) })));
-  const { name, bytes } = tables.reduce((one, other) => (other.bytes.length > one.bytes.length ? other : one));
-  const at = Math.floor((0.6 * bytes.length) / SECTOR_BYTES) * SECTOR_BYTES;
-  await writeFile(join(rows, name), bytes.fill(0, at, at + SECTOR_BYTES), { flag: 'r+' });
-  return name;
 }
 
 const ask = (path: string) => fetch(cluster.url('us-1') + path);
@@ -51,7 +40,7 @@ it('a node mends a sector that is lost while it runs, without a new process', as
   cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'], ap: ['ap-1'] });
   await fill();
   const node = await cluster.start('us-1');
-  await zeroSector();
+  await zeroSector(cluster.storeFolder('us-1'));
   await node.waitFor('the end of the fill', () => node.events('the other replicas have mended this store').length > 0);
   expect(await health()).toMatchObject({ status: 'ok', problems: [expect.stringContaining('replace it soon')] });
   expect([await metric('store_damaged'), await metric('store_damaged_files')]).toEqual(['0', '1']);
@@ -64,7 +53,7 @@ it('a single node names the damaged file, and goes on only if the operator accep
   cluster = await newCluster({ us: ['us-1'] });
   await fill();
   const node = await cluster.start('us-1');
-  const name = await zeroSector();
+  const name = await zeroSector(cluster.storeFolder('us-1'));
   await expect.poll(health).toMatchObject({
     status: 'degraded',
     problems: expect.arrayContaining([expect.stringContaining(name)]),

@@ -1,8 +1,8 @@
 // @module-tag release/operations
 
-// The steps of docs/operations/two-regions.md.
+// The shape that docs/operations/two-regions.md recommends. `recovery-layout.test.ts` plays the loss of a region.
 
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster, type Shape } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -43,17 +43,4 @@ it('with a small node at a third site, everything works while a region is away',
   await until('put order 2 --namespace orders');
   expect((await meridian('put cart tea')).code).toBe(0);
   expect(await until('status --ring cart')).not.toMatch(/third-1/);
-});
-
-it('without one, strong requests wait for new nodes in the lost region, and no strong write is lost', async () => {
-  const { cluster, meridian, until } = await started({ us: ['us-1'], eu: ['eu-1'] });
-  expect(await until('namespace create orders --mode strong')).toContain('losing the store us-1 or eu-1 stops it');
-  await until('put order last --namespace orders', 'us-1');
-  await cluster.process('us-1').kill();
-  expect((await meridian('put cart tea')).code).toBe(0);
-  expect((await meridian('get order --namespace orders --timeout-ms 500')).code).toBe(1);
-  rmSync(cluster.storeFolder('us-1'), { recursive: true });
-  await cluster.start('us-1');
-  expect(await until('get order --namespace orders', 'us-1')).toContain('last');
-  await until('status --check');
 });
