@@ -28,12 +28,22 @@ async function damage(play: Rehearsal): Promise<void> {
   });
 }
 
+async function moveToNewDisk(play: Rehearsal): Promise<void> {
+  await play.stop('eu-1');
+  await play.run('mv data/eu-1 former', 'cp -a former data/eu-1');
+  await play.start('eu-1');
+}
+
 describe.each([1, 3])('with %i replicas', (replicas) => {
   it('a lost disk is replaced', async (test) => {
     requireSystemPackage('curl');
     const play = await Rehearsal.begin({ replicas }, test);
     await play.loseDisks('eu-1');
     if (replicas > 1) await play.work();
+    else {
+      const [retire = ''] = new Section('operations/changing-the-layout.md', 'Retiring a lost store').commands();
+      await eventually(async () => /only/.test((await play.attempt(retire)).err), { what: 'a refusal to retire it' });
+    }
     await replaceDisks(play, ['eu-1'], replicas === 1);
     await play.filled();
     const lines = section('A lost disk')
@@ -71,9 +81,7 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
     await play.cluster.start('eu-1', { args: [section('A full disk').quoted('--disk-reserve'), String(2 ** 40)] });
     await expect(play.client('eu-1').put('more', 1)).rejects.toMatchObject({ code: 'STORE_FULL' });
     if (replicas > 1) await play.work();
-    await play.stop('eu-1');
-    await play.run('mv data/eu-1 small', 'cp -a small data/eu-1');
-    await play.start('eu-1');
+    await moveToNewDisk(play);
     await play.expectRecovered();
   });
 
@@ -100,6 +108,7 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
     if (replicas === 1) await play.run(...forEachNamespace(section('Without another replica').commands().slice(0, 1)));
     await play.expectData();
     await play.run(`rm -r data/eu-1/${section('Damaged files').quoted('leveldb-')}`);
+    await moveToNewDisk(play);
     await play.expectRecovered();
   });
 
@@ -160,6 +169,7 @@ it.for([{ regions: ONE_NODE }, {}])('the only replica goes on with what is intac
   expect(left.size).toBeGreaterThan(play.data.size / 2);
   for (const key of play.data.keys()) if (!left.has(key)) await play.client(play.node, 'orders').delete(key);
   play.data = new Map([...play.data].filter(([key]) => left.has(key)));
-  await play.run('rm -r data/eu-1/leveldb-damaged');
+  if (shape.regions) await play.run(section('Without another replica').quoted('meridian backup create'));
+  await moveToNewDisk(play);
   await play.expectRecovered();
 });

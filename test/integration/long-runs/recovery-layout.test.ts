@@ -59,14 +59,6 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
   });
 });
 
-it('a store with the only replica cannot be retired, and gets a new disk instead', async (test) => {
-  const play = await Rehearsal.begin({ replicas: 1 }, test);
-  await play.loseDisks('eu-1');
-  await test.expect.poll(async () => (await play.attempt(RETIRE)).err, { interval: 500 }).toContain('carts');
-  await replaceDisks(play, ['eu-1'], true);
-  await play.expectRecovered();
-});
-
 it('a retired store comes back with the writes that only it has, and without what was deleted meanwhile', async (test) => {
   const play = await Rehearsal.begin({ replicas: 3 }, test);
   const idOfStore = async () => (await play.client('eu-1').health()).store.id;

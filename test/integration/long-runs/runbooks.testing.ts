@@ -29,6 +29,8 @@ export async function replaceDisks(play: Rehearsal, nodes: readonly string[], ha
 export async function restoreEverything(play: Rehearsal): Promise<void> {
   for (const line of new Section('operations/backups.md', 'If everything is lost').commands()) {
     if (line.startsWith('meridian serve')) await play.start(...play.cluster.nodes);
+    // On a busy machine, nodes that have just started count as slow for a while.
+    else if (line.startsWith('meridian status')) await play.until(line);
     else await play.run(line);
   }
 }
