@@ -1,9 +1,10 @@
 import { plainKeyOf, type StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
+import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
 import { REPAIRED_NOTE } from '../../ports/store.ts';
 import { isWhole, pointAt } from '../../restore/restore-point.ts';
-import { onCluster, optionsOf } from '../cluster.testing.ts';
+import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { Backups } from './backups.ts';
 import { listBackup } from './listing.ts';
@@ -51,6 +52,42 @@ it('begins again if the target is emptied during a copy', () =>
     expect(written).toBeGreaterThan(3);
     expect(pointAt((await listBackup(target)).segments, Number.MAX_SAFE_INTEGER).map(isWhole)).toEqual([true]);
   }));
+
+/** Writes these keys and takes a backup. Returns how many full copies the target has then. */
+async function copiesAfter(cluster: TestCluster, node: string, keys: readonly string[]): Promise<number> {
+  await cluster.settle();
+  await Promise.all(keys.map((key) => cluster.put(node, key, 'a value')));
+  const { backups } = cluster.node(node).service;
+  await backups.start({ target: 'file:///backups' }, optionsOf());
+  while ((await backups.status(optionsOf())).stores[0]?.state === 'running') await cluster.time.sleep(1);
+  return new Set((await listBackup(cluster.simulated.backups)).segments.map(({ copy }) => copy)).size;
+}
+
+it('continues the copy that another node of its store has begun', () =>
+  onCluster({ us: { sharing: 2 } }, async (cluster) => {
+    await copiesAfter(cluster, 'us-1', ['early']);
+    const { node } = (await cluster.node('us-1').service.backups.status(optionsOf())).stores[0]!;
+    cluster.crash(node);
+    expect(await copiesAfter(cluster, node === 'us-1' ? 'us-2' : 'us-1', ['late'])).toBe(1);
+    expect((await listBackup(cluster.simulated.backups)).segments).toHaveLength(2);
+  }));
+
+it('begins again if its database has gone back unnoticed', () =>
+  onCluster(
+    { us: 1 },
+    async (cluster) => {
+      const id = cluster.storeId('us-1');
+      await copiesAfter(cluster, 'us-1', ['early']);
+      expect(await copiesAfter(cluster, 'us-1', ['undone'])).toBe(1);
+      cluster.crash('us-1');
+      (cluster.member('us-1').disk as SimulatedServer).failOver();
+      await cluster.start('us-1');
+      expect([await copiesAfter(cluster, 'us-1', ['morning', 'evening']), cluster.storeId('us-1')]).toEqual([2, id]);
+    },
+    (cluster) => {
+      cluster.member('us-1').disk = cluster.simulated.newServer();
+    },
+  ));
 
 it('makes one new full copy of a store that has put wrong rows right', () =>
   onCluster({ us: 1 }, async (cluster) => {

@@ -1,17 +1,16 @@
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it } from 'vitest';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import { onCluster, optionsOf, type Regions, type TestCluster } from '../cluster.testing.ts';
+import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 
 const HOUR_MS = 3_600_000;
-const ENGINES: readonly [string, Regions][] = [
-  ['an embedded', { us: 1 }],
-  ['a shared', { us: { sharing: 1 } }],
-];
 
-const every = (everyMs: number) => (cluster: TestCluster) => {
-  cluster.simulated.backupSchedules = [{ name: 'main', everyMs, keepMs: 1_000 * HOUR_MS }];
-};
+const every =
+  (everyMs: number, engine = 'embedded') =>
+  (cluster: TestCluster) => {
+    if (engine === 'shared') cluster.member('us-1').disk = cluster.simulated.newServer();
+    cluster.simulated.backupSchedules = [{ name: 'main', everyMs, keepMs: 1_000 * HOUR_MS }];
+  };
 const segmentsIn = ({ simulated }: TestCluster) =>
   [...simulated.backups.objects.keys()].flatMap((name) => parseSegmentName(name) ?? []);
 const metricsOf = (cluster: TestCluster) => cluster.node('us-1').metrics();
@@ -44,17 +43,17 @@ async function writeFor(cluster: TestCluster, seconds: number, pauseMs = 25) {
   return worst;
 }
 
-describe.each(ENGINES)('the backup of %s store', (_name, regions) => {
+describe.each(['embedded', 'shared'])('the backup of a store that is %s', (engine) => {
   it('keeps up with a writer that is faster than it can read', () =>
     onCluster(
-      regions,
+      { us: 1 },
       async (cluster) => {
         slowReads(cluster);
         const { ageSeconds, writeMs } = await writeFor(cluster, 15);
         expect(ageSeconds).toBeLessThanOrEqual(6);
         expect(writeMs).toBeLessThan(1_100);
       },
-      every(2_000),
+      every(2_000, engine),
     ));
 
   it.each<[string, (cluster: TestCluster) => void]>([
@@ -63,14 +62,14 @@ describe.each(ENGINES)('the backup of %s store', (_name, regions) => {
     ['fails', failingTarget],
   ])('delays no writer while its target %s', (_how, harm) =>
     onCluster(
-      regions,
+      { us: 1 },
       async (cluster) => {
         slowReads(cluster);
         harm(cluster);
         await writeFor(cluster, 4);
         expect((await writeFor(cluster, 4)).writeMs).toBeLessThan(40);
       },
-      every(1_000),
+      every(1_000, engine),
     ),
   );
 });
