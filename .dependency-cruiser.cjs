@@ -24,6 +24,8 @@ const CONSOLE = '^packages/console/src';
 const CODINGS = `${S}/adapters/compression/codings`;
 /** A restore sorts its rows in a LevelDB too. */
 const LEVEL_HANDLE = `${S}/adapters/leveldb/level-handle`;
+/** A restore places keys as the nodes did. */
+const HASHES = `${S}/adapters/system/xxh3-hashes`;
 /** An import connects to Redis as the cache does. */
 const REDIS_LOGIN = `${S}/adapters/(redis/redis-connection|system/tls-files)`;
 const TAR = 'node_modules/nanotar/';
@@ -156,6 +158,7 @@ module.exports = {
           `${S}/(ports|restore|bulk)/`,
           `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|cluster-folders)`,
           CODINGS,
+          HASHES,
           LEVEL_HANDLE,
           // The names of some stored rows contain the hash of a key.
           `${S}/adapters/system/xxh3-hashes`,
@@ -219,7 +222,7 @@ module.exports = {
       severity: 'error',
       comment: 'only serve/ and main.ts choose the adapters',
       from: { path: '^packages/', pathNot: [`${S}/(adapters|serve|main)`, '\\.test\\.ts$', '\\.testing\\.ts$'] },
-      to: { path: `${S}/adapters`, pathNot: [CODINGS, LEVEL_HANDLE, REDIS_LOGIN] },
+      to: { path: `${S}/adapters`, pathNot: [CODINGS, HASHES, LEVEL_HANDLE, REDIS_LOGIN] },
     },
     never(
       'one-module-calls-leveldb',

@@ -100,13 +100,57 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('backups'),
   },
+  'older-disk-continues-copy': {
+    rule: 'a disk that was put back does not continue the copy of its later self',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/own-segments.ts',
+        find: 'return found && { ...segment, beganAt: found.beganAt, landmarks: found.landmarks };',
+        replacement: 'return { ...segment, beganAt: found?.beganAt ?? segment.upTo, landmarks: found?.landmarks };',
+      },
+    ],
+    foundBy: seeds('operators', 80),
+  },
+  'interrupted-copy-starts-over': {
+    rule: 'removals from before a full copy began do not keep it from being resumed',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/find-copy.ts',
+        find: '!hasRemovedSince(last, context)',
+        replacement: '!hasRemovedSince({ ...last, beganAt: NO_SEQUENCE }, context)',
+      },
+    ],
+    foundBy: seeds('operators', 80),
+  },
+  'older-copy-revives-keys': {
+    rule: 'a key that later copies have removed is not restored from an older one',
+    edits: [
+      {
+        file: 'packages/server/src/restore/outdated-rows.ts',
+        find: 'copies.length < 2',
+        replacement: 'copies.length > 0',
+      },
+    ],
+    foundBy: seeds('operators', 80),
+  },
+  'empty-disk-hides-keys': {
+    rule: 'the keys of a lost disk are restored from its last copy',
+    edits: [
+      {
+        file: 'packages/server/src/restore/lost-disks.ts',
+        find: 'summary?.losses ?? []',
+        replacement: 'summary?.losses.slice(0, 0) ?? []',
+      },
+    ],
+    foundBy: seeds('operators', 80),
+  },
   'restore-stops-at-damage': {
     rule: 'a restore goes on past a damaged object',
     edits: [
       {
         file: 'packages/server/src/restore/merged-rows.ts',
-        find: 'if (!found) merged.#noteDamage(storeNameOf(segment.store), segment.upTo);',
-        replacement: 'if (!found) break;',
+        find: 'if (!rows) copy.damagedUpTo = Math.max(copy.damagedUpTo, segment.upTo, 1);',
+        replacement: 'if (!rows) break;',
       },
     ],
     foundBy: seeds('backups', 80),

@@ -41,9 +41,9 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
         '--cluster-number <NUMBER>',
         'read this one of the clusters that "backup list" shows (default: the one of that time)',
       )
-      .option('--without-store <NAME>', 'do not read this store; can be repeated', repeated)
+      .option('--without-store <NAME>', 'do not read this store, or the disk with this id; can be repeated', repeated)
       .option('--with-retired', 'also read stores that had been retired, which may bring deleted keys back')
-      .option('--allow-missing', 'continue if the backup is so damaged that keys may be missing');
+      .option('--allow-missing', 'continue although keys may be missing, old or deleted');
 
   addClientOptions(
     command(

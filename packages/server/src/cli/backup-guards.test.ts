@@ -176,12 +176,15 @@ describe('reading a backup', () => {
     expect(await backup('verify')).toMatchObject(said(1, 'with the right to write'));
   });
 
-  it.each(['verify', 'get a'])('with %s warns of records that were damaged before they were copied', async (line) => {
-    await writeSegment(target, { atMs: AT_MS }, { a: textRecord('a') }, [
-      { ...keyRow('default', 'a'), record: Uint8Array.of(255) },
-    ]);
-    expect(await backup(line)).toMatchObject(said(0, 'A disk had damaged 1 record'));
-  });
+  it.each(['verify', 'get a --allow-missing'])(
+    'with %s warns of records that were damaged before they were copied',
+    async (line) => {
+      await writeSegment(target, { atMs: AT_MS }, { a: textRecord('a') }, [
+        { ...keyRow('default', 'a'), record: Uint8Array.of(255) },
+      ]);
+      expect(await backup(line)).toMatchObject(said(0, 'A disk had damaged 1 record'));
+    },
+  );
 });
 
 describe('meridian backup create', () => {

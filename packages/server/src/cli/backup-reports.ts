@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
+import type { Doubt } from '../restore/doubts.ts';
 import type { PlannedNamespace, RestorePlan } from '../restore/plan-restore.ts';
 import { type Refusal, RestoreInterrupted, RestoreRefused } from '../restore/restore-errors.ts';
 import type { Observer, Warning } from '../restore/surroundings.ts';
@@ -37,7 +38,7 @@ function warningText(warning: Warning): string {
     case 'store-absent':
       return `The backup has no copy of the store ${warning.store} from the day before ${secondText(warning.atMs)}. If this store was in the cluster then, what only it had is missing.`;
     case 'store-behind':
-      return `The store ${warning.store} was last copied ${durationText(warning.behindMs)} before the others. If it has changed since, its last writes are missing, and deleted keys may come back.`;
+      return `The store ${warning.store} was last copied ${durationText(warning.behindMs)} before the others. Later writes and deletes that only it had are missing.`;
     case 'records-damaged':
       return `A disk had damaged ${plural(warning.records, 'record')} before the backup was made. Such a key is restored from another copy of it, which may be older. Without one, it is missing.`;
     case 'no-cut':
@@ -45,9 +46,15 @@ function warningText(warning: Warning): string {
     case 'cut-behind':
       return `The namespace ${warning.namespace} is restored as it was at ${new Date(warning.atMs).toISOString()}, so that each transaction is whole. Its stores were not copied together after that, and later writes are left out.`;
     case 'store-broken':
-      return `A part of the store ${warning.store} is missing or damaged, and the rest of it is used. Writes that no other store had yet may be missing, and in rare cases a deleted key may come back. --without-store ${warning.store} leaves it out.`;
+      return `A part of the store ${warning.store} is missing or damaged, and the rest of it is used. Writes that no other store had yet may be missing. --without-store ${warning.store} leaves it out.`;
     case 'store-retired':
       return `The store ${warning.store} had been retired, so it is left out: it could bring deleted keys back. --with-retired reads it.`;
+    case 'store-undone':
+      return `The store ${warning.store} was last copied before most disks were put back from older copies, so it is left out. An earlier --at gives what the cluster had before that.`;
+    case 'disks-lost':
+      return `The cluster lost writes with ${warning.stores.join(', ')}. They are taken from the last copy of each such disk, unless the key was written since. --without-store with its id leaves a disk out.`;
+    case 'in-doubt':
+      return doubtsText(warning.namespace, warning.doubts);
     case 'dated-ahead':
       return `The store ${warning.store} has an object of ${secondText(warning.atMs)}, which is in the future. Its clock or this one was wrong. Such an object does not count as the latest.`;
     case 'never-held':
@@ -77,6 +84,31 @@ function warningText(warning: Warning): string {
   }
 }
 
+function doubtsText(namespace: string, doubts: readonly Doubt[]): string {
+  return `The backup of ${namespace} is in doubt. ${doubts.map(doubtText).join(' ')}`;
+}
+
+function doubtText({ reason, stores: ids, keys: count, examples }: Doubt): string {
+  const stores = [...ids].join(', ');
+  const keys = `${plural(count, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${count > examples.length ? ', ...' : ''})`;
+  switch (reason) {
+    case 'older-copy':
+      return `${keys} may have been deleted after the last copy of ${stores}, or may never have reached the other stores. --without-store leaves a copy out.`;
+    case 'lost-disk':
+      return `${keys} may have been lost with ${stores}, or may have been deleted. --without-store with its id leaves a disk out.`;
+    case 'lost-disk-damaged':
+      return `The cluster lost writes with ${stores}, whose last copy is damaged.`;
+    case 'disks-put-back':
+      return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together.`;
+    case 'damaged-records':
+      return `A disk had damaged ${keys}, of which no other store has a copy.`;
+    case 'no-cut':
+      return 'It may have a part of a transaction.';
+    case 'cut-behind':
+      return `${keys} had changed since its stores were last copied together.`;
+  }
+}
+
 export async function printPlan(output: Output, { atMs, namespaces, access, withAccess }: RestorePlan): Promise<void> {
   await printLine(output, `As of ${secondText(atMs)}:`);
   for (const planned of namespaces) {
@@ -100,7 +132,7 @@ export const accessText = (roles: number, tokens: number): string =>
 
 function* remarksOn({ from, hasEveryKey, placement, newRegions }: PlannedNamespace): Generator<string> {
   const before = from.definition.placement;
-  if (!hasEveryKey) yield 'Keys may be missing or old, because too few of its stores could be read whole.';
+  if (!hasEveryKey) yield 'Keys may be missing or old, or may have been deleted.';
   if (!isDeepStrictEqual(before, placement))
     yield `Its placement was ${placementText(before)}, and will be ${placementText(placement)}. --placement chooses another.`;
   if (newRegions.length > 0) yield `Its data leaves its regions, and goes to ${newRegions.join(', ')}.`;
@@ -132,6 +164,27 @@ function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): Co
       return new CommandFailure(
         EXIT.failed,
         `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. Choose another time with --at, or take what is left with --allow-missing.`,
+      );
+    case 'not-copied': {
+      const { stores, namespace } = refusal;
+      const why =
+        stores.length > 0
+          ? `it has no complete copy of ${stores.join(', ')} from that time`
+          : 'they had moved to a store that was not copied since';
+      return new CommandFailure(
+        EXIT.failed,
+        `The backup may lack keys of ${namespace}, because ${why}. Choose another time with --at, or take what is there with --allow-missing.`,
+      );
+    }
+    case 'in-doubt':
+      return new CommandFailure(
+        EXIT.failed,
+        `${doubtsText(refusal.namespace, refusal.doubts)} Choose another time with --at, or take it as it is with --allow-missing.`,
+      );
+    case 'access-in-doubt':
+      return new CommandFailure(
+        EXIT.failed,
+        'The backup has too few complete copies from that time to be sure of roles and tokens, so a revoked token could work again. Choose another time with --at, or accept that with --allow-missing.',
       );
     case 'never-held':
       return new CommandFailure(

@@ -20,3 +20,7 @@ export function hasEveryKey(
   }
   return lost === 0 || lost < (mode === 'strong' ? Math.floor(replicas / 2) + 1 : replicas);
 }
+
+export function storesOf(layout: LayoutDefinition | undefined): readonly StoreName[] {
+  return layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
+}

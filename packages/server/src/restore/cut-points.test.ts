@@ -37,7 +37,9 @@ async function search(history: string) {
     namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
     needsCut: () => true,
     takeFrom: () => {},
-    brokenStores: { has: () => false },
+    hasEveryKey: async () => true,
+    doubts: { add: () => {} },
+    atMs: AT_MS,
   });
   const read = vi.spyOn(target, 'read');
   let found: string | undefined;

@@ -1,9 +1,10 @@
-import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { type NamespaceId, storeNameOf } from '@meridian/core/base/ids';
 import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { Segment } from '../node/backup/listing.ts';
 import { readIfThere } from '../node/backup/side-by-side.ts';
 import type { BackupTarget } from '../ports/backup-target.ts';
-import { hasEveryKey } from './coverage.ts';
+import { hasEveryKey, storesOf } from './coverage.ts';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { openPack } from './open-pack.ts';
 import { isWhole, type StorePoint } from './restore-point.ts';
@@ -37,33 +38,48 @@ export async function takeFromCuts(
     const cut = await latestCut(target, segments, (point) => isEnough(alike[0] as BackupNamespace, layout, point));
     const names = alike.map(({ name }) => name);
     const atCut = cut && (await read(cut, names));
-    const taken = atCut ? await wholeIn(atCut, cut, alike) : [];
+    const taken = atCut ? await wholeIn(atCut, alike) : [];
     if (taken.length === 0) await atCut?.close();
     for (const { id, name: namespace } of alike) {
       if (!atCut || !taken.some((one) => one.id === id)) {
         warnings.push({ kind: 'no-cut', namespace });
+        rows.doubts.add(id, 'no-cut');
         continue;
       }
       rows.takeFrom(atCut, id);
-      if (rows.atMs - atCut.atMs > BEHIND_MS_MAX) warnings.push({ kind: 'cut-behind', namespace, atMs: atCut.atMs });
+      if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
+      warnings.push({ kind: 'cut-behind', namespace, atMs: atCut.atMs });
+      await doubtChanges(rows, atCut, id);
     }
   }
   return warnings;
 }
 
-/** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough undamaged stores for its layout. */
-async function wholeIn(
-  atCut: MergedRows,
-  cut: Point,
-  namespaces: readonly BackupNamespace[],
-): Promise<readonly BackupNamespace[]> {
-  const [layout, live] = [await atCut.layout(), await atCut.namespaces()];
-  const sound = cut.filter(({ store }) => !atCut.brokenStores.has(store));
-  return live.filter((one) => namespaces.some(({ id }) => id === one.id) && isEnough(one, layout, sound));
+/** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies. */
+async function wholeIn(atCut: MergedRows, namespaces: readonly BackupNamespace[]): Promise<readonly BackupNamespace[]> {
+  const whole: BackupNamespace[] = [];
+  for (const one of await atCut.namespaces())
+    if (namespaces.some(({ id }) => id === one.id) && (await atCut.hasEveryKey(one.id))) whole.push(one);
+  return whole;
 }
 
-function storesOf(layout: LayoutDefinition | undefined): readonly StoreName[] {
-  return layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
+/** Notes the keys that the copies have in another state than an old cut. */
+async function doubtChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
+  const versionOf = (row: Uint8Array | undefined): number | undefined => {
+    const stored = row && decodeRegister(row).accepted?.value;
+    const value = stored?.traces?.intent?.next ?? stored;
+    return value?.body && (value.expiresAtMs ?? Number.POSITIVE_INFINITY) > rows.atMs ? value.version : undefined;
+  };
+  for (const [one, other] of [
+    [rows, atCut],
+    [atCut, rows],
+  ] as const)
+    for await (const page of one.table.pages(id)) {
+      const found = await other.table.get(page.map(([key]) => key));
+      // The second round looks only for the keys that were removed.
+      for (const [at, [key, row]] of page.entries())
+        if ((one === rows || !found[at]) && versionOf(row) !== versionOf(found[at])) atCut.doubt('cut-behind', key, []);
+    }
 }
 
 function isEnough({ definition }: BackupNamespace, layout: LayoutDefinition | undefined, point: Point): boolean {

@@ -20,7 +20,8 @@ async function restored(records: Readonly<Record<string, VersionedRecord>>): Pro
   const target = new SimulatedTarget();
   await writeSegment(target, { atMs: AT_MS }, records);
   const point = pointAt((await listBackup(target)).segments, AT_MS);
-  const rows = await MergedRows.read(target, point, () => true, tmpdir());
+  const rows = await MergedRows.open(tmpdir(), () => true);
+  await rows.add(target, point);
   const found: Record<string, string> = {};
   for await (const { key, values } of rows.keys(DEFAULT))
     found[key] = values.map(({ body }) => Buffer.from(body ?? []).toString()).join();

@@ -1,14 +1,10 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import {
-  endOfNamespace,
   type NamespaceId,
   namespaceIdOf,
   plainKeyOf,
   type RecordKey,
   recordKey,
   type StoreName,
-  storeNameOf,
 } from '@meridian/core/base/ids';
 import {
   ACCESS_NAME,
@@ -26,32 +22,30 @@ import {
   namespaceNameOf,
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
-import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { type Proposal, registerRecord } from '@meridian/core/consensus/paxos/register';
 import { pastOf, type RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
 import { hasTrace, resolved } from '@meridian/core/consensus/transactions/traces';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Sibling } from '@meridian/core/record/entries/record';
-import { mergeRecords } from '@meridian/core/record/merge/merge';
 import { decompressed } from '@meridian/core/record/values/compressed-value';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import { decompress } from '../adapters/compression/codings.ts';
-import { LevelHandle } from '../adapters/leveldb/level-handle.ts';
 import { type BackupRow, isTransacted } from '../node/backup/segment.ts';
 import type { Backup } from '../ports/backup-target.ts';
-import type { OutdatedRows } from './outdated-rows.ts';
+import { type DoubtReason, Doubts } from './doubts.ts';
 import { readSegments } from './read-segments.ts';
-import { lastGapOf, type StorePoint } from './restore-point.ts';
+import { ReplicaMap, Rings } from './replica-map.ts';
+import type { StorePoint } from './restore-point.ts';
+import { type CopiedRow, mergedBytes, ROWS_AT_ONCE, RowTable } from './row-table.ts';
+import { StoreCopy } from './store-copy.ts';
 
-const ROWS_AT_ONCE = 2_000;
 /** The rows of many small segments are merged in one step. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
-/** With larger buffers and files than by default, LevelDB writes each row fewer times. */
-const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 };
+const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 
 export type Wants = (namespace: string, key: string) => boolean;
 
@@ -73,94 +67,128 @@ export interface BackupNamespace {
   readonly definition: Definition;
 }
 
-/**
- * The keys of a cluster at one moment: the rows that its stores had then, merged as replicas merge them. They are kept in
- * a temporary LevelDB, so that a large backup takes no more memory than a small one. `close` removes it.
- */
+/** The keys of a cluster at one moment: the rows that its stores had then, merged as replicas merge them. The caller closes it. */
 export class MergedRows {
-  readonly #folder: string;
-  readonly #rows: LevelHandle;
+  readonly table: RowTable;
+  /** The table knows each by its place in this list. */
+  readonly copies: StoreCopy[] = [];
+  /** The copies of lost disks whose stores were not copied since. */
+  readonly standIns: StoreCopy[] = [];
+  readonly doubts = new Doubts();
+  readonly #rings = new Rings();
+  readonly #damagedKeys = new Set<RecordKey>();
   readonly #wants: Wants;
   /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
   readonly #transacted = new Set<NamespaceId>();
   readonly #wanted = new Set<NamespaceId>();
   /** The namespaces whose keys are taken from an earlier cut. */
   readonly #cuts = new Map<NamespaceId, MergedRows>();
-  /** The copies that were read. */
-  readonly point: readonly StorePoint[];
   /** When the last of the stores was copied. What had expired by then is left out. */
-  readonly atMs: number;
+  atMs = 0;
   /** When the first of the stores was copied. Writes after this time may be missing. */
-  earliestAtMs: number;
+  earliestAtMs = Number.POSITIVE_INFINITY;
   /** How many rows a disk had damaged before they were copied. They are left out. */
   damaged = 0;
-  /** The stores of which an object is missing or damaged, each with the sequence at which the last damage ends. Their other objects were read. */
-  readonly brokenStores = new Map<StoreName, number>();
 
-  private constructor(folder: string, rows: LevelHandle, point: readonly StorePoint[], wants: Wants) {
+  private constructor(table: RowTable, wants: Wants) {
+    this.table = table;
     this.#wants = wants;
-    this.point = point;
-    this.#folder = folder;
-    this.#rows = rows;
-    for (const one of point) if (lastGapOf(one) > 0) this.#noteDamage(one.store, lastGapOf(one));
-    const times = point.map(({ atMs }) => atMs);
-    this.atMs = Math.max(...times);
-    this.earliestAtMs = Math.min(...times);
   }
 
-  /**
-   * Reads the segments of `point`, and keeps the keys that `wants` selects. The definitions of namespaces are always kept.
-   * `onRead` gets the size of each object that was read.
-   * @throws BackupTargetError, UnknownSegmentFormat
-   */
-  static async read(
+  /** It keeps the keys that `wants` selects, and all definitions. */
+  static async open(parentFolder: string, wants: Wants): Promise<MergedRows> {
+    return new MergedRows(await RowTable.open(parentFolder), wants);
+  }
+
+  /** The copies that were read. */
+  get point(): readonly StorePoint[] {
+    return this.copies.map(({ point }) => point);
+  }
+
+  /** The stores of which an object is missing or damaged. Their other objects were read. */
+  get brokenStores(): ReadonlySet<StoreName> {
+    return new Set(this.copies.flatMap(({ damagedUpTo, point }) => (damagedUpTo > 0 ? point.store : [])));
+  }
+
+  /** Reads these copies. `onRead` gets the size of each segment. @throws BackupTargetError, UnknownSegmentFormat */
+  async add(
     backup: Backup,
     point: readonly StorePoint[],
-    wants: Wants,
-    parentFolder: string,
-    onRead: (bytes: number) => void = () => {},
-    outdated?: OutdatedRows,
-  ): Promise<MergedRows> {
-    const folder = await mkdtemp(join(parentFolder, 'meridian-restore-'));
-    const rows = await LevelHandle.open(folder, LEVEL_OPTIONS).catch(async (error: unknown) => {
-      await rm(folder, { recursive: true, force: true });
-      throw error;
-    });
-    const merged = new MergedRows(folder, rows, point, wants);
-    try {
-      const wanted: BackupRow[] = [];
-      let wantedBytes = 0;
-      const listed = (outdated?.point ?? point).flatMap(({ segments }) => segments);
-      for await (const { segment, rows: found, bytes } of readSegments(backup, listed)) {
-        if (!found) merged.#noteDamage(storeNameOf(segment.store), segment.upTo);
-        const before = wanted.length;
-        for (const row of found ?? []) {
-          if (outdated?.isOutdated(segment, row) || !merged.#keeps(row)) continue;
-          if (isReadable(row.record)) wanted.push(row);
-          else merged.damaged += 1;
-        }
-        // A row keeps its whole segment in memory.
-        if (wanted.length > before) wantedBytes += wanted.at(-1)?.record.buffer.byteLength ?? 0;
-        if (wanted.length >= ROWS_AT_ONCE || wantedBytes >= WAITING_BYTES_MAX) {
-          await merged.#addAll(wanted.splice(0));
-          wantedBytes = 0;
-        }
-        onRead(bytes);
-      }
-      await merged.#addAll(wanted);
-      return merged;
-    } catch (error) {
-      await merged.close();
-      throw error;
+    onRead: (bytes: number, rows: number) => void = () => {},
+  ): Promise<void> {
+    for (const one of point) {
+      this.atMs = Math.max(this.atMs, one.atMs);
+      this.earliestAtMs = Math.min(this.earliestAtMs, one.atMs);
+      await this.#read(backup, new StoreCopy(one), onRead);
     }
   }
 
-  #noteDamage(store: StoreName, upTo: number): void {
-    this.brokenStores.set(store, Math.max(upTo, this.brokenStores.get(store) ?? 0));
+  async #read(backup: Backup, copy: StoreCopy, onRead: (bytes: number, rows: number) => void): Promise<void> {
+    const number = this.copies.push(copy) - 1;
+    const waiting: CopiedRow[] = [];
+    let waitingBytes = 0;
+    let layout: Uint8Array | undefined;
+    for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
+      if (!rows) copy.damagedUpTo = Math.max(copy.damagedUpTo, segment.upTo, 1);
+      if (summary) copy.onSummary(summary, segment.atMs);
+      const kept = rows?.filter((row) => this.keeps(row)) ?? [];
+      const holding = { atMs: segment.atMs };
+      for (const row of kept) {
+        const copied = this.#copied(row, holding);
+        if (copied.key === LAYOUT_KEY && copied.record) layout = mergedBytes(layout, copied.record);
+        waiting.push(copied);
+      }
+      // A row keeps its whole segment in memory.
+      waitingBytes += kept[0]?.record.buffer.byteLength ?? 0;
+      if (waiting.length >= ROWS_AT_ONCE || waitingBytes >= WAITING_BYTES_MAX) {
+        await this.table.merge(number, waiting.splice(0));
+        waitingBytes = 0;
+      }
+      onRead(bytes, rows?.length ?? 0);
+    }
+    await this.table.merge(number, waiting);
+    copy.layout = this.#parsed(layout);
+  }
+
+  #copied({ key, record }: BackupRow, holding: CopiedRow['holding']): CopiedRow {
+    if (!isReadable(record)) {
+      this.damaged += 1;
+      this.#damagedKeys.add(key);
+      return { key, record: undefined, holding: { isDamaged: true } };
+    }
+    if (!isRegisterBytes(record) || decodeBallots(record).accepted) return { key, record, holding };
+    return { key, record: undefined, holding: { promised: decodeRegister(record).promised.round } };
+  }
+
+  /** Notes a doubt about a key, if it is wanted. One about a `row` that may have been deleted matters only if that has a value. */
+  doubt(reason: DoubtReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
+    const id = namespaceIdOf(key);
+    if (row && this.#valuesOf(row).length === 0) return;
+    if (this.#wants(namespaceNameOf(id), plainKeyOf(key))) this.doubts.add(id, reason, copies, plainKeyOf(key));
+  }
+
+  /** Call it once all copies were read. */
+  async doubtDamagedKeys(): Promise<void> {
+    const keys = [...this.#damagedKeys];
+    if (keys.length === 0) return;
+    const found = await Promise.all(this.copies.map((_copy, number) => this.table.holdings(number, keys)));
+    for (const [at, key] of keys.entries())
+      if (!found.some((holdings) => 'atMs' in (holdings[at] ?? {}))) this.doubt('damaged-records', key, []);
+  }
+
+  async replicaMap(id: NamespaceId, copies: readonly StoreCopy[] = this.copies): Promise<ReplicaMap> {
+    const definition = (await this.#definition<Definition>(namespaceNameOf(id))) ?? DEFAULT_DEFINITION;
+    return new ReplicaMap(id, definition, copies, await this.layout(), this.#rings);
+  }
+
+  /** Whether each key of a namespace is in a complete copy. Without a layout, nobody can tell which stores hold the same keys. */
+  async hasEveryKey(id: NamespaceId): Promise<boolean> {
+    if (!(await this.layout())) return this.brokenStores.size === 0;
+    return (await this.replicaMap(id, [...this.copies, ...this.standIns])).hasEveryKey;
   }
 
   /** A key that has been in a transaction is kept even if it is not wanted, because it may decide the intent of one that is. */
-  #keeps({ key, record }: BackupRow): boolean {
+  keeps({ key, record }: BackupRow): boolean {
     const id = namespaceIdOf(key);
     if (id === CATALOG_NAMESPACE) return true;
     const isWanted = this.#wants(namespaceNameOf(id), plainKeyOf(key));
@@ -186,24 +214,6 @@ export class MergedRows {
     return this.#cuts.get(id) ?? this;
   }
 
-  async #addAll(rows: readonly BackupRow[]): Promise<void> {
-    for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) await this.#add(rows.slice(at, at + ROWS_AT_ONCE));
-  }
-
-  async #add(rows: readonly BackupRow[]): Promise<void> {
-    const found = await this.#rows.getMany(rows.map(({ key }) => key));
-    const changed = new Map<RecordKey, Uint8Array>();
-    for (const [at, { key, record }] of rows.entries()) {
-      const before = changed.get(key) ?? found[at];
-      const merged = mergedBytes(before, record);
-      // Replicas mostly hold the same rows, so most rows of a further store need not be written again.
-      if (merged !== before) changed.set(key, merged);
-    }
-    const batch = this.#rows.batch();
-    for (const [key, bytes] of changed) batch.put(key, bytes);
-    await batch.write({ sync: false });
-  }
-
   /** The layout that the cluster had agreed on. The first releases have not stored one. */
   layout(): Promise<LayoutDefinition | undefined> {
     return this.#definition(LAYOUT_NAME);
@@ -220,7 +230,11 @@ export class MergedRows {
   }
 
   async #definition<Stored>(name: string): Promise<Stored | undefined> {
-    const [bytes] = await this.#rows.getMany([definitionKey(name)]);
+    const [bytes] = await this.table.get([definitionKey(name)]);
+    return this.#parsed(bytes);
+  }
+
+  #parsed<Stored>(bytes: Uint8Array | undefined): Stored | undefined {
     const body = bytes && this.#valuesOf(bytes)[0]?.body;
     return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as Stored) : undefined;
   }
@@ -228,7 +242,7 @@ export class MergedRows {
   /** The namespaces that existed at that moment, without the dropped ones. */
   async namespaces(): Promise<readonly BackupNamespace[]> {
     const found = new Map([[DEFAULT_NAMESPACE, DEFAULT_DEFINITION]]);
-    for await (const page of this.#in(CATALOG_NAMESPACE)) {
+    for await (const page of this.table.pages(CATALOG_NAMESPACE)) {
       for (const [key, bytes] of page) {
         const body = isNamespaceKey(key) ? this.#valuesOf(bytes)[0]?.body : undefined;
         if (body) found.set(plainKeyOf(key), JSON.parse(Buffer.from(body).toString('utf8')) as Definition);
@@ -274,7 +288,7 @@ export class MergedRows {
     const cut = this.#cuts.get(id);
     if (cut) return yield* cut.#pages({ id, definition });
     const hasTransactions = this.#transacted.has(id);
-    for await (const page of this.#in(id)) {
+    for await (const page of this.table.pages(id)) {
       const keys: BackupKey[] = [];
       for (const [stored, bytes] of page) {
         const key = plainKeyOf(stored);
@@ -303,19 +317,9 @@ export class MergedRows {
   async #decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
     const attempt = accepted?.value?.traces?.intent?.attempt;
     if (!accepted?.value || !attempt) return accepted;
-    const rows = await this.#rows.getMany(attempt.keys.map((key) => recordKey(id, key)));
+    const rows = await this.table.get(attempt.keys.map((key) => recordKey(id, key)));
     if (!rows.every((row) => row && hasTrace(decodeRegister(row).accepted?.value ?? null, attempt.id))) return accepted;
     return { ballot: accepted.ballot, value: resolved(accepted.value) };
-  }
-
-  async *#in(id: NamespaceId): AsyncGenerator<readonly (readonly [RecordKey, Uint8Array])[]> {
-    const [rows] = this.#rows.cursors({ gte: recordKey(id, ''), lt: endOfNamespace(id) });
-    try {
-      for (let page = await rows.nextv(ROWS_AT_ONCE); page.length > 0; page = await rows.nextv(ROWS_AT_ONCE))
-        yield page as [RecordKey, Buffer][];
-    } finally {
-      await rows.close();
-    }
   }
 
   /** The values that a read of this row would have returned at that moment. */
@@ -326,24 +330,6 @@ export class MergedRows {
 
   async close(): Promise<void> {
     for (const cut of new Set(this.#cuts.values())) await cut.close();
-    await this.#rows.close();
-    await rm(this.#folder, { recursive: true, force: true });
+    await this.table.close();
   }
-}
-
-function mergedBytes(before: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
-  if (!before) return incoming;
-  if (isRegisterBytes(incoming)) return isNewer(incoming, before) ? incoming : before;
-  const { changed, isIncoming, record } = mergeRecords(decodeRecord(before), decodeRecord(incoming));
-  if (!changed) return before;
-  return isIncoming ? incoming : encodeRecord(record);
-}
-
-/**
- * Of two copies of a register, the one with the higher accepted ballot wins. If consensus had chosen a value, that copy
- * holds this value or one that was proposed after it.
- */
-function isNewer(register: Uint8Array, other: Uint8Array): boolean {
-  const [one, two] = [register, other].map((bytes) => decodeRegister(bytes).accepted?.ballot);
-  return one !== undefined && (two === undefined || compareBallots(one, two) > 0);
 }

@@ -1,48 +1,116 @@
-import { type NamespaceId, namespaceIdOf, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import type { SegmentName } from '@meridian/core/protocol/backup-names';
-import { descends, EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
-import { decodeVector } from '@meridian/core/record/codec/record-codec';
-import { isReadable } from '@meridian/core/replication/stored-record';
-import type { BackupRow } from '../node/backup/segment.ts';
-import type { StorePoint } from './restore-point.ts';
+import type { NamespaceId } from '@meridian/core/base/ids';
+import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { withoutRemoved } from '@meridian/core/replication/gc';
+import { beganAfter } from './earlier-releases.ts';
+import type { MergedRows } from './merged-rows.ts';
+import { meetEveryMajority, type Replicas } from './replica-map.ts';
+import type { Holding } from './row-table.ts';
+import type { StoreCopy } from './store-copy.ts';
 
-/**
- * Finds the rows of a damaged copy that must not be restored. The missing part may have deleted a key, and the other stores may have been
- * copied only after they had removed its tombstone. So a row from before the damage is left out if the intact stores have got its write:
- * they have the key as it is now. A write that has not left its store, because that was cut off, is kept.
+/*
+ * Merging alone would bring deleted keys back: an older copy still has the value, and a full copy that was made after the tombstone was
+ * removed has nothing. So absence counts as a deletion, as it does between stores (`replication/gc.ts`). It takes a *witness*: a complete
+ * copy of a replica that lacks the key, although it has removed tombstones that may have been this key's.
  */
-export class OutdatedRows {
-  /** The stores in the order in which they must be read. */
-  readonly point: readonly StorePoint[];
-  readonly #damagedUpTo: ReadonlyMap<StoreName, number>;
-  readonly #covered: ReadonlySet<NamespaceId>;
-  readonly #intactAtMs: number;
-  /** The last write of each origin that an intact store has. Streams keep the order, so it has got the earlier ones too. */
-  #reached = EMPTY_VECTOR;
 
-  /** `covered` are the namespaces of which the intact stores have every key. */
-  constructor(
-    point: readonly StorePoint[],
-    damagedUpTo: ReadonlyMap<StoreName, number>,
-    covered: ReadonlySet<NamespaceId>,
-  ) {
-    const intact = point.filter(({ store }) => !damagedUpTo.has(store));
-    this.point = [...intact, ...point.filter(({ store }) => damagedUpTo.has(store))];
-    this.#damagedUpTo = damagedUpTo;
-    this.#covered = covered;
-    this.#intactAtMs = Math.min(...intact.map(({ atMs }) => atMs));
-  }
+interface Evidence {
+  readonly id: NamespaceId;
+  readonly replicas: Replicas;
+  readonly holdings: ReadonlyMap<StoreCopy, Holding | undefined>;
+  /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
+  readonly heldAtMs: number;
+}
 
-  /** Must be called for every row. */
-  isOutdated(segment: SegmentName, { key, record }: BackupRow): boolean {
-    const damagedUpTo = this.#damagedUpTo.get(storeNameOf(segment.store));
-    if (damagedUpTo === undefined) {
-      if (!isRegisterBytes(record) && isReadable(record)) this.#reached = join(this.#reached, decodeVector(record));
-      return false;
+interface Verdict {
+  /** What is left of the row. */
+  readonly left: Uint8Array | undefined;
+  readonly isInDoubt: boolean;
+}
+
+/** Takes out of `rows` what had been deleted, and notes the keys of which the backup cannot tell. */
+export async function dropOutdated(rows: MergedRows): Promise<void> {
+  const { copies, table } = rows;
+  if (copies.length < 2) return;
+  for (const { id } of await rows.namespaces()) {
+    if (!copies.some(({ summary, inferred }) => inferred ?? summary?.removed[id])) continue;
+    const map = await rows.replicaMap(id);
+    for await (const page of table.pages(id)) {
+      const keys = page.map(([key]) => key);
+      const found = await Promise.all(copies.map((_copy, number) => table.holdings(number, keys)));
+      const changed = new Map<string, Uint8Array | undefined>();
+      for (const [at, [key, row]] of page.entries()) {
+        const holdings = new Map(copies.map((copy, number) => [copy, found[number]?.[at]]));
+        const replicas = map.of(key);
+        const evidence = { id, replicas, holdings, heldAtMs: heldAtMsOf(replicas, holdings) };
+        const { left, isInDoubt } = isRegisterBytes(row) ? judgeRegister(row, evidence) : judgeRecord(row, evidence);
+        if (left !== row) changed.set(key, left);
+        if (left && isInDoubt)
+          rows.doubt(
+            'older-copy',
+            key,
+            copies.filter((copy) => holdings.get(copy)),
+            left,
+          );
+      }
+      await table.replace(changed);
     }
-    if (segment.after >= damagedUpTo || !this.#covered.has(namespaceIdOf(key)) || !isReadable(record)) return false;
-    // A value that consensus has chosen is on a majority, and so in an intact store that was copied later.
-    return isRegisterBytes(record) ? segment.atMs < this.#intactAtMs : descends(this.#reached, decodeVector(record));
   }
+}
+
+function heldAtMsOf(replicas: Replicas, holdings: Evidence['holdings']): number {
+  let heldAtMs = 0;
+  for (const copy of replicas.keys()) {
+    const holding = holdings.get(copy);
+    // The missing part of a damaged copy may have the tombstone.
+    if (holding && 'atMs' in holding && copy.isBootstrapped)
+      heldAtMs = Math.max(heldAtMs, copy.damagedUpTo > 0 ? holding.atMs : copy.point.atMs);
+  }
+  return heldAtMs;
+}
+
+/** A read can leave a promise where a register was removed. A promise of `round` or below may be that for the value itself. */
+function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
+  return [...replicas.keys()].filter((copy) => {
+    const holding = holdings.get(copy);
+    if (!copy.isComplete || (holding && !('promised' in holding && holding.promised > round))) return false;
+    return copy.summary ? copy.point.atMs > heldAtMs : beganAfter(copy, heldAtMs);
+  });
+}
+
+/** Without a summary, a disk that is newer than the row may have been copied before it was bootstrapped. */
+const isTrusted = ({ summary, inferred }: StoreCopy, { heldAtMs }: Evidence): boolean =>
+  summary !== undefined || (inferred !== undefined && inferred.sinceMs <= heldAtMs);
+
+/** A write that no witness had merged has never left its store, and is kept. */
+function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
+  const lacking = lackingCopies(evidence);
+  if (lacking.length === 0) return { left: row, isInDoubt: false };
+  const seenBy = ({ summary, inferred }: StoreCopy): VersionVector =>
+    inferred?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
+  const seen = lacking
+    .filter((copy) => isTrusted(copy, evidence))
+    .map(seenBy)
+    .reduce(join, EMPTY_VECTOR);
+  const record = decodeRecord(row);
+  const left = withoutRemoved(record, seen);
+  return {
+    left: left === record ? row : left && encodeRecord(left),
+    isInDoubt: lacking.some(({ summary }) => !summary),
+  };
+}
+
+/** A chosen value is on a majority. So fewer witnesses may only have missed it. */
+function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
+  const { id, replicas, heldAtMs } = evidence;
+  const round = decodeBallots(row).accepted?.round ?? 0;
+  const witnesses = lackingCopies(evidence, round).filter(
+    ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
+  );
+  const trusted = witnesses.filter((copy) => isTrusted(copy, evidence));
+  if (meetEveryMajority(trusted, replicas)) return { left: undefined, isInDoubt: false };
+  const mayLackTombstone = ({ first }: StoreCopy): boolean =>
+    !first || (first.atMs > heldAtMs && round <= (first.removed[id]?.round ?? 0));
+  return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };
 }

@@ -31,7 +31,7 @@ const cluster = stub<RestoreCluster>({
 async function planOf(
   rows: readonly BackupRow[],
   wanted: Wanted,
-  { region, ...context }: Partial<PlanContext> & { region?: string } = {},
+  { region, allowsMissing, ...context }: Partial<PlanContext> & { region?: string; allowsMissing?: boolean } = {},
 ) {
   const backup = new SimulatedTarget();
   const name = await writeSegment(backup, { store: 'us-1.a' as StoreId, atMs: AT_MS }, {}, rows);
@@ -40,7 +40,7 @@ async function planOf(
   onTestFinished(() => rmSync(scratchFolder, { recursive: true }));
   const warnings: Warning[] = [];
   try {
-    const plan = await planRestore({ backup, nowMs: AT_MS, scratchFolder }, wanted, {
+    const plan = await planRestore({ backup, nowMs: AT_MS, scratchFolder, allowsMissing }, wanted, {
       cluster,
       observer: observerOf(warnings),
       ...context,
@@ -70,9 +70,11 @@ describe('the plan of a restore', () => {
 
   it('has the placement to which a namespace was moved', async () => {
     const running = { phase: 'stable', placements: { before: {}, after: { 'default.1': { eu: 2 } } } };
-    const { namespaces } = await planOf([catalogRow('_layout', { regions: [], retired: [], running })], {
-      kind: 'all',
-    });
+    const { namespaces } = await planOf(
+      [catalogRow('_layout', { regions: [], retired: [], running })],
+      { kind: 'all' },
+      { allowsMissing: true },
+    );
     expect(namespaces).toMatchObject([{ placement: { eu: 2 } }]);
   });
 
@@ -86,7 +88,11 @@ describe('the plan of a restore', () => {
   });
 
   it('says which namespaces lack keys because a store was never copied', async () => {
-    const { namespaces } = await planOf([PRIVATE, layoutRow({ us: 1, eu: 1 })], { kind: 'all' });
+    const { namespaces } = await planOf(
+      [PRIVATE, layoutRow({ us: 1, eu: 1 })],
+      { kind: 'all' },
+      { allowsMissing: true },
+    );
     expect(namespaces).toMatchObject([
       { into: 'default', hasEveryKey: true },
       { into: 'private', hasEveryKey: false },

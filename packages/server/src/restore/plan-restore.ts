@@ -30,7 +30,7 @@ export interface PlannedNamespace {
   readonly into: string;
   readonly keys: number;
   readonly bytes: number;
-  /** Whether each of its keys was in a store that could be read whole. */
+  /** Whether each of its keys was in a store that could be read whole, and none is in doubt. */
   readonly hasEveryKey: boolean;
   /** The placement that it gets, which may differ from the one in its definition. Keys for a live namespace change none. */
   readonly placement: Placement;
@@ -90,7 +90,7 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
       namespaces.push({
         from,
         into: wanted.kind === 'copy' ? wanted.as : from.name,
-        hasEveryKey: read.check(from),
+        hasEveryKey: await read.check(from),
         ...(await rows.sizeOf(from)),
         placement,
         newRegions: regions ? newRegions(before, placement, regions) : [],
@@ -98,6 +98,7 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
     }
     if ('prefix' in wanted && wanted.prefix !== '' && namespaces.every(({ keys }) => keys === 0))
       await observer.warn({ kind: 'no-match', namespace: wanted.namespace, prefix: wanted.prefix });
+    if (withAccess) read.checkAccess();
     const { roles, tokens } = await rows.access();
     const access = {
       roles,

@@ -1,16 +1,18 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
 import type { Listing, Segment } from '../node/backup/listing.ts';
 import type { Backup } from '../ports/backup-target.ts';
-import { hasEveryKey } from './coverage.ts';
+import { departedAmong, lostAmong, putBackAmong, retiredAmong, undoneAmong } from './chosen-copies.ts';
+import { storesOf } from './coverage.ts';
 import { takeFromCuts } from './cut-points.ts';
 import { clusterAt, listClusters } from './listed-clusters.ts';
-import { type BackupNamespace, MergedRows, type Wants } from './merged-rows.ts';
-import { OutdatedRows } from './outdated-rows.ts';
+import { addCopies, addEarlierCopies, type Reading, settle, withMerged } from './merge-copies.ts';
+import type { BackupNamespace, MergedRows, Wants } from './merged-rows.ts';
 import { RestoreRefused } from './restore-errors.ts';
-import { absentFrom, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
+import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
 import type { Observer, Warning } from './surroundings.ts';
 
 /** The last copies of stores that are backed up continuously are closer together than this. */
@@ -26,11 +28,11 @@ export interface BackupSource {
   readonly atMs?: number | undefined;
   /** Which of the clusters that have written to the place is read. By default it is the one of that moment. */
   readonly clusterNumber?: number | undefined;
-  /** The names of stores that are not read. */
+  /** The names of stores that are not read, or the ids of single disks. */
   readonly withoutStores?: readonly string[] | undefined;
   /** Whether stores are read that the cluster had retired. They may bring deleted keys back. */
   readonly withRetired?: boolean | undefined;
-  /** Whether a namespace may be read although damage may have taken keys of it. */
+  /** Whether a namespace may be read although keys of it may be missing, or are in doubt. */
   readonly allowsMissing?: boolean | undefined;
   /** The merged rows are kept in a new folder inside this one. */
   readonly scratchFolder: string;
@@ -42,15 +44,17 @@ export interface ReadBackup {
   /** Whether the target was meant to get this namespace. One with a region gets only some. */
   readonly isHeld: (namespace: BackupNamespace) => boolean;
   /**
-   * Whether each key of the namespace was in a store that could be read whole.
-   * @throws RestoreRefused if it was never held, or if damage is the reason and the source does not allow that
+   * Whether the backup is sure of each wanted key of the namespace. A single key needs no cut.
+   * @throws RestoreRefused if it was never held, or if it is not sure and the source does not allow that
    */
-  readonly check: (namespace: BackupNamespace) => boolean;
+  readonly check: (namespace: BackupNamespace, isOneKey?: boolean) => Promise<boolean>;
+  /** @throws RestoreRefused if the last changes of roles and tokens may be missing, and the source does not allow that */
+  readonly checkAccess: () => void;
 }
 
 /**
- * Reads the keys that `wants` selects, as they were at the moment of the source. `restore-point.ts` chooses the segments of each store,
- * and `merged-rows.ts` merges their rows. @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
+ * Reads the keys that `wants` selects, each in the newest state that any replica had copied by the moment of the source. `restore-point.ts`
+ * and `chosen-copies.ts` choose the copies, and `merge-copies.ts` merges them. @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
  */
 export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
   const clusters = await listClusters(place.backup);
@@ -58,35 +62,52 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
   if (clusters.length > 1 && place.clusterNumber === undefined) await observer.warn({ kind: 'one-of-several', number });
   const source = { ...place, backup };
   let segments = await chosenSegments(source, listing, observer);
+  const leftOut = new Set<StoreName>();
   for (;;) {
-    const point = pointIn(segments, source);
-    let rows = await merge(source, point, wants, observer);
-    try {
-      // Which stores were retired is known only now, from the rows.
-      const layout = source.withRetired ? undefined : await rows.layout();
-      const retired = point.filter(({ id }) => retirementOf(layout, id));
-      if (retired.length === 0 || retired.length === point.length) {
-        // Damage shows only during the read, so a damaged backup is read twice.
-        const outdated = await outdatedIn(point, rows);
-        if (outdated) {
-          await rows.close();
-          rows = await merge(source, point, wants, observer, outdated);
-        }
-        for (const warning of warningsAbout(point, segments, rows)) await observer.warn(warning);
-        const readCut = (cut: readonly StorePoint[], names: readonly string[]): Promise<MergedRows> =>
-          merge(source, cut, (namespace, key) => names.includes(namespace) && wants(namespace, key), observer);
-        const earlier = segments.filter(({ atMs }) => atMs <= momentOf(source));
-        for (const warning of await takeFromCuts(rows, backup.target, earlier, readCut)) await observer.warn(warning);
-        return await judged(source, listing, point, rows);
+    const reading = { ...source, segments: segments.filter(({ atMs }) => atMs <= momentOf(source)), wants, observer };
+    const chosen = segments.filter(({ store }) => !leftOut.has(storeNameOf(store)));
+    const read = await withMerged(reading, pointIn(chosen, source), async (rows) => {
+      await addOldCopies(reading, rows, lastPoints(chosen, momentOf(source), source.atMs === undefined));
+      await addEarlierCopies(reading, rows);
+      const layout = await rows.layout();
+      const retired = source.withRetired ? [] : retiredAmong(rows.copies, layout);
+      const undone = undoneAmong(rows.copies, layout);
+      const gone = [...departedAmong(rows.copies, layout), ...lostAmong(rows.copies)];
+      if (retired.length + undone.length + gone.length === 0) {
+        for (const warning of [...warningsAbout(chosen, rows), ...(await finish(reading, rows))])
+          await observer.warn(warning);
+        return judged(source, listing, rows, observer);
       }
-      for (const { store } of retired) await observer.warn({ kind: 'store-retired', store });
-      segments = segments.filter(({ store }) => !retirementOf(layout, store));
-    } catch (error) {
+      for (const { point } of retired) await observer.warn({ kind: 'store-retired', store: point.store });
+      for (const { point } of undone) await observer.warn({ kind: 'store-undone', store: point.store });
+      for (const { point } of [...undone, ...gone]) leftOut.add(point.store);
+      if (retired.length > 0) segments = segments.filter(({ store }) => !retirementOf(layout, store));
       await rows.close();
-      throw error;
-    }
-    await rows.close();
+      return undefined;
+    });
+    if (read) return read;
   }
+}
+
+/** Adds the stores of the layout that were last copied long ago, if the others lack keys without them. */
+async function addOldCopies(reading: Reading, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
+  const stores = storesOf(await rows.layout());
+  const old = all.filter(({ store }) => stores.includes(store) && !rows.point.some((read) => read.store === store));
+  if (old.length === 0) return;
+  for (const { id } of await rows.namespaces()) if (!(await rows.hasEveryKey(id))) return addCopies(reading, rows, old);
+}
+
+async function finish(reading: Reading, rows: MergedRows): Promise<readonly Warning[]> {
+  const ofLosses = await settle(reading, rows);
+  const ofCuts = await takeFromCuts(rows, reading.backup.target, reading.segments, (cut, names) => {
+    const ofCut: Reading = { ...reading, wants: (name, key) => names.includes(name) && reading.wants(name, key) };
+    return withMerged(ofCut, cut, (atCut) => settle(ofCut, atCut).then(() => atCut));
+  });
+  const putBack = putBackAmong(rows.copies);
+  if (putBack.length > 0)
+    for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
+      rows.sourceOf(id).doubts.add(id, 'disks-put-back', putBack);
+  return [...ofLosses, ...ofCuts];
 }
 
 const momentOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;
@@ -98,9 +119,11 @@ async function chosenSegments(
 ): Promise<readonly Segment[]> {
   const { backup, nowMs, withoutStores = [] } = source;
   const stores = new Set<string>(segments.map(({ store }) => storeNameOf(store)));
-  const unknown = withoutStores.find((store) => !stores.has(store));
+  const unknown = withoutStores.find((name) => !stores.has(name) && !segments.some(({ store }) => store === name));
   if (unknown !== undefined) throw new RestoreRefused({ kind: 'no-such-store', store: unknown, found: [...stores] });
-  const chosen = segments.filter(({ store }) => !withoutStores.includes(storeNameOf(store)));
+  const chosen = segments.filter(
+    ({ store }) => !withoutStores.includes(storeNameOf(store)) && !withoutStores.includes(store),
+  );
   const ahead = chosen.findLast(({ atMs }) => atMs > nowMs + AHEAD_MS_MAX);
   if (ahead) await observer.warn({ kind: 'dated-ahead', store: storeNameOf(ahead.store), atMs: ahead.atMs });
   return openedAt(backup.target, chosen, momentOf(source));
@@ -114,88 +137,57 @@ function pointIn(segments: readonly Segment[], source: BackupSource): readonly S
 }
 
 /** Names the stores whose writes a restore of this point may lack. */
-function warningsAbout(
-  point: readonly StorePoint[],
-  segments: readonly Segment[],
-  rows: MergedRows,
-): readonly Warning[] {
-  const lastMs = rows.atMs;
+function warningsAbout(segments: readonly Segment[], rows: MergedRows): readonly Warning[] {
+  const { point, atMs: lastMs } = rows;
   const absent = absentFrom(point, segments).map((store): Warning => ({ kind: 'store-absent', store, atMs: lastMs }));
   const behind = point
     .filter(({ atMs }) => lastMs - atMs > BEHIND_MS_MAX)
     .map(({ store, atMs }): Warning => ({ kind: 'store-behind', store, behindMs: lastMs - atMs }));
-  const broken = [...rows.brokenStores.keys()].map((store): Warning => ({ kind: 'store-broken', store }));
+  const broken = [...rows.brokenStores].map((store): Warning => ({ kind: 'store-broken', store }));
   const damaged: readonly Warning[] = rows.damaged > 0 ? [{ kind: 'records-damaged', records: rows.damaged }] : [];
   return [...absent, ...behind, ...broken, ...damaged];
 }
 
-/** The stores that could not be read whole. */
-function lackingStores(
-  layout: LayoutDefinition | undefined,
-  point: readonly StorePoint[],
-  { brokenStores }: MergedRows,
-): ReadonlySet<StoreName> {
-  const all = layout?.regions.flatMap(({ stores }) => stores.map(({ name }) => name)) ?? [];
-  const unread = all.filter((name) => !point.some(({ store }) => store === name));
-  return new Set([...unread, ...brokenStores.keys()]);
-}
-
-/** `undefined` if no store is damaged, or if the others cannot stand in for it. */
-async function outdatedIn(point: readonly StorePoint[], rows: MergedRows): Promise<OutdatedRows | undefined> {
-  if (rows.brokenStores.size === 0) return undefined;
-  const layout = await rows.layout();
-  const lacking = lackingStores(layout, point, rows);
-  const covered = (await rows.namespaces()).filter(({ definition }) => hasEveryKey(definition, layout, lacking));
-  return covered.length > 0
-    ? new OutdatedRows(point, rows.brokenStores, new Set(covered.map(({ id }) => id)))
-    : undefined;
-}
-
 async function judged(
-  { backup, allowsMissing }: BackupSource,
+  source: BackupSource,
   listing: Listing,
-  point: readonly StorePoint[],
   rows: MergedRows,
+  observer: Observer,
 ): Promise<ReadBackup> {
+  const { backup, allowsMissing, withoutStores = [] } = source;
   const layout = await rows.layout();
-  const lacking = lackingStores(layout, point, rows);
-  const copies = point.flatMap(({ segments }) => segments.slice(0, 1));
-  const settings = await Promise.all(copies.map((copy) => settingsOf(backup.target, copy, listing)));
+  const stores = storesOf(layout);
+  const complete = [...rows.copies, ...rows.standIns].filter(({ isComplete }) => isComplete);
+  const lacking = stores.filter((store) => !complete.some(({ point }) => point.store === store));
+  // Whoever leaves a store out has accepted that its keys are missing.
+  const mayLack = allowsMissing || (lacking.length > 0 && lacking.every((store) => withoutStores.includes(store)));
+  const firsts = rows.point.flatMap(({ segments }) => segments.slice(0, 1));
+  const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
-  const check = (namespace: BackupNamespace): boolean => {
-    const { name, definition } = namespace;
-    if (!isHeld(namespace)) throw new RestoreRefused({ kind: 'never-held', namespace: name, region: String(region) });
-    if (hasEveryKey(definition, layout, lacking)) return true;
-    const [store] = rows.brokenStores.keys();
-    if (store === undefined || allowsMissing) return false;
-    throw new RestoreRefused({ kind: 'keys-missing', store, namespace: name });
+  const check = async (from: BackupNamespace, isOneKey = false): Promise<boolean> => {
+    const { id, name: namespace } = from;
+    if (!isHeld(from)) throw new RestoreRefused({ kind: 'never-held', namespace, region: String(region) });
+    const hasEveryKey = await rows.hasEveryKey(id);
+    if (!hasEveryKey && !mayLack) {
+      const [store] = rows.brokenStores;
+      throw new RestoreRefused(
+        store ? { kind: 'keys-missing', store, namespace } : { kind: 'not-copied', stores: lacking, namespace },
+      );
+    }
+    const doubts = rows
+      .sourceOf(id)
+      .doubts.about(id)
+      .filter(({ reason }) => !isOneKey || reason !== 'no-cut');
+    if (doubts.length === 0) return hasEveryKey;
+    if (!allowsMissing) throw new RestoreRefused({ kind: 'in-doubt', namespace, doubts });
+    await observer.warn({ kind: 'in-doubt', namespace, doubts });
+    return false;
   };
-  return { rows, isHeld, check };
-}
-
-async function merge(
-  { backup, scratchFolder }: BackupSource,
-  point: readonly StorePoint[],
-  wants: Wants,
-  observer: Observer,
-  outdated?: OutdatedRows,
-): Promise<MergedRows> {
-  const totalBytes = point.flatMap(({ segments }) => segments).reduce((sum, { object }) => sum + object.bytes, 0);
-  const progress = observer.progress('read', totalBytes);
-  let bytes = 0;
-  let rows = 0;
-  const countAndSelect: Wants = (namespace, key) => {
-    rows += 1;
-    return wants(namespace, key);
+  const checkAccess = (): void => {
+    const areTooFew = layout ? lacking.length >= quorumOf(stores.length) : rows.brokenStores.size > 0;
+    if ((areTooFew && !mayLack) || (rows.doubts.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
+      throw new RestoreRefused({ kind: 'access-in-doubt' });
   };
-  const onRead = (objectBytes: number): void => {
-    bytes += objectBytes;
-    progress.update(Math.floor(bytes), rows);
-  };
-  try {
-    return await MergedRows.read(backup, point, countAndSelect, scratchFolder, onRead, outdated);
-  } finally {
-    progress.stop();
-  }
+  return { rows, isHeld, check, checkAccess };
 }

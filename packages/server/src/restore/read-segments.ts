@@ -3,6 +3,7 @@ import { covers, folderOf } from '@meridian/core/protocol/backup-names';
 import { holds, listBackup, type Segment } from '../node/backup/listing.ts';
 import type { StoredSegment } from '../node/backup/pack-file.ts';
 import { type BackupRow, segmentRows } from '../node/backup/segment.ts';
+import type { StoreSummary } from '../node/backup/segment-summary.ts';
 import { readIfThere, readInOrder } from '../node/backup/side-by-side.ts';
 import { type Backup, BackupTargetError } from '../ports/backup-target.ts';
 import { openPack, sparesOf } from './open-pack.ts';
@@ -14,6 +15,7 @@ export interface ReadSegment {
   readonly segment: Segment;
   /** `undefined` if it is missing or damaged. */
   readonly rows: readonly BackupRow[] | undefined;
+  readonly summary?: StoreSummary | undefined;
   /** Its share of the bytes that the target has listed. */
   readonly bytes: number;
 }
@@ -33,11 +35,14 @@ export async function* readSegments(backup: Backup, listed: readonly Segment[]):
     const members = stored || there.length > 0 ? there : await moved.find(segment);
     const count = segment.pack?.segments ?? 1;
     const bytes = segment.object.bytes / count;
-    for (const member of members) yield { segment: member, rows: await decoder.rowsOf(member), bytes };
+    for (const member of members)
+      yield { segment: member, rows: undefined, ...(await decoder.contentOf(member)), bytes };
     if (members.length < count) yield { segment, rows: undefined, bytes: bytes * (count - members.length) };
   }
   decoder.endCopy();
 }
+
+type Content = Pick<ReadSegment, 'rows' | 'summary'>;
 
 /** A damaged header of an encrypted segment looks like one for another key. It is damage if the key fits nearly all of that copy. */
 class Decoder {
@@ -49,18 +54,21 @@ class Decoder {
   }
 
   /** `undefined` if all copies of the segment are damaged. @throws BackupTargetError, UnknownSegmentFormat */
-  async rowsOf(segment: StoredSegment): Promise<readonly BackupRow[] | undefined> {
-    let rows = await this.#decode(segment);
-    if (!rows) for (const spare of await sparesOf(this.#backup.target, segment)) rows ??= await this.#decode(spare);
-    return rows;
+  async contentOf(segment: StoredSegment): Promise<Content | undefined> {
+    let content = await this.#decode(segment);
+    if (!content)
+      for (const spare of await sparesOf(this.#backup.target, segment)) content ??= await this.#decode(spare);
+    return content;
   }
 
-  async #decode(segment: StoredSegment): Promise<readonly BackupRow[] | undefined> {
+  async #decode(segment: StoredSegment): Promise<Content | undefined> {
     if (folderOf(segment) !== this.#copy.folder) this.endCopy(folderOf(segment));
     try {
       const bytes = await this.#backup.decode(segment.object.name, segment.stored);
       this.#copy.isOpened = true;
-      return [...segmentRows(bytes)];
+      const summaries: StoreSummary[] = [];
+      const rows = [...segmentRows(bytes, (summary) => summaries.push(summary))];
+      return { rows, summary: summaries[0] };
     } catch (error) {
       if (error instanceof MalformedBytes) return undefined;
       if (!(error instanceof BackupTargetError)) throw error;

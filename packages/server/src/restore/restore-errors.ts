@@ -1,4 +1,5 @@
 import type { StoreName } from '@meridian/core/base/ids';
+import type { Doubt } from './doubts.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
 export type Refusal =
@@ -6,6 +7,11 @@ export type Refusal =
   | { readonly kind: 'no-complete-copy'; readonly atMs: number; readonly firstMs: number | undefined }
   /** The copy of this store is damaged, and the other stores do not have every key of the namespace. */
   | { readonly kind: 'keys-missing'; readonly store: StoreName; readonly namespace: string }
+  /** Some keys are in no complete copy. `stores` have none, and is empty if keys have moved to a store since its last copy. */
+  | { readonly kind: 'not-copied'; readonly stores: readonly StoreName[]; readonly namespace: string }
+  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly Doubt[] }
+  /** The last changes of roles and tokens may be missing. */
+  | { readonly kind: 'access-in-doubt' }
   /** The target has got only namespaces with replicas in this region. */
   | { readonly kind: 'never-held'; readonly namespace: string; readonly region: string }
   | { readonly kind: 'no-such-store'; readonly store: string; readonly found: readonly string[] }

@@ -41,27 +41,40 @@ export function momentsIn(segments: readonly Segment[]): {
   return moments === 0 ? { fromMs: null, untilMs: null, moments } : { fromMs, untilMs, moments };
 }
 
-/**
- * A store that was last copied this long before the others is assumed to have left the cluster. It is not read, because
- * its old rows would bring deleted keys back.
- */
+/** A store that was last copied this long before the others has probably left the cluster. It is read only if they lack keys without it. */
 const GONE_AFTER_MS = 24 * 3_600_000;
 
 /** A state that is this close to the time that was asked for is good enough, even if the next one is missing. */
 const CLOSE_MS = 60_000;
 
-/**
- * Finds the last complete state of each store at or before this time. `absentFrom` names the stores that are left out. With `isLatest`,
- * each copy is taken to its end, because a clock that was ahead may have given an earlier state a later date.
- */
+/** Those of `lastPoints` that are not much older than the others. `absentFrom` names the stores that are left out. */
 export function pointAt(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
+  const points = lastPoints(segments, timeMs, isLatest);
+  const lastMs = Math.max(...points.map(({ atMs }) => atMs));
+  return points.filter(({ atMs }) => lastMs - atMs < GONE_AFTER_MS);
+}
+
+/** The end of the store's copy before this one, which may be of another disk. */
+export function pointBefore(
+  { store, segments: [first] }: StorePoint,
+  segments: readonly Segment[],
+): StorePoint | undefined {
+  const earlier = segments.filter((one) => storeNameOf(one.store) === store && one.copy < (first?.copy ?? 0));
+  return lastPoints(earlier, Number.POSITIVE_INFINITY, true)[0];
+}
+
+/**
+ * Finds the last complete state of each store at or before this time. With `isLatest`, each copy is taken to its end,
+ * because a clock that was ahead may have given an earlier state a later date.
+ */
+export function lastPoints(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
   const counts = ({ isEnd, atMs }: Segment): boolean => isEnd && atMs <= timeMs;
   const ends = new Map<StoreName, Segment>();
   for (const segment of segments.filter(counts)) {
     const store = storeNameOf(segment.store);
     if (segment.atMs >= (ends.get(store)?.atMs ?? 0)) ends.set(store, segment);
   }
-  const points = [...ends].map(([store, byTime]): StorePoint => {
+  return [...ends].map(([store, byTime]): StorePoint => {
     const copy = segments.filter((one) => one.store === byTime.store && one.copy === byTime.copy);
     const end = isLatest
       ? copy.filter(counts).reduce((one, other) => (other.upTo > one.upTo ? other : one), byTime)
@@ -70,8 +83,6 @@ export function pointAt(segments: readonly Segment[], timeMs: number, isLatest =
     const isCutShort = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
     return { store, id: end.store, atMs: end.atMs, segments: copy.filter(({ upTo }) => upTo <= end.upTo), isCutShort };
   });
-  const lastMs = Math.max(...points.map(({ atMs }) => atMs));
-  return points.filter(({ atMs }) => lastMs - atMs < GONE_AFTER_MS);
 }
 
 /** Names the stores in the backup that have no complete state from the day before this point. */

@@ -5,8 +5,9 @@ import type {
   RestoredAccess,
   RestoredRecord,
 } from '@meridian/client/types';
-import type { StoreName } from '@meridian/core/base/ids';
+import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Pause } from '../bulk/retry-policy.ts';
+import type { Doubt } from './doubts.ts';
 
 /*
  * What the code in this folder needs from its caller. It opens no connection, reads no clock and prints nothing itself,
@@ -81,6 +82,12 @@ export type Warning =
   | { readonly kind: 'store-broken'; readonly store: StoreName }
   /** The cluster had retired the store, so it is left out. */
   | { readonly kind: 'store-retired'; readonly store: StoreName }
+  /** The store was last copied before the cluster was put back to an earlier time, so it is left out. */
+  | { readonly kind: 'store-undone'; readonly store: StoreName }
+  /** Writes that the cluster lost with these disks are taken from their last copies. */
+  | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
+  /** The user has accepted these doubts. */
+  | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly Doubt[] }
   /** The store has an object that is dated in the future. */
   | { readonly kind: 'dated-ahead'; readonly store: StoreName; readonly atMs: number }
   /** The namespace has had transactions, and no cut has enough of its stores. So a transaction may show in part. */

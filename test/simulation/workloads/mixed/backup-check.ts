@@ -34,7 +34,8 @@ export async function takeBackup(front: Front): Promise<void> {
 /** A restore must find each key as its history says. This uses a real folder, so it runs after virtual time has stopped. */
 export async function checkBackup({ cluster }: Front, judge: EventualJudge): Promise<void> {
   const point = pointAt((await listBackup(cluster.backups)).segments, NEVER);
-  const merged = await MergedRows.read(cluster.backups, point, () => true, tmpdir());
+  const merged = await MergedRows.open(tmpdir(), () => true);
+  await merged.add(cluster.backups, point);
   try {
     const found = new Map<string, string>();
     for (const namespace of await merged.namespaces())

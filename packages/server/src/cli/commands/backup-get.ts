@@ -20,7 +20,7 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
       const all = await merged.namespaces();
       const from = all.find(({ name }) => name === namespace);
       if (!from) throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
-      check(from);
+      await check(from, true);
       for await (const { values } of merged.keys(from)) {
         if (flags.json) {
           const items = values.map(({ body, contentType, timeMs, expiresAtMs }) => ({

@@ -107,12 +107,16 @@ it('makes one new full copy of a store that has put wrong rows right', () =>
 it('tells the client why a place is refused, and takes no place of another cluster unasked', async () => {
   const writers: BackupWriter[] = [];
   const store = { id: 'us.new', positions: { has: (id: string) => id === 'us.old' } };
-  const backups = new Backups(stub({ store, peers: { all: () => [{ storeId: 'eu.a' }].values() } }), stub({}), {
-    openBackupTarget: async (_place, writer) => {
-      writers.push(writer);
-      throw new BackupTargetError('INVALID', 'It is taken.');
+  const backups = new Backups(
+    stub({ store, clock: manualClock(0), peers: { all: () => [{ storeId: 'eu.a' }].values() } }),
+    stub({}),
+    {
+      openBackupTarget: async (_place, writer) => {
+        writers.push(writer);
+        throw new BackupTargetError('INVALID', 'It is taken.');
+      },
     },
-  });
+  );
   for (const more of [{}, { takeOver: true }])
     await expect(backups.start({ target: 'main', ...more }, optionsOf())).rejects.toMatchObject({
       code: 'INVALID_BODY',
@@ -132,7 +136,7 @@ it.each([
   [3_600_000, Number.MAX_SAFE_INTEGER],
 ])('a schedule without a copy for %i ms lets tombstones go up to %i', (nowMs, upTo) => {
   const backups = new Backups(
-    stub({ clusterClock: manualClock(nowMs), store: { note: () => undefined } }),
+    stub({ clock: manualClock(0), clusterClock: manualClock(nowMs), store: { note: () => undefined } }),
     stub({}),
     stub({ backupSchedules: [{ name: 'main' }] }),
   );

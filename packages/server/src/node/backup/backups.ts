@@ -25,10 +25,23 @@ import { BackupMaintenance } from './maintenance.ts';
 import { type OwnSegment, unfinishedCopies } from './own-segments.ts';
 import { CommitBrake } from './pace.ts';
 import { Renewal } from './renewal.ts';
+import { type Summarize, summarizerOf } from './summarize-store.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'calls' | 'bootstrap' | 'hashes' | 'lifecycle' | 'localStore' | 'log' | 'lostKeys' | 'metrics'>;
+  Pick<
+    NodeContext,
+    | 'calls'
+    | 'bootstrap'
+    | 'coverage'
+    | 'losses'
+    | 'hashes'
+    | 'lifecycle'
+    | 'localStore'
+    | 'log'
+    | 'lostKeys'
+    | 'metrics'
+  >;
 
 /**
  * Of the nodes that share a store, `LinkOwner` picks one for each task name. Backups use the name of tombstone removal, so that the same
@@ -115,6 +128,7 @@ export class Backups implements BackupService {
   readonly #maintenance: BackupMaintenance;
   readonly #renewals = new Map<string, Renewal>();
   readonly #brake: CommitBrake;
+  readonly #summarize: Summarize;
   readonly #due: DueCopies;
   #startedAtMs = 0;
   #isStopping = false;
@@ -123,6 +137,7 @@ export class Backups implements BackupService {
   constructor(context: Dependencies, linkOwner: LinkOwner, options: BackupOptions) {
     this.#context = context;
     this.#linkOwner = linkOwner;
+    this.#summarize = summarizerOf(context);
     this.#open = options.openBackupTarget;
     this.#schedules = options.backupSchedules ?? [];
     this.#limits = options.segmentLimits;
@@ -432,6 +447,7 @@ export class Backups implements BackupService {
       region: schedule?.region,
       bytesPerSecond: schedule?.bytesPerSecond,
       limits: this.#limits,
+      summarize: this.#summarize,
       brake: this.#brake,
       patienceMs: Math.max(PATIENT_SHARE * (schedule?.everyMs ?? Number.POSITIVE_INFINITY), PATIENT_MS_MIN),
       isTargetFailing,

@@ -14,6 +14,7 @@ import { type CommitBrake, Pace, type PaceOptions } from './pace.ts';
 import type { PackPeriods } from './pack-segments.ts';
 import { type PageToCopy, pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
 import { isTransacted, SegmentWriter } from './segment.ts';
+import type { Summarize } from './summarize-store.ts';
 
 type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'metrics' | 'store'>;
 
@@ -48,6 +49,7 @@ export interface CopyOptions extends CopySearch, Pick<PaceOptions, 'patienceMs' 
   /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
   readonly last: OwnSegment | undefined;
   readonly progress: CopyProgress;
+  readonly summarize?: Summarize | undefined;
   /** Called when the target has taken a segment. */
   readonly onUploaded: () => void;
   /** Called for each row of a key that has been in a transaction. */
@@ -115,6 +117,7 @@ async function addSegments(
   const { store, clock } = context;
   const { target } = backup;
   const { progress, bytesPerSecond, ensureGoingOn, onRead } = options;
+  const summary = options.summarize?.();
   const pages = pagesToCopy(context, from, pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is written while the next one is read.
@@ -132,6 +135,7 @@ async function addSegments(
     // repeats, and each row has used up a sequence.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
+    if (isEnd && summary) segment.addSummary(summary());
     const cut = isEnd && onRead ? await onRead() : undefined;
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;

@@ -64,7 +64,7 @@ async function keysIn(backup: TestCluster['simulated']['backups'], more = {}, na
   );
   try {
     const namespace = (await rows.namespaces()).find((one) => one.name === name)!;
-    check(namespace);
+    await check(namespace);
     return (await allOf(rows.keys(namespace))).map(({ key }) => key);
   } finally {
     await rows.close();

@@ -2,6 +2,7 @@ import { ByteReader, ByteWriter, MalformedBytes } from '@meridian/core/base/byte
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes, wasInTransaction } from '@meridian/core/consensus/codec/register-codec';
 import { BACKUP_FORMAT, FIRST_BACKUP_FORMAT } from '@meridian/core/protocol/backup-names';
+import { decodeSummary, encodeSummary, type StoreSummary, SUMMARY_KEY } from './segment-summary.ts';
 
 export interface BackupRow {
   readonly key: RecordKey;
@@ -43,6 +44,12 @@ export class SegmentWriter {
     this.#rows += 1;
   }
 
+  /** It counts as no row. */
+  addSummary(summary: StoreSummary): void {
+    this.#writer.blob(encoder.encode(SUMMARY_KEY));
+    this.#writer.blob(encodeSummary(summary));
+  }
+
   /** Returns the segment. Its format is given only now, because an upgrade may have been finished while its rows were read. */
   take(format = BACKUP_FORMAT): Uint8Array {
     const bytes = this.#writer.view();
@@ -52,13 +59,15 @@ export class SegmentWriter {
 }
 
 /** The rows of a segment, in the order in which they were written. @throws MalformedBytes, UnknownSegmentFormat */
-export function* segmentRows(bytes: Uint8Array): Generator<BackupRow> {
+export function* segmentRows(bytes: Uint8Array, onSummary?: (summary: StoreSummary) => void): Generator<BackupRow> {
   const reader = new ByteReader(bytes);
   const format = reader.uint8();
   if (format < FIRST_BACKUP_FORMAT || format > BACKUP_FORMAT) throw new UnknownSegmentFormat(format);
   while (!reader.isAtEnd) {
     const key = textOf(reader.blob()) as RecordKey;
-    yield { key, record: reader.blob() };
+    const record = reader.blob();
+    if (key === SUMMARY_KEY) onSummary?.(decodeSummary(record));
+    else yield { key, record };
   }
 }
 

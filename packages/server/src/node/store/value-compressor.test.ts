@@ -221,12 +221,8 @@ describe('a compressed value that is damaged', () => {
       await cluster.settle();
       backup = cluster.simulated.backups;
     }).then(async () => {
-      const merged = await MergedRows.read(
-        backup,
-        pointAt((await listBackup(backup.target)).segments, Number.MAX_SAFE_INTEGER),
-        () => true,
-        tmpdir(),
-      );
+      const merged = await MergedRows.open(tmpdir(), () => true);
+      await merged.add(backup, pointAt((await listBackup(backup.target)).segments, Number.MAX_SAFE_INTEGER));
       const [namespace] = await merged.namespaces();
       const keys = [];
       for await (const key of merged.keys(namespace as BackupNamespace)) keys.push(key);

@@ -1,0 +1,39 @@
+import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
+import type { NodeContext } from '../store/context.ts';
+import { floorOfNamespace } from '../store/register-floors.ts';
+import type { Removals, StoreSummary } from './segment-summary.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'localStore' | 'losses' | 'store'
+>;
+
+/** Call it before a copy reads its first page, and call the result when it has read the last. */
+export type Summarize = () => () => StoreSummary;
+
+/** Call it when the node starts. */
+export function summarizerOf(context: Dependencies): Summarize {
+  const { bootstrap, catalog, clock, clusterClock, coverage, localStore, losses, store } = context;
+  const [{ id, sequence }, startedMs] = [store, clock.monotonicMs()];
+  return () => {
+    // The copy is sure to have only the writes that were merged before it began.
+    const [claims, wasBootstrapped] = [coverage.allClaims(), bootstrap.isBootstrapped()];
+    return () => {
+      const removed: Record<string, Removals> = {};
+      for (const namespace of catalog.held()) {
+        const { seen = EMPTY_VECTOR, upTo = 0 } = localStore.removedFrom(namespace.id) ?? {};
+        const { round } = floorOfNamespace(store, namespace.id);
+        if (seen.size > 0 || round > 0)
+          removed[namespace.id] = { seen: [...meet(seen, claims)], round, isOwn: upTo > 0 };
+      }
+      return {
+        isBootstrapped: wasBootstrapped && bootstrap.isBootstrapped(),
+        // The cluster's time was not known yet at the start.
+        start: { id, sequence, atMs: Math.floor(clusterClock.wallMs() - (clock.monotonicMs() - startedMs)) },
+        claims: Object.fromEntries(claims),
+        removed,
+        losses: losses.known.map(({ stores, namespaces, mark }) => ({ stores, namespaces, mark })),
+      };
+    };
+  };
+}

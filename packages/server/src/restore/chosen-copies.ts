@@ -1,0 +1,64 @@
+import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { storesOf } from './coverage.ts';
+import { lossesKnownTo } from './lost-disks.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+/* Which copies must not be merged with the others. That shows only once they were read. */
+
+export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinition | undefined): readonly StoreCopy[] {
+  const retired = copies.filter(({ point }) => retirementOf(layout, point.id));
+  return retired.length < copies.length ? retired : [];
+}
+
+/** The copies of disks that were lost together. `lost-disks.ts` merges them by other rules. */
+export function lostAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
+  const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
+  const lost = copies.filter(({ point, summary }) =>
+    losses.some(
+      ({ stores, mark }) =>
+        stores.includes(point.store) &&
+        versionByClock(point.atMs) < mark &&
+        !summary?.losses.some((own) => own.mark >= mark),
+    ),
+  );
+  // The store that tells of the loss has to stay.
+  const others = copies.filter(({ point }) => !lost.some((one) => one.point.store === point.store));
+  return lossesKnownTo(others).length > 0 ? lost : [];
+}
+
+/** The stores that have left the layout, once all others were copied with what they have taken over. */
+export function departedAmong(
+  copies: readonly StoreCopy[],
+  layout: LayoutDefinition | undefined,
+): readonly StoreCopy[] {
+  const { phase, epoch } = layout?.running ?? {};
+  const stores = storesOf(layout);
+  const current = copies.filter((copy) => copy.isComplete && copy.layout?.running?.epoch === epoch);
+  const areAllCopied = stores.every((store) => current.some(({ point }) => point.store === store));
+  return phase === 'stable' && stores.length > 0 && areAllCopied
+    ? copies.filter(({ point }) => !stores.includes(point.store))
+    : [];
+}
+
+/**
+ * The copies from before most disks were put back to an earlier time. They have writes that the cluster has given up, under dots and
+ * ballots that it has used again.
+ */
+export function undoneAmong(copies: readonly StoreCopy[], layout: LayoutDefinition | undefined): readonly StoreCopy[] {
+  const putBack = putBackAmong(copies);
+  if (putBack.length < quorumOf(storesOf(layout).length)) return [];
+  return copies.filter(({ point }) => putBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
+}
+
+/** The copies of stores that have started with less than an older copy had seen of them, and have not got that back. */
+export function putBackAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
+  return copies.filter(({ first, summary, point, beganAtMs }) => {
+    if (!first || beganAtMs < first.start.atMs) return false;
+    const { id, sequence, atMs } = first.start;
+    // A store that notices what it lacks takes a new id, and gets those writes from its peers.
+    const held = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
+    return copies.some((older) => older.point.atMs < atMs && (older.summary?.claims[id] ?? 0) > held);
+  });
+}

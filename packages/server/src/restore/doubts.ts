@@ -1,0 +1,51 @@
+import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
+import type { StoreCopy } from './store-copy.ts';
+
+const EXAMPLES_MAX = 3;
+
+export type DoubtReason =
+  /** Only older copies have the keys. The later ones may have deleted them, or never got them. */
+  | 'older-copy'
+  /** Only the copy of a lost disk has the keys. They may have been deleted since. */
+  | 'lost-disk'
+  | 'lost-disk-damaged'
+  /** The disks of these stores were put back from older copies, and too few stores were copied since to tell what the cluster went on with. */
+  | 'disks-put-back'
+  /** The last rows of the keys were damaged on the disk, and no other replica has them. */
+  | 'damaged-records'
+  /** The namespace has had transactions, and no cut has enough of its stores. */
+  | 'no-cut'
+  /** The keys have changed since the latest cut, which is much older than the copies. */
+  | 'cut-behind';
+
+/** Why a restore of a namespace may be wrong. */
+export interface Doubt {
+  readonly reason: DoubtReason;
+  readonly stores: Set<StoreId>;
+  /** 0 if it concerns the whole namespace. */
+  keys: number;
+  readonly examples: string[];
+}
+
+/** The doubts about each namespace of a backup. */
+export class Doubts {
+  readonly #byNamespace = new Map<NamespaceId, Doubt[]>();
+
+  about(id: NamespaceId): readonly Doubt[] {
+    return this.#byNamespace.get(id) ?? [];
+  }
+
+  add(id: NamespaceId, reason: DoubtReason, copies: readonly StoreCopy[] = [], key?: string): void {
+    let doubt = this.about(id).find((one) => one.reason === reason);
+    if (!doubt) {
+      doubt = { reason, stores: new Set(), keys: 0, examples: [] };
+      this.#byNamespace.set(id, [...this.about(id), doubt]);
+    }
+    for (const { point } of copies) doubt.stores.add(point.id);
+    if (key !== undefined && ++doubt.keys <= EXAMPLES_MAX) doubt.examples.push(key);
+  }
+
+  takeOver(other: Doubts, id: NamespaceId): void {
+    this.#byNamespace.set(id, [...this.about(id), ...other.about(id)]);
+  }
+}

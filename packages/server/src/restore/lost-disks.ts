@@ -1,0 +1,132 @@
+import { type NamespaceId, type RecordKey, storeNameOf } from '@meridian/core/base/ids';
+import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { lastTimeOf } from '@meridian/core/record/entries/record';
+import type { Segment } from '../node/backup/listing.ts';
+import type { StoreSummary } from '../node/backup/segment-summary.ts';
+import type { Backup } from '../ports/backup-target.ts';
+import { namespacesKeptSince } from './earlier-releases.ts';
+import type { MergedRows } from './merged-rows.ts';
+import { lastPoints, type StorePoint } from './restore-point.ts';
+import { mergedBytes } from './row-table.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+/*
+ * If the only replica of a key loses its disk, or a majority does, the next copies lack writes that were never deleted. They must not hide
+ * the last copies of the lost disks. The cluster has gone on without those writes, so whatever it has written since wins.
+ */
+
+export type KnownLoss = StoreSummary['losses'][number];
+
+export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[] {
+  return copies.flatMap(({ summary }) => summary?.losses ?? []);
+}
+
+/** The store that finds a loss names only its own namespaces, and none that was lost together with its definition. */
+export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
+  stores.length > 1 || namespaces.includes(id);
+
+/** The last copies of the stores from before the loss was found. */
+export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
+  const before = segments.filter(
+    ({ store, atMs }) => stores.includes(storeNameOf(store)) && versionByClock(atMs) < mark,
+  );
+  return lastPoints(before, Number.POSITIVE_INFINITY, true);
+}
+
+/** A copy without a summary names no losses. It may have had one if its store has a new id, and nothing old of a namespace with one replica. */
+export async function suspectedLosses(
+  backup: Backup,
+  rows: MergedRows,
+  segments: readonly Segment[],
+): Promise<readonly KnownLoss[]> {
+  const losses: KnownLoss[] = [];
+  for (const copy of rows.copies.filter(({ summary }) => !summary)) {
+    const { id, store, atMs } = copy.point;
+    const [former] = lastPoints(
+      segments.filter((one) => storeNameOf(one.store) === store && one.store !== id),
+      atMs,
+    );
+    if (!former) continue;
+    const alone: NamespaceId[] = [];
+    for (const namespace of await rows.namespaces())
+      if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) alone.push(namespace.id);
+    if (alone.length === 0) continue;
+    const kept = await namespacesKeptSince(backup, copy, former.atMs);
+    losses.push({
+      stores: [store],
+      namespaces: alone.filter((one) => !kept.has(one)),
+      mark: versionByClock(former.atMs + 1),
+    });
+  }
+  return losses;
+}
+
+/** Adds to `rows` what only the lost disks had. `later` are the copies since then. Returns the number of rows that this has changed. */
+export async function recoverLost(
+  rows: MergedRows,
+  lost: MergedRows,
+  loss: KnownLoss,
+  later: readonly StoreCopy[],
+): Promise<number> {
+  let recovered = 0;
+  if (loss.namespaces.includes(CATALOG_NAMESPACE))
+    recovered += await recoverIn(CATALOG_NAMESPACE, rows, lost, (key) => key !== definitionKey(LAYOUT_NAME));
+  for (const { id } of await rows.namespaces()) {
+    if (!mayHaveLost(loss, id)) continue;
+    const [before, since] = [await rows.replicaMap(id, lost.copies), await rows.replicaMap(id, later)];
+    const isLost = (key: RecordKey): boolean =>
+      [...before.of(key).values()].some((count) => quorumOf(count) <= loss.stores.length);
+    const mayHaveDeleted = (copy: StoreCopy): boolean => {
+      if (!copy.summary) return true;
+      const removed = copy.first && copy.first.atMs > lost.earliestAtMs ? copy.first.removed[id] : undefined;
+      // The new disk has taken the figures of its peers over, which are about other keys.
+      return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
+    };
+    recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
+      if ([...since.of(key).keys()].some(mayHaveDeleted)) rows.doubt('lost-disk', key, lost.copies, row);
+    });
+    const damaged = lost.copies.filter(({ damagedUpTo }) => damagedUpTo > 0);
+    if (damaged.length > 0) rows.doubts.add(id, 'lost-disk-damaged', damaged);
+    rows.doubts.takeOver(lost.doubts, id);
+  }
+  return recovered;
+}
+
+async function recoverIn(
+  id: NamespaceId,
+  rows: MergedRows,
+  lost: MergedRows,
+  isLost: (key: RecordKey) => boolean,
+  onAbsent: (key: RecordKey, row: Uint8Array) => void = () => {},
+): Promise<number> {
+  let recovered = 0;
+  for await (const all of lost.table.pages(id)) {
+    const page = all.filter(([key]) => isLost(key));
+    const found = await rows.table.get(page.map(([key]) => key));
+    const changed = new Map<RecordKey, Uint8Array>();
+    for (const [at, [key, row]] of page.entries()) {
+      const present = found[at];
+      if (!present) onAbsent(key, row);
+      const newest = present ? newestOf(present, row, lost.atMs) : row;
+      if (newest !== present && rows.keeps({ key, record: newest })) changed.set(key, newest);
+    }
+    await rows.table.replace(changed);
+    recovered += changed.size;
+  }
+  return recovered;
+}
+
+/** Ballots and version vectors do not order the writes on both sides of a loss. */
+function newestOf(present: Uint8Array, lost: Uint8Array, lostAtMs: number): Uint8Array {
+  // A lost namespace may have been created again, in another mode.
+  if (isRegisterBytes(present) !== isRegisterBytes(lost)) return present;
+  if (!isRegisterBytes(present))
+    return (lastTimeOf(decodeRecord(present)) ?? 0) > lostAtMs ? present : mergedBytes(present, lost);
+  const [now, then] = [present, lost].map((bytes) => decodeRegister(bytes).accepted?.value);
+  return (now?.timeMs ?? 0) > lostAtMs || (now?.version ?? 0) >= (then?.version ?? 0) ? present : lost;
+}

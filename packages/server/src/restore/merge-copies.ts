@@ -1,0 +1,116 @@
+import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Segment } from '../node/backup/listing.ts';
+import type { Backup } from '../ports/backup-target.ts';
+import { inferSummaries } from './earlier-releases.ts';
+import {
+  type KnownLoss,
+  lossesKnownTo,
+  mayHaveLost,
+  pointsLostIn,
+  recoverLost,
+  suspectedLosses,
+} from './lost-disks.ts';
+import { MergedRows, type Wants } from './merged-rows.ts';
+import { dropOutdated } from './outdated-rows.ts';
+import { pointBefore, type StorePoint } from './restore-point.ts';
+import type { Observer, Warning } from './surroundings.ts';
+
+/** What the steps of reading a backup share. */
+export interface Reading {
+  readonly backup: Backup;
+  /** All that may be read: those of the chosen stores, up to the wanted time. */
+  readonly segments: readonly Segment[];
+  readonly wants: Wants;
+  readonly scratchFolder: string;
+  readonly observer: Observer;
+}
+
+/** Merges the copies of `point`, and lets `next` go on with the rows. They are closed if it fails. */
+export async function withMerged<Result>(
+  reading: Reading,
+  point: readonly StorePoint[],
+  next: (rows: MergedRows) => Promise<Result>,
+): Promise<Result> {
+  const rows = await MergedRows.open(reading.scratchFolder, reading.wants);
+  try {
+    await addCopies(reading, rows, point);
+    return await next(rows);
+  } catch (error) {
+    await rows.close();
+    throw error;
+  }
+}
+
+export async function addCopies(
+  { backup, observer }: Reading,
+  rows: MergedRows,
+  point: readonly StorePoint[],
+): Promise<void> {
+  const totalBytes = point.flatMap(({ segments }) => segments).reduce((sum, { object }) => sum + object.bytes, 0);
+  const progress = observer.progress('read', totalBytes);
+  const done = { bytes: 0, rows: 0 };
+  try {
+    await rows.add(backup, point, (bytes, count) => {
+      done.bytes += bytes;
+      done.rows += count;
+      progress.update(Math.floor(done.bytes), done.rows);
+    });
+  } finally {
+    progress.stop();
+  }
+}
+
+/** A store that was copied during its bootstrap lacks keys, so its copy before is read too. That may be such a copy again. */
+export async function addEarlierCopies(reading: Reading, rows: MergedRows): Promise<void> {
+  for (const { isBootstrapped, point } of rows.copies) {
+    const before = isBootstrapped ? undefined : pointBefore(point, reading.segments);
+    if (before) await addCopies(reading, rows, [before]);
+  }
+}
+
+/** Takes out of merged rows what had been deleted, and adds what only lost disks had. */
+export async function settle(reading: Reading, rows: MergedRows): Promise<readonly Warning[]> {
+  await settleAmongCopies(reading, rows);
+  const warnings: Warning[] = [];
+  const later = [...rows.copies];
+  const losses = [...lossesKnownTo(later), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
+  // The latest loss comes first. The copy of a lost disk may tell of an earlier one.
+  for (let loss = latestOf(losses); loss; loss = latestOf(losses, loss)) {
+    const [found, point] = [loss, pointsLostIn(loss, reading.segments)];
+    const live = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
+    const names = live.filter((id) => mayHaveLost(found, id)).map(namespaceNameOf);
+    if (point.length === 0 || names.length === 0) continue;
+    const isAll = found.namespaces.includes(CATALOG_NAMESPACE);
+    const wants: Wants = (namespace, key) => (isAll || names.includes(namespace)) && reading.wants(namespace, key);
+    await withMerged({ ...reading, wants }, point, async (lost) => {
+      await addEarlierCopies(reading, lost);
+      await settleAmongCopies(reading, lost);
+      const keys = await recoverLost(rows, lost, found, later);
+      const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
+      if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
+      rows.standIns.push(...lost.copies.filter((copy) => !later.some((one) => one.point.store === copy.point.store)));
+      later.push(...lost.copies);
+      losses.push(...lossesKnownTo(lost.copies), ...(await suspectedLosses(reading.backup, lost, reading.segments)));
+      await lost.close();
+    });
+  }
+  return warnings;
+}
+
+async function settleAmongCopies({ backup, segments }: Reading, rows: MergedRows): Promise<void> {
+  await inferSummaries(backup, rows.copies, segments);
+  await dropOutdated(rows);
+  await rows.doubtDamagedKeys();
+}
+
+/** The latest loss before `last`. Several stores may tell of it, each with its own namespaces. */
+function latestOf(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
+  const mark = Math.max(...losses.map((one) => one.mark).filter((one) => !last || one < last.mark));
+  const told = losses.filter((one) => one.mark === mark);
+  if (told.length === 0) return undefined;
+  return {
+    mark,
+    stores: [...new Set(told.flatMap(({ stores }) => stores))],
+    namespaces: told.flatMap(({ namespaces }) => namespaces),
+  };
+}

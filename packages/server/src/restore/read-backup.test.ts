@@ -1,0 +1,245 @@
+import { tmpdir } from 'node:os';
+import { recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { type Definition, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
+import { describe, expect, it } from 'vitest';
+import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
+import type { BackupRow } from '../node/backup/segment.ts';
+import { encodeSummary, type StoreSummary, SUMMARY_KEY } from '../node/backup/segment-summary.ts';
+import { THREE_REGIONS } from '../node/cluster.testing.ts';
+import { type BackupSource, readBackup } from './read-backup.ts';
+import { RestoreRefused } from './restore-errors.ts';
+import { layoutRow, namespaceRow, observerOf, range, writeSegment } from './segments.testing.ts';
+
+const SHOP = namespaceIdFor('shop', 1);
+const [US, EU, AP, NEW_US, NEW_EU] = ['us-1.a', 'eu-1.a', 'ap-1.a', 'us-1.b', 'eu-1.b'];
+const STRONG = { mode: 'strong' } as const;
+const ONLY_US = { placement: { us: 1 } };
+const hour = (hours: number): number => Date.UTC(2026, 0, 2, hours);
+
+/** A full copy. Without a summary it is one of release 0.6.0. With `after`, it lacks its beginning. */
+type Copy = readonly [
+  store: string,
+  hour: number,
+  rows: readonly BackupRow[],
+  summary?: Partial<StoreSummary>,
+  after?: number,
+];
+
+function written(key: string, store: string, sequence: number, hours = 0): BackupRow {
+  const value = sibling(dot(store, sequence), hour(hours), { body: Buffer.from(`${key}${sequence}`) });
+  return { key: recordKey(SHOP, key), record: encodeRecord(record([value])) };
+}
+
+function chosen(key: string, round: number, version = round): BackupRow {
+  const writer = US as StoreId;
+  const ballot = { round, proposer: proposerIdFor(writer, 'x') };
+  const value = {
+    ...sibling(dot(US, 1), hour(0), { body: Buffer.from(`${key}${version}`) }),
+    version,
+    writer,
+    requests: [],
+  };
+  const accepted = { ballot, value };
+  return {
+    key: recordKey(SHOP, key),
+    record: encodeRegister({ promised: ballot, accepted, committed: accepted, isHearsay: false }),
+  };
+}
+
+/** The store has removed tombstones up to this write of ap-1, and up to this round. */
+const removed = (upTo: number, isOwn = true): Partial<StoreSummary> => ({
+  removed: { [SHOP]: { seen: [[AP as StoreId, upTo as Sequence]], round: upTo, isOwn } },
+});
+const lossOf = (...stores: string[]): Partial<StoreSummary> => ({
+  losses: [{ stores: stores as StoreName[], namespaces: [SHOP], mark: versionByClock(hour(2)) }],
+});
+
+async function read(copies: readonly Copy[], settings: Partial<Definition> = {}, more: Partial<BackupSource> = {}) {
+  const backup = new SimulatedTarget();
+  for (const [store, hours, rows, given, after = 0] of copies) {
+    const start = { id: store as StoreId, sequence: 0 as Sequence, atMs: 0 };
+    const summary = encodeSummary({ isBootstrapped: true, start, claims: {}, removed: {}, losses: [], ...given });
+    const all = [layoutRow(THREE_REGIONS), namespaceRow('shop', settings), ...rows];
+    if (given) all.push({ key: SUMMARY_KEY, record: summary });
+    await writeSegment(backup, { store: start.id, atMs: hour(hours), ...range(after, 10) }, {}, all);
+  }
+  return readBackup({ backup, nowMs: hour(99), scratchFolder: tmpdir(), ...more }, () => true, observerOf());
+}
+
+/** The restored values, or why the restore is refused. */
+async function restored(...given: Parameters<typeof read>): Promise<string> {
+  const { rows, check } = await read(...given);
+  try {
+    const shop = (await rows.namespaces()).find(({ id }) => id === SHOP)!;
+    await check(shop);
+    const texts: string[] = [];
+    for await (const { values } of rows.keys(shop))
+      texts.push(...values.map(({ body }) => String(Buffer.from(body ?? []))));
+    return texts.join(' ');
+  } catch (error) {
+    if (!(error instanceof RestoreRefused)) throw error;
+    const { refusal } = error;
+    return refusal.kind === 'in-doubt'
+      ? refusal.doubts.flatMap(({ reason, examples }) => [reason, ...examples]).join(' ')
+      : refusal.kind;
+  } finally {
+    await rows.close();
+  }
+}
+
+describe('an older copy', () => {
+  const records = [written('deleted', AP, 1), written('unsent', AP, 3)];
+  const registers = [chosen('deleted', 1), chosen('late', 3)];
+
+  it('brings back no deleted key, and keeps a write that never left its store', async () => {
+    expect(
+      await restored([
+        [AP, 1, records, {}],
+        [US, 2, [], removed(2)],
+      ]),
+    ).toBe('unsent3');
+  });
+
+  it.each<[string, Copy, Partial<Definition>]>([
+    ['is being bootstrapped', [US, 2, [], { ...removed(2), isBootstrapped: false }], {}],
+    ['is damaged', [US, 2, [], removed(2), 5], {}],
+    ['is no replica', [US, 2, [], removed(2)], { placement: { ap: 1 } }],
+    ['is no replica, and was copied days later', [US, 50, [], removed(2)], { placement: { ap: 1 } }],
+  ])('is not hidden by a store that %s', async (_name, later, settings) => {
+    expect(await restored([[AP, 1, records, {}], later], settings)).toBe('deleted1 unsent3');
+  });
+
+  it('brings back no strong key that a majority has removed', async () => {
+    expect(
+      await restored(
+        [
+          [AP, 1, registers, {}],
+          [US, 2, [], removed(2)],
+          [EU, 2, [], removed(2)],
+        ],
+        STRONG,
+      ),
+    ).toBe('late3');
+  });
+
+  it('leaves a strong key in doubt that only one later store lacks, unless the user accepts that', async () => {
+    const copies: Copy[] = [
+      [AP, 1, registers, {}],
+      [EU, 1, registers, {}],
+      [US, 2, [], removed(2)],
+    ];
+    expect(await restored(copies, STRONG)).toBe('older-copy deleted');
+    expect(await restored(copies, STRONG, { allowsMissing: true })).toBe('deleted1 late3');
+  });
+
+  it('is left out if most disks were put back since, and is in doubt if fewer were', async () => {
+    const claims = { [US]: 9 as Sequence, [EU]: 9 as Sequence };
+    const putBack = (id: string): Copy => [
+      id,
+      3,
+      [written('kept', US, 1)],
+      { start: { id: id as StoreId, sequence: 5 as Sequence, atMs: hour(2) } },
+    ];
+    const copies: Copy[] = [[AP, 1, [written('undone', US, 9)], { claims }], putBack(US)];
+    expect(await restored(copies)).toBe('disks-put-back');
+    expect(await restored([...copies, putBack(EU)])).toBe('kept1');
+  });
+
+  it('of release 0.6.0 is judged by what the later stores have had', async () => {
+    expect(
+      await restored([
+        [AP, 1, records],
+        [US, 1, records],
+        [US, 2, []],
+      ]),
+    ).toBe('');
+    expect(
+      await restored([
+        [AP, 1, records],
+        [US, 2, [written('kept', AP, 2)]],
+      ]),
+    ).toBe('older-copy unsent');
+    expect(
+      await restored(
+        [
+          [AP, 1, registers],
+          [US, 2, []],
+          [EU, 2, []],
+        ],
+        STRONG,
+      ),
+    ).toBe('');
+  });
+
+  it('of release 0.6.0 is not hidden by a disk that may not have been bootstrapped', async () => {
+    expect(
+      await restored([
+        [AP, 1, records],
+        [US, 1, records],
+        [NEW_US, 2, [written('new', AP, 4)]],
+      ]),
+    ).toBe('older-copy deleted unsent');
+  });
+});
+
+describe('the copy of a lost disk', () => {
+  const lost: Copy = [US, 1, [written('again', US, 1), written('lost', US, 2)], {}];
+  const again = [written('again', NEW_US, 7, 3)];
+
+  it('gives the keys that were not written since, unless it is left out', async () => {
+    const copies: Copy[] = [lost, [NEW_US, 4, again, { ...lossOf('us-1'), ...removed(1, false) }]];
+    expect(await restored(copies, ONLY_US)).toBe('again7 lost2');
+    expect(await restored(copies, ONLY_US, { withoutStores: [US] })).toBe('again7');
+  });
+
+  it('stands in for a disk that is being bootstrapped', async () => {
+    expect(await restored([lost, [NEW_US, 4, [], { isBootstrapped: false }]], ONLY_US)).toBe('again1 lost2');
+  });
+
+  it('is in doubt once the new disk has removed tombstones that the backup lacks', async () => {
+    expect(await restored([lost, [NEW_US, 4, again, { ...lossOf('us-1'), ...removed(1) }]], ONLY_US)).toBe(
+      'lost-disk lost',
+    );
+  });
+
+  it('does not replace a later strong value that has a lower ballot', async () => {
+    const [before, since, loss] = [
+      [chosen('a', 9), chosen('b', 9)],
+      [chosen('a', 2, 100), chosen('b', 1)],
+      lossOf('us-1', 'eu-1'),
+    ];
+    const copies: Copy[] = [
+      [US, 1, before, {}],
+      [EU, 1, before, {}],
+      [AP, 3, since, loss],
+    ];
+    expect(await restored(copies, STRONG)).toBe('a100 b9');
+    expect(await restored([...copies, [NEW_EU, 3, since, loss]], STRONG)).toBe('a100 b9');
+  });
+
+  it('of release 0.6.0 is in doubt, unless the store has only taken a new id', async () => {
+    expect(await restored([lost, [NEW_US, 4, again]], ONLY_US)).toBe('lost-disk lost');
+    expect(await restored([lost, [NEW_US, 4, [written('again', US, 1)]]], ONLY_US)).toBe('again1');
+  });
+});
+
+describe('a restore is refused', () => {
+  it('if too few stores were copied', async () => {
+    expect(await restored([[AP, 1, [], {}]], ONLY_US)).toBe('not-copied');
+    expect(await restored([[AP, 1, [], {}]], STRONG)).toBe('not-copied');
+    const { rows, checkAccess } = await read([[AP, 1, [], {}]]);
+    await rows.close();
+    expect(checkAccess).toThrow('access-in-doubt');
+  });
+
+  it('if the only record of a key is damaged', async () => {
+    const damaged: Copy = [AP, 1, [{ key: recordKey(SHOP, 'a'), record: Uint8Array.of(0xff) }], {}];
+    expect(await restored([damaged])).toBe('damaged-records a');
+    expect(await restored([damaged, [US, 1, [written('a', US, 1)], {}]])).toBe('a1');
+  });
+});
