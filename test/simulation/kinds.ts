@@ -17,6 +17,7 @@ export const OTHER_KINDS: Readonly<Record<string, string>> = {
   backups: 'test/simulation/backups/backups.ts',
   'backup-months': 'test/simulation/backups/backup-months.ts',
   restores: 'test/simulation/backups/restores.ts',
+  operators: 'test/simulation/backups/operators.ts',
   engine: 'test/engine/run.ts',
   'counter-model': 'packages/core/src/record/legacy/counter-model.testing.ts',
 };

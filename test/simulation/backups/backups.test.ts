@@ -3,15 +3,22 @@
 import { describe, expect, it } from 'vitest';
 import { runSeed as runMonths } from './backup-months.ts';
 import { runSeed } from './backups.ts';
+import { runSeed as runOperator } from './operators.ts';
 import { runSeed as runRestores } from './restores.ts';
 
 describe('backups of a simulated cluster under faults', () => {
-  it.each([1, 2, 3, 4])('have all that was acknowledged, and no deleted key: seed %i', async (seed) => {
+  it.each([1, 2, 3, 4])('have what their stores held: seed %i', async (seed) => {
     const { failure, written, moments, packs } = await runSeed(seed);
     expect(failure?.message).toBeUndefined();
     expect(written).toBeGreaterThan(20);
     expect(moments).toBeGreaterThan(20);
     expect(packs > 0).toBe(seed % 2 === 0);
+  });
+
+  it.each([1, 4, 5])('restore the newest state that was copied, whatever the operator does: seed %i', async (seed) => {
+    const { failure, counts } = await runOperator(seed);
+    expect(failure).toBeUndefined();
+    expect(counts?.restores).toBeGreaterThan(4);
   });
 
   it('give what reads had answered, after months with wrong clocks', async () => {

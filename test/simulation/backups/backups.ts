@@ -5,7 +5,7 @@ import { listBackup } from '@meridian/server/node/backup/listing';
 import { type StoredSegment, segmentsOfPack } from '@meridian/server/node/backup/pack-file';
 import { segmentRows } from '@meridian/server/node/backup/segment';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
-import { openedAt, pointAt, type StorePoint } from '@meridian/server/restore/restore-point';
+import { openedAt, pointAt } from '@meridian/server/restore/restore-point';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';
@@ -35,21 +35,10 @@ const COPIED_MS = 30_000;
 const NOTICED_MS = 4_000;
 /** Time for a copy to write its last segments to a target that is well. */
 const COPYING_MS = 150;
-/** The clocks of two nodes, and the two ends of a request. */
-const SLACK_MS = 5;
 /** Moments of a run that are restored at its end. */
 const MOMENTS = 6;
 /** A run has some twenty hours, and five days. */
 const PERIODS = { shortMs: 2_000, longMs: 8_000 };
-
-/** A key that is written once, and deleted once or never. Times are those of the answers, unless they say otherwise. */
-interface Fate {
-  readonly namespace: SimulatedNamespace;
-  readonly key: string;
-  readonly writtenAtMs: number;
-  deleteAskedAtMs: number;
-  deletedAtMs: number;
-}
 
 const encoder = new TextEncoder();
 
@@ -63,8 +52,8 @@ export interface BackupResult {
 }
 
 /**
- * Backs a cluster up under load and faults, to a target that is slow and fails. Every complete copy must have just what the store held, and a
- * restore of any moment must have what was acknowledged before it, and no deleted key. In the end an object is lost or damaged, and the
+ * Backs a cluster up under load and faults, to a target that is slow and fails. Every complete copy must have just what the store held, and
+ * each moment must be readable. `operators.ts` judges what restores make of the copies. In the end an object is lost or damaged, and the
  * latest backup is restored: reads must answer as before. Every second seed copies and packs all the time, the others copy on demand.
  */
 export async function runSeed(seed: number): Promise<BackupResult> {
@@ -84,7 +73,8 @@ class BackupRun {
   readonly #cluster: SimulatedCluster;
   readonly #requests: Requests;
   readonly #isScheduled: boolean;
-  readonly #fates: Fate[] = [];
+  /** The keys that are written only once. */
+  readonly #ownKeys: { readonly namespace: SimulatedNamespace; readonly key: string }[] = [];
   readonly #seen = new Map<RecordKey, string>();
   readonly #opened = new WeakMap<Uint8Array, readonly StoredSegment[]>();
   readonly #crashedAtMs = new Map<Member, number>();
@@ -157,7 +147,7 @@ class BackupRun {
     const common = Array.from({ length: COMMON_KEYS }, (_none, at) => `k${at}`);
     await this.#time.sleep(SPREAD_MS);
     const reads = namespaces.flatMap((namespace) => {
-      const own = this.#fates.filter((fate) => fate.namespace === namespace).map(({ key }) => key);
+      const own = this.#ownKeys.filter((one) => one.namespace === namespace).map(({ key }) => key);
       return [...common, ...own].map(async (key) => {
         const told = await this.#requests.ask(this.#cluster.members[0] as Member, async (node) =>
           node.service.keyValues.get(namespace.name, key, this.#requests.options('quorum')),
@@ -228,14 +218,14 @@ class BackupRun {
   /** A key is deleted, and its record could be removed, before a long copy gets to it. Another one is written when the copy has read the end. */
   async #changeDuringCopy(): Promise<void> {
     const [namespace] = EVENTUAL_NAMESPACES as [SimulatedNamespace];
-    const fate = await this.#mustPut(namespace, 'deleted-during-copy');
+    await this.#mustPut(namespace, 'deleted-during-copy');
     await this.#time.sleep(SPREAD_MS);
     await this.#backUpAll();
     for (let at = 0; at < LATE_KEYS; at++) await this.#mustPut(namespace, `late${at}`);
     this.#writeMs = SLOW_WRITE_MS;
     const long = this.#backUpAll();
     await this.#time.sleep(SPREAD_MS);
-    await this.#mustDelete(fate);
+    await this.#mustDelete(namespace, 'deleted-during-copy');
     await long;
     const short = this.#backUpAll();
     await this.#time.sleep(SLOW_WRITE_MS / 2);
@@ -245,26 +235,20 @@ class BackupRun {
     this.#writeMs = 0;
   }
 
-  async #mustPut(namespace: SimulatedNamespace, key: string): Promise<Fate> {
+  async #mustPut(namespace: SimulatedNamespace, key: string): Promise<void> {
     if (!(await this.#put(namespace, key, null))) throw new InvariantBroken(11, `a quiet cluster does not take ${key}`);
-    const never = Number.POSITIVE_INFINITY;
-    const fate = { namespace, key, writtenAtMs: this.#time.nowMs, deleteAskedAtMs: never, deletedAtMs: never };
-    this.#fates.push(fate);
-    return fate;
+    this.#ownKeys.push({ namespace, key });
   }
 
-  async #mustDelete(fate: Fate): Promise<void> {
-    fate.deleteAskedAtMs = this.#time.nowMs;
-    if (!(await this.#delete(fate.namespace, fate.key)))
-      throw new InvariantBroken(11, `a quiet cluster does not delete ${fate.key}`);
-    fate.deletedAtMs = this.#time.nowMs;
+  async #mustDelete(namespace: SimulatedNamespace, key: string): Promise<void> {
+    if (!(await this.#delete(namespace, key))) throw new InvariantBroken(11, `a quiet cluster does not delete ${key}`);
   }
 
   /** A store loses a key to another one, and does not learn that it is deleted. */
   async #moveNamespace(): Promise<void> {
     const { members } = this.#cluster;
     const [namespace] = EVENTUAL_NAMESPACES.slice(-1) as [SimulatedNamespace];
-    const fate = await this.#mustPut(namespace, 'moved');
+    await this.#mustPut(namespace, 'moved');
     await this.#time.sleep(SPREAD_MS);
     await this.#backUpAll();
     const placement = { 'us-east': 1, 'ap-northeast': 1 };
@@ -276,7 +260,7 @@ class BackupRun {
       return phase === 'stable' && epoch > 1;
     };
     while (!members.every(isMoved)) await this.#time.sleep(100);
-    await this.#mustDelete(fate);
+    await this.#mustDelete(namespace, 'moved');
     await this.#time.sleep(QUIET_MS);
     await this.#backUpAll();
   }
@@ -326,13 +310,9 @@ class BackupRun {
     const key = `own${this.#requests.next()}`;
     if (!(await this.#put(namespace, key, null))) return;
     this.counts.written += 1;
-    const never = Number.POSITIVE_INFINITY;
-    const fate: Fate = { namespace, key, writtenAtMs: this.#time.nowMs, deleteAskedAtMs: never, deletedAtMs: never };
-    this.#fates.push(fate);
+    this.#ownKeys.push({ namespace, key });
     await this.#time.sleep(this.#random.between(0, 800));
-    if (this.#random.chance(0.3)) return;
-    fate.deleteAskedAtMs = this.#time.nowMs;
-    if (await this.#delete(namespace, key)) fate.deletedAtMs = this.#time.nowMs;
+    if (!this.#random.chance(0.3)) await this.#delete(namespace, key);
   }
 
   async #put(namespace: SimulatedNamespace, key: string, ttlSeconds: number | null): Promise<boolean> {
@@ -431,8 +411,6 @@ class BackupRun {
           `${member.storeName} held ${JSON.stringify(key)}, and its copy up to ${end.upTo} does not`,
         );
     }
-    // What it has lost to other stores may still have a value.
-    if ((member.process?.node.layoutProgress.epoch ?? 0) > 0) return;
     // The last request of a crashed process may arrive late. It tells of its own moment, and the new process has removed keys since.
     if ((this.#crashedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) >= end.atMs - EPOCH_MS) return;
     // Another node of a shared store may have overtaken this segment, and copied the deletion.
@@ -475,14 +453,11 @@ class BackupRun {
       const point = pointAt(await openedAt(this.#cluster.backups, segments, timeMs), timeMs);
       if (!point.some(({ atMs }) => atMs === timeMs))
         throw new InvariantBroken(1, `the moment ${timeMs} cannot be restored`);
-      if (point.length === this.#cluster.onePerStore().length)
-        await this.#checkMoment(point, timeMs, timeMs === lastMs);
+      if (point.length === this.#cluster.onePerStore().length) await this.#checkMoment(timeMs, timeMs === lastMs);
     }
   }
 
-  async #checkMoment(point: readonly StorePoint[], timeMs: number, isLast: boolean): Promise<void> {
-    const times = point.map(({ atMs }) => atMs - EPOCH_MS);
-    const [fromMs, toMs] = [Math.min(...times) - SLACK_MS, Math.max(...times) + SLACK_MS];
+  async #checkMoment(timeMs: number, isLast: boolean): Promise<void> {
     const { rows: merged } = await readSimulated(this.#cluster, timeMs);
     try {
       if (merged.brokenStores.size > 0)
@@ -497,14 +472,6 @@ class BackupRun {
             1,
             `a restore has ${present.get(key)} of ${JSON.stringify(key)}, and clients see ${seen}`,
           );
-      for (const { namespace, key, writtenAtMs, deleteAskedAtMs, deletedAtMs } of this.#fates) {
-        const isThere = present.has(keyIn(namespace, key));
-        const story = `${namespace.name}/${key}, written at ${writtenAtMs} and deleted at ${deletedAtMs}`;
-        if (isThere && deletedAtMs < fromMs)
-          throw new InvariantBroken(6, `a restore of ${fromMs} brings back ${story}`);
-        if (!isThere && writtenAtMs < fromMs && deleteAskedAtMs > toMs)
-          throw new InvariantBroken(1, `a restore of ${fromMs} lacks ${story}`);
-      }
     } finally {
       await merged.close();
     }

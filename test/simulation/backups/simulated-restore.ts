@@ -12,7 +12,7 @@ import { EPOCH_MS } from '../ports/virtual-time.ts';
 
 /* Runs the code of `meridian backup` on a simulated cluster. It merges rows in a real folder, so virtual time runs only during a call. */
 
-const SILENT: Observer = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };
+export const SILENT: Observer = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };
 
 /** The time that most clocks show. */
 export function wallMsOf({ members, time }: SimulatedCluster): number {
@@ -20,7 +20,7 @@ export function wallMsOf({ members, time }: SimulatedCluster): number {
   return Math.floor(EPOCH_MS + time.nowMs + (offsets[offsets.length >> 1] ?? 0));
 }
 
-function sourceOf(cluster: SimulatedCluster, atMs?: number): BackupSource {
+export function sourceOf(cluster: SimulatedCluster, atMs?: number): BackupSource {
   return { backup: cluster.backups, nowMs: wallMsOf(cluster), atMs, scratchFolder: tmpdir() };
 }
 

@@ -1,0 +1,75 @@
+import { SegmentWriter, segmentRows } from '@meridian/server/node/backup/segment';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
+import type { Outcome } from '../kinds.ts';
+import { Operator } from './operator.ts';
+import { ALL_EVENTS, EVERYDAY_EVENTS } from './operator-events.ts';
+import { restoreSimulated } from './simulated-restore.ts';
+
+const EVENTS = 3;
+const EARLIER_MOMENTS = 3;
+
+/**
+ * Plays a random history of an operator, and judges restores by one law: a restore that succeeds gives each key the newest state that any
+ * replica had copied by the requested time. Even seeds have a continuous backup, and every fifth has the segments of release 0.6.0.
+ */
+export async function runSeed(seed: number): Promise<Outcome> {
+  const operator = new Operator(seed);
+  const failure = await play(operator, seed % 5 === 0).then(
+    () => undefined,
+    (error: unknown) => ({
+      message: String(error instanceof InvariantBroken ? error.message : (error as Error).stack),
+      story: operator.story,
+    }),
+  );
+  return { failure, counts: operator.judge.counts };
+}
+
+async function play(operator: Operator, isEarlierRelease: boolean): Promise<void> {
+  const { cluster, random, application, requests } = operator;
+  if (isEarlierRelease) {
+    cluster.backups.encode = async (segment) => withOnlyRows(segment);
+    for (const { name } of application.namespaces) operator.mayBeInDoubt.add(name);
+  }
+  await operator.heal();
+  for (const { name, ...settings } of application.namespaces.slice(1))
+    await operator.must(({ service }) => service.namespaces.put(name, settings, requests.options('quorum')));
+  await operator.work(0.8);
+  if (random.chance(0.9)) await operator.backUp();
+  for (let left = EVENTS; left > 0; left--) {
+    await operator.work();
+    const event = random.pick(isEarlierRelease ? EVERYDAY_EVENTS : ALL_EVENTS);
+    operator.tell(event.name);
+    await event(operator);
+    if (random.chance(0.3)) await operator.backUpAndCheck();
+  }
+  await operator.settle();
+  if ((await operator.backUp(0)) > 0) throw new InvariantBroken(11, 'a healthy cluster cannot be backed up');
+  await operator.check(true);
+  for (let left = EARLIER_MOMENTS; left > 0; left--) await operator.check(false, random.pick(operator.moments));
+  await restoreAndRead(operator);
+}
+
+/** Carries a restore out, and judges what clients then read. */
+async function restoreAndRead(operator: Operator): Promise<void> {
+  const { cluster, random, application, requests, judge } = operator;
+  const { name } = random.pick(application.namespaces);
+  if (!(await judge.check({ kind: 'namespace', namespace: name }, false))) return;
+  const beganAtMs = operator.nowMs;
+  await restoreSimulated(cluster, requests, [name]);
+  await operator.wait(1_000);
+  for (const history of application.keys.values()) {
+    if (history.namespace.name !== name) continue;
+    const { values } = await operator.must(async ({ service }) =>
+      service.keyValues.get(name, history.key, requests.options('quorum')),
+    );
+    const shown = values.map(({ body }) => Buffer.from(body).toString());
+    history.check(shown, operator.nowMs, beganAtMs, ({ copiedAtMs }) => copiedAtMs <= beganAtMs);
+  }
+}
+
+/** Up to release 0.6.0, a segment had no summary of its store. */
+function withOnlyRows(segment: Uint8Array): Uint8Array {
+  const writer = new SegmentWriter();
+  for (const row of segmentRows(segment)) writer.add(row);
+  return writer.take();
+}

@@ -1,0 +1,112 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { partitionOf } from '@meridian/core/cluster/placement/partition';
+import type { SegmentName } from '@meridian/core/protocol/backup-names';
+import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
+import { planRestore, type RestorePlan, type Wanted } from '@meridian/server/restore/plan-restore';
+import { RestoreRefused } from '@meridian/server/restore/restore-errors';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
+import type { Member } from '../cluster/member.ts';
+import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
+import { keyIn } from '../cluster/targets.ts';
+import { type Application, BANK } from './application.ts';
+import { SILENT, sourceOf, wallMsOf } from './simulated-restore.ts';
+import type { KeyHistory, Write } from './write-history.ts';
+
+/** Notes what the stores held when they were copied, and holds restores against that. It looks at disks, and never into the backup. */
+export class RestoreJudge {
+  readonly counts = { restores: 0, refusedRestores: 0 };
+  readonly #cluster: SimulatedCluster;
+  readonly #application: Application;
+
+  constructor(cluster: SimulatedCluster, application: Application) {
+    this.#cluster = cluster;
+    this.#application = application;
+    const onRemoved = (key: RecordKey, tombstone?: { body: Uint8Array | null; timeMs: number } | null): void => {
+      const write = tombstone?.body === null ? application.keys.get(key)?.deleteAt(tombstone.timeMs) : undefined;
+      if (write) write.removedAtMs = Math.min(write.removedAtMs, wallMsOf(cluster));
+    };
+    cluster.watchers.push({
+      onRemoved: (key, { siblings }) => onRemoved(key, siblings[0]),
+      onRegisterRemoved: (_member, key, { committed }) => onRemoved(key, committed?.value),
+    });
+  }
+
+  isReplica({ storeName }: Member, { namespace, key }: KeyHistory): boolean {
+    const partition = partitionOf(xxh3Hashes.text, keyIn(namespace, key), undefined);
+    return this.#cluster
+      .holdersByLayout(namespace.placement, partition)
+      .every((holders) => holders.some((holder) => holder.storeName === storeName));
+  }
+
+  /** Call this when a store sends the end of a copy, and the result once the target has it. */
+  onEnd({ store, upTo, atMs }: SegmentName): () => void {
+    const member = this.#cluster.members.find(({ process }) => process?.store.id === store);
+    if (!member?.process?.node.isBootstrapped) return () => undefined;
+    const rows = new Map([...member.disk.durableRows()].map(([key, ...row]) => [key, row]));
+    const copied: { copiedAtMs: number }[] = [];
+    for (const [key, history] of this.#application.keys) {
+      if (history.namespace === BANK || !this.isReplica(member, history)) continue;
+      const [record, sequence = 0] = rows.get(key) ?? [];
+      const held = record
+        ? history.writeIn(record)
+        : history.writes.findLast(({ removedAtMs, isLost }) => removedAtMs < atMs && !isLost);
+      if (held && sequence <= upTo) copied.push(held);
+      copied.push(...history.writes.flatMap(({ undone }) => (undone && undone.atMs < atMs ? undone : [])));
+    }
+    return () => {
+      for (const one of copied) one.copiedAtMs = Math.min(one.copiedAtMs, atMs);
+    };
+  }
+
+  /** `backup create` has succeeded for all stores. So the backup has whatever was acknowledged before it. */
+  onWholeBackup(askedAtMs: number): void {
+    const nowMs = wallMsOf(this.#cluster);
+    for (const write of this.#application.writes()) {
+      if (write.acknowledgedAtMs < askedAtMs && !write.isLost) write.copiedAtMs = Math.min(write.copiedAtMs, nowMs);
+      if (write.undone) write.undone.copiedAtMs = Math.min(write.undone.copiedAtMs, nowMs);
+    }
+  }
+
+  /** Plans a restore as the command does, and checks each key. Returns the names of its namespaces, unless it is refused. */
+  async check(wanted: Wanted, mustSucceed: boolean, atMs?: number): Promise<readonly string[] | undefined> {
+    const context = { cluster: undefined, observer: SILENT };
+    const plan = await planRestore(sourceOf(this.#cluster, atMs), wanted, context).catch((error: unknown) => {
+      if (!(error instanceof RestoreRefused)) throw error;
+      if (mustSucceed)
+        throw new InvariantBroken(11, `an ordinary restore is refused: ${JSON.stringify(error.refusal)}`);
+    });
+    this.counts[plan ? 'restores' : 'refusedRestores'] += 1;
+    if (!plan) return undefined;
+    try {
+      await this.#checkKeys(plan, atMs ?? wallMsOf(this.#cluster));
+      return plan.namespaces.map(({ from }) => from.name);
+    } finally {
+      await plan.rows.close();
+    }
+  }
+
+  async #checkKeys({ wanted, rows, namespaces, atMs: promisedMs }: RestorePlan, atMs: number): Promise<void> {
+    const shown = new Map<string, readonly string[]>();
+    for (const { from } of namespaces)
+      for await (const { key, values } of rows.keys(from))
+        shown.set(
+          `${from.name}/${key}`,
+          values.map(({ body }) => Buffer.from(body ?? []).toString()),
+        );
+    const valuesOf = ({ namespace, key }: KeyHistory) => shown.get(`${namespace.name}/${key}`) ?? [];
+    for (const history of this.#application.keys.values()) {
+      const { namespace, key } = history;
+      if ('namespace' in wanted && wanted.namespace !== namespace.name) continue;
+      if ('prefix' in wanted && !key.startsWith(wanted.prefix)) continue;
+      // Transactions are restored from a cut, and the plan says how old that may be.
+      const isPromised = ({ acknowledgedAtMs, isLost }: Write): boolean =>
+        namespace === BANK && !isLost && acknowledgedAtMs < promisedMs;
+      history.check(valuesOf(history), atMs, rows.atMs, (write) => write.copiedAtMs <= atMs || isPromised(write));
+      // The cluster itself may have half of a transaction after it has lost a majority.
+      const isLost = history.writes.some((write) => write.isLost && !write.undone);
+      if (namespace !== BANK || 'prefix' in wanted || isLost) continue;
+      if (valuesOf(history).join() !== valuesOf(this.#application.partnerOf(history)).join())
+        throw new InvariantBroken(16, `a restore has half of the transaction on bank/${key}`);
+    }
+  }
+}
