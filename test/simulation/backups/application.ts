@@ -96,7 +96,7 @@ export class Application {
     const answer = await (text === null
       ? service.keyValues.delete(namespace.name, key, undefined, options)
       : service.keyValues.put(namespace.name, key, value, undefined, options));
-    if (namespace.mode === 'eventual') history.session = answer.session;
-    return text !== null || ('existed' in answer && answer.existed);
+    if (namespace.mode === 'eventual') history.session = answer.head.session;
+    return text !== null || answer.existed;
   }
 }

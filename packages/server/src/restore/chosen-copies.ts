@@ -1,6 +1,7 @@
 import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import type { Segment } from '../node/backup/listing.ts';
 import { storesOf } from './coverage.ts';
 import { lossesKnownTo } from './lost-disks.ts';
 import type { StoreCopy } from './store-copy.ts';
@@ -46,17 +47,24 @@ export function departedAmong(
  * The copies from before most disks were put back to an earlier time. They have writes that the cluster has given up, under dots and
  * ballots that it has used again.
  */
-export function undoneAmong(copies: readonly StoreCopy[], layout: LayoutDefinition | undefined): readonly StoreCopy[] {
-  const putBack = putBackAmong(copies);
+export function undoneAmong(
+  copies: readonly StoreCopy[],
+  segments: readonly Segment[],
+  layout: LayoutDefinition | undefined,
+): readonly StoreCopy[] {
+  const putBack = putBackAmong(copies, segments);
   if (putBack.length < quorumOf(storesOf(layout).length)) return [];
   return copies.filter(({ point }) => putBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
 }
 
 /** The copies of stores that have started with less than an older copy had seen of them, and have not got that back. */
-export function putBackAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
+export function putBackAmong(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
   return copies.filter(({ first, summary, point, beganAtMs }) => {
-    if (!first || beganAtMs < first.start.atMs) return false;
+    if (!first || Math.min(beganAtMs, point.atMs) < first.start.atMs) return false;
     const { id, sequence, atMs } = first.start;
+    // The store's own segments have to show it too, because the other copy was dated by another clock.
+    if (!segments.some((own) => own.store === id && own.copy < beganAtMs && own.upTo > sequence && own.atMs < atMs))
+      return false;
     // A store that notices what it lacks takes a new id, and gets those writes from its peers.
     const held = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
     return copies.some((older) => older.point.atMs < atMs && (older.summary?.claims[id] ?? 0) > held);

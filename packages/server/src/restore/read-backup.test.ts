@@ -146,6 +146,9 @@ describe('an older copy', () => {
       { start: { id: id as StoreId, sequence: 5 as Sequence, atMs: hour(2) } },
     ];
     const copies: Copy[] = [[AP, 1, [written('undone', US, 9)], { claims }], putBack(US)];
+    // So far, only a wrong clock may have made it look like that.
+    expect(await restored(copies)).toBe('kept1 undone9');
+    copies.push([US, 1, [], {}], [EU, 1, [], {}]);
     expect(await restored(copies)).toBe('disks-put-back');
     expect(await restored([...copies, putBack(EU)])).toBe('kept1');
   });

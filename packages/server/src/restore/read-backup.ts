@@ -71,7 +71,7 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
       await addEarlierCopies(reading, rows);
       const layout = await rows.layout();
       const retired = source.withRetired ? [] : retiredAmong(rows.copies, layout);
-      const undone = undoneAmong(rows.copies, layout);
+      const undone = undoneAmong(rows.copies, segments, layout);
       const gone = [...departedAmong(rows.copies, layout), ...lostAmong(rows.copies)];
       if (retired.length + undone.length + gone.length === 0) {
         for (const warning of [...warningsAbout(chosen, rows), ...(await finish(reading, rows))])
@@ -103,7 +103,7 @@ async function finish(reading: Reading, rows: MergedRows): Promise<readonly Warn
     const ofCut: Reading = { ...reading, wants: (name, key) => names.includes(name) && reading.wants(name, key) };
     return withMerged(ofCut, cut, (atCut) => settle(ofCut, atCut).then(() => atCut));
   });
-  const putBack = putBackAmong(rows.copies);
+  const putBack = putBackAmong(rows.copies, reading.segments);
   if (putBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.sourceOf(id).doubts.add(id, 'disks-put-back', putBack);

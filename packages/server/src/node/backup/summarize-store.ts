@@ -14,7 +14,7 @@ export type Summarize = () => () => StoreSummary;
 /** Call it when the node starts. */
 export function summarizerOf(context: Dependencies): Summarize {
   const { bootstrap, catalog, clock, clusterClock, coverage, localStore, losses, store } = context;
-  const [{ id, sequence }, startedMs] = [store, clock.monotonicMs()];
+  const [{ id, sequence }, startedMs, startedAtMs] = [store, clock.monotonicMs(), clock.wallMs()];
   return () => {
     // The copy is sure to have only the writes that were merged before it began.
     const [claims, wasBootstrapped] = [coverage.allClaims(), bootstrap.isBootstrapped()];
@@ -28,8 +28,12 @@ export function summarizerOf(context: Dependencies): Summarize {
       }
       return {
         isBootstrapped: wasBootstrapped && bootstrap.isBootstrapped(),
-        // The cluster's time was not known yet at the start.
-        start: { id, sequence, atMs: Math.floor(clusterClock.wallMs() - (clock.monotonicMs() - startedMs)) },
+        // The clock may have been set since. The earlier of both dates is safe.
+        start: {
+          id,
+          sequence,
+          atMs: Math.floor(Math.min(startedAtMs, clusterClock.wallMs() - (clock.monotonicMs() - startedMs))),
+        },
         claims: Object.fromEntries(claims),
         removed,
         losses: losses.known.map(({ stores, namespaces, mark }) => ({ stores, namespaces, mark })),
