@@ -122,7 +122,7 @@ async function lostMajority(operator: Operator): Promise<void> {
 }
 
 /** The disks of one store, or of all, are put back from older copies. */
-async function olderDisks(operator: Operator): Promise<void> {
+export async function olderDisks(operator: Operator): Promise<void> {
   const { cluster, random, application } = operator;
   const [one, areAll] = [random.pick(cluster.members), random.chance(0.7)];
   await operator.settle();

@@ -2,7 +2,7 @@ import { SegmentWriter, segmentRows } from '@meridian/server/node/backup/segment
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
 import { Operator } from './operator.ts';
-import { ALL_EVENTS, EVERYDAY_EVENTS } from './operator-events.ts';
+import { ALL_EVENTS, EVERYDAY_EVENTS, olderDisks } from './operator-events.ts';
 import { restoreSimulated } from './simulated-restore.ts';
 
 const EVENTS = 3;
@@ -14,7 +14,7 @@ const EARLIER_MOMENTS = 3;
  */
 export async function runSeed(seed: number): Promise<Outcome> {
   const operator = new Operator(seed);
-  const failure = await play(operator, seed % 5 === 0).then(
+  const failure = await play(operator, seed).then(
     () => undefined,
     (error: unknown) => ({
       message: String(error instanceof InvariantBroken ? error.message : (error as Error).stack),
@@ -24,7 +24,8 @@ export async function runSeed(seed: number): Promise<Outcome> {
   return { failure, counts: operator.judge.counts };
 }
 
-async function play(operator: Operator, isEarlierRelease: boolean): Promise<void> {
+async function play(operator: Operator, seed: number): Promise<void> {
+  const isEarlierRelease = seed % 5 === 0;
   const { cluster, random, application, requests } = operator;
   if (isEarlierRelease) {
     cluster.backups.encode = async (segment) => withOnlyRows(segment);
@@ -37,7 +38,9 @@ async function play(operator: Operator, isEarlierRelease: boolean): Promise<void
   if (random.chance(0.9)) await operator.backUp();
   for (let left = EVENTS; left > 0; left--) {
     await operator.work();
-    const event = random.pick(isEarlierRelease ? EVERYDAY_EVENTS : ALL_EVENTS);
+    // Older disks do most harm between two manual backups, which few seeds would draw.
+    const isOlderFirst = left === EVENTS && seed % 8 === 1 && !isEarlierRelease;
+    const event = isOlderFirst ? olderDisks : random.pick(isEarlierRelease ? EVERYDAY_EVENTS : ALL_EVENTS);
     operator.tell(event.name);
     await event(operator);
     if (random.chance(0.3)) await operator.backUpAndCheck();
