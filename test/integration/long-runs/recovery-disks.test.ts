@@ -115,17 +115,11 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
   it('a lost database is replaced by an empty one', async (test) => {
     const server = await PostgresServer.start();
     test.onTestFinished(() => server.remove());
-    const [createRole = '', createDatabase = ''] = new Section('operations/postgres.md', 'Setting it up')
-      .blocks('sql')
-      .join('')
-      .split('\n');
-    for (const statement of [createRole, createDatabase]) await server.query(statement);
-    const play = await Rehearsal.begin(
-      { replicas, database: `postgres://meridian:...@127.0.0.1:${server.port}/meridian` },
-      test,
-    );
+    const name = await server.newDatabase();
+    const play = await Rehearsal.begin({ replicas, database: server.url(name) }, test);
     await play.kill('eu-1');
-    for (const statement of ['DROP DATABASE meridian WITH (FORCE)', createDatabase]) await server.query(statement);
+    await server.query(`DROP DATABASE ${name} WITH (FORCE)`);
+    await server.query(`CREATE DATABASE ${name}`);
     await replaceDisks(play, ['eu-1'], replicas === 1);
     await play.expectRecovered();
   });

@@ -52,7 +52,10 @@ async function backUp(
       client.startBackup(target, { ...(publicKey !== undefined && { publicKey }), ...(takeOver && { takeOver }) }),
     status: () => client.backups(),
   };
-  const { stores, missing } = await takeBackup(target, cluster, REAL_TIME, printingObserver(flags, dependencies));
+  const take = () => takeBackup(target, cluster, REAL_TIME, printingObserver(flags, dependencies));
+  const first = await take();
+  // The request may have joined a scheduled copy that began before the take-over, and was therefore refused.
+  const { stores, missing } = takeOver && first.stores.some(({ state }) => state === 'failed') ? await take() : first;
   if (stores.length === 0)
     throw new CommandFailure(EXIT.unreachable, 'No store was copied, because none can be reached. Try again later.');
   const failed = stores.find(({ state }) => state === 'failed');
