@@ -110,7 +110,7 @@ async function recoverIn(
     const found = await rows.table.get(page.map(([key]) => key));
     const changed = new Map<RecordKey, Uint8Array>();
     for (const [at, [key, row]] of page.entries()) {
-      const present = found[at];
+      const present = unlessEmpty(found[at]);
       if (!present) onAbsent(key, row);
       const newest = present ? newestOf(present, row, lost.atMs) : row;
       if (newest !== present && rows.keeps({ key, record: newest })) changed.set(key, newest);
@@ -119,6 +119,11 @@ async function recoverIn(
     recovered += changed.size;
   }
   return recovered;
+}
+
+/** A register that has accepted "nothing" says no more than a missing row. */
+function unlessEmpty(row: Uint8Array | undefined): Uint8Array | undefined {
+  return row && isRegisterBytes(row) && !decodeRegister(row).accepted?.value ? undefined : row;
 }
 
 /** Ballots and version vectors do not order the writes on both sides of a loss. */

@@ -1,5 +1,5 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
-import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { withoutRemoved } from '@meridian/core/replication/gc';
@@ -109,7 +109,11 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
   );
   const trusted = witnesses.filter((copy) => isTrusted(copy, evidence));
-  if (meetEveryMajority(trusted, replicas)) return { left: undefined, isInDoubt: false };
+  if (meetEveryMajority(trusted, replicas)) {
+    // A tombstone stays, so that the copy of a lost disk does not bring the key back.
+    const value = decodeRegister(row).accepted?.value;
+    return { left: value?.body === null && !value.traces?.intent ? row : undefined, isInDoubt: false };
+  }
   const mayLackTombstone = ({ first }: StoreCopy): boolean =>
     !first || (first.atMs > heldAtMs && round <= (first.removed[id]?.round ?? 0));
   return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { type Definition, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
@@ -208,6 +208,42 @@ describe('the copy of a lost disk', () => {
     expect(await restored([lost, [NEW_US, 4, again, { ...lossOf('us-1'), ...removed(1) }]], ONLY_US)).toBe(
       'lost-disk lost',
     );
+  });
+
+  it('brings back no strong key that was deleted since, and then asked for', async () => {
+    const without = (round: number, isTombstone: boolean): BackupRow => {
+      const row = chosen('a', round, 100);
+      const state = decodeRegister(row.record);
+      const accepted = {
+        ballot: state.promised,
+        value: isTombstone
+          ? {
+              ...sibling(dot(US, 1), hour(3)),
+              body: null,
+              contentType: '',
+              version: 100,
+              writer: US as StoreId,
+              requests: [],
+            }
+          : null,
+      };
+      return { ...row, record: encodeRegister({ ...state, accepted, committed: accepted }) };
+    };
+    const after = (rows: readonly BackupRow[], summary = {}) =>
+      restored(
+        [
+          [EU, 1, [], {}],
+          [US, 1, [chosen('a', 9)], {}],
+          [NEW_US, 4, rows, { ...lossOf('us-1'), ...summary }],
+        ],
+        { ...ONLY_US, ...STRONG },
+      );
+    expect(await after([without(2, false)])).toBe('a9');
+    expect(await after([without(1, true), without(2, false)])).toBe('');
+    expect(await after([without(2, false)], removed(1))).toBe('lost-disk a');
+    const asked = without(2, false);
+    const promise = encodeRegister({ ...decodeRegister(asked.record), accepted: undefined, committed: undefined });
+    expect(await after([without(1, true), { ...asked, record: promise }], removed(1))).toBe('');
   });
 
   it('does not replace a later strong value that has a lower ballot', async () => {

@@ -1,7 +1,12 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '@meridian/core/base/ids';
-import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import {
+  decodeBallots,
+  decodeRegister,
+  encodeRegister,
+  isRegisterBytes,
+} from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
@@ -103,7 +108,7 @@ export class RowTable {
 
 export function mergedBytes(before: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
   if (!before) return incoming;
-  if (isRegisterBytes(incoming)) return isNewer(incoming, before) ? incoming : before;
+  if (isRegisterBytes(incoming)) return isNewer(incoming, before) ? withTombstoneOf(before, incoming) : before;
   const { changed, isIncoming, record } = mergeRecords(decodeRecord(before), decodeRecord(incoming));
   if (!changed) return before;
   return isIncoming ? incoming : encodeRecord(record);
@@ -116,4 +121,16 @@ export function mergedBytes(before: Uint8Array | undefined, incoming: Uint8Array
 function isNewer(register: Uint8Array, other: Uint8Array): boolean {
   const [one, two] = [register, other].map((bytes) => decodeBallots(bytes).accepted);
   return one !== undefined && (two === undefined || compareBallots(one, two) > 0);
+}
+
+/**
+ * A request for a key whose tombstone was removed can have "nothing" accepted. That row keeps the tombstone here, which tells a deleted key
+ * from a lost one.
+ */
+function withTombstoneOf(older: Uint8Array, newer: Uint8Array): Uint8Array {
+  const state = decodeRegister(newer);
+  if (state.accepted?.value !== null) return newer;
+  const value = decodeRegister(older).accepted?.value;
+  if (value?.body !== null || value.traces?.intent) return newer;
+  return encodeRegister({ ...state, accepted: { ballot: state.accepted.ballot, value }, committed: undefined });
 }
