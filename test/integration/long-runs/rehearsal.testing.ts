@@ -178,8 +178,10 @@ export class Rehearsal {
   }
 
   async shown(namespace: string, node = this.node): Promise<Data> {
-    const items = await Array.fromAsync(this.client(node, namespace).list({ values: true }));
-    return new Map(items.map(({ key, value, siblings }) => [key, siblings ?? value]));
+    const shown: Data = new Map();
+    for await (const { key, value, siblings } of this.client(node, namespace).list({ values: true }))
+      shown.set(key, siblings ?? value);
+    return shown;
   }
 
   async expectData(): Promise<void> {

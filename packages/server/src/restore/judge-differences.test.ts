@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import type { Segment } from '../node/backup/listing.ts';
@@ -55,5 +56,5 @@ it.each<[Difference['kind'], string, Finding, { layoutVersion?: number; writtenM
   const point = stories.map((_story, at) => stub<StorePoint>({ id: `${at}` as StoreId, atMs: COPIED_MS, segments }));
   const difference = { key: 'key', kind, values: valuesOf(kind), writtenMs, bytes: 1 };
   const copied = { namespace: 'orders', mayBeStrong: true, point, layoutVersion: 1 };
-  expect(await Array.fromAsync(judgeDifferences([difference], copied, cluster))).toEqual([['key', finding]]);
+  expect(await Readable.from(judgeDifferences([difference], copied, cluster)).toArray()).toEqual([['key', finding]]);
 });

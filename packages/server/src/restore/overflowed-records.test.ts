@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { applied, value } from '@meridian/core/consensus/paxos/register.testing';
 import { overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
 import { expect, it } from 'vitest';
@@ -10,5 +11,5 @@ it('takes the idempotency records of the restored keys, also if they come first,
   async function* read() {
     yield* [recordOf('other'), recordOf(busy.key), busy];
   }
-  expect(await Array.fromAsync(withOwnOverflow(read))).toEqual([busy, recordOf(busy.key)]);
+  expect(await Readable.from(withOwnOverflow(read)).toArray()).toEqual([busy, recordOf(busy.key)]);
 });
