@@ -23,9 +23,11 @@ async function damage(play: Rehearsal): Promise<void> {
   await play.stop('eu-1');
   await play.start('eu-1');
   await zeroSector(play.path('data/eu-1'), 0.3);
-  await eventually(async () => /damage/.test(String((await play.client('eu-1').health()).problems)), {
-    what: 'the damage',
-  });
+  const node = play.cluster.process('eu-1');
+  const hasNoticed = async () =>
+    node.end !== undefined || /damage/.test(String((await play.client('eu-1').health()).problems));
+  await eventually(hasNoticed, { what: 'the damage' });
+  expect(node.end, node.tail()).toBeUndefined();
 }
 
 async function moveToNewDisk(play: Rehearsal): Promise<void> {
