@@ -13,7 +13,7 @@ import { acceptLoss, forEachNamespace, replaceDisks, restoreEverything } from '.
 
 const section = (heading: string) => new Section('operations/disks.md', heading);
 
-/** Fills a table of eu-1 with keys of `carts`, and destroys some of them while the node runs. Returns when the node has noticed. */
+/** Fills a table of eu-1 with keys of `carts`, and destroys some of them while the node is stopped. Returns when the node has noticed. */
 async function damage(play: Rehearsal): Promise<void> {
   const keys = Array.from({ length: 60 }, (_none, at) => `large:${at}`);
   for (const key of keys) play.data.set(key, Array.from({ length: 50 }, () => crypto.randomUUID()).join());
@@ -21,13 +21,13 @@ async function damage(play: Rehearsal): Promise<void> {
   for (const name of NAMESPACES) await play.client(play.node, name).batch(puts, { consistency: 'quorum' });
   await play.backedUp();
   await play.stop('eu-1');
-  await play.start('eu-1');
   await zeroSector(play.path('data/eu-1'), 0.3);
-  const node = play.cluster.process('eu-1');
+  const node = play.cluster.spawn('eu-1');
   const hasNoticed = async () =>
     node.end !== undefined || /damage/.test(String((await play.client('eu-1').health()).problems));
   await eventually(hasNoticed, { what: 'the damage' });
-  expect(node.end, node.tail()).toBeUndefined();
+  // The only node of a cluster may refuse to start.
+  if (node.end) expect([node.end.code, node.tail()]).toEqual([1, expect.stringContaining('damage')]);
 }
 
 async function moveToNewDisk(play: Rehearsal): Promise<void> {
