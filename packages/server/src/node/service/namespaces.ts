@@ -97,6 +97,23 @@ export interface NamespaceChange {
   readonly localReads?: LocalReads | 'none' | undefined;
 }
 
+/** The change that creates a namespace like this one. The type makes the compiler ask for every setting, also for a new one. */
+export function settingsOf(namespace: Namespace): Required<NamespaceChange> {
+  return {
+    mode: namespace.mode,
+    conflict: namespace.conflict,
+    // Without it, a new namespace is partitioned by tag.
+    partitionBy: namespace.partitionBy ?? 'key',
+    placement: namespace.placement,
+    defaultTtlSeconds: namespace.defaultTtlSeconds,
+    ledgerKeepSeconds: namespace.ledgerKeepSeconds,
+    quotaBytes: namespace.quotaBytes,
+    keepDeletedSeconds: namespace.keepDeletedSeconds,
+    atomicOnly: namespace.atomicOnly,
+    localReads: namespace.localReads,
+  };
+}
+
 export interface LedgerItem {
   /** Identifies the value for `restore`. */
   readonly id: string;

@@ -64,13 +64,14 @@ it('is logged in only from a right token until a wrong one, or RESET', () =>
 it.each([
   { placement: { 'us-east': 1 }, conflict: 'lww', defaultTtlSeconds: 60, quotaBytes: 1_000_000 },
   { mode: 'strong', localReads: 'all' },
+  { ledgerKeepSeconds: 60, keepDeletedSeconds: 86_400, atomicOnly: true },
+  { partitionBy: 'key' },
 ] as const)("keeps a new database in the regions of its user's namespace, with its settings: %j", async (settings) => {
   const { connect, service } = await openResp({ regions: TWO_REGIONS });
   const { namespace } = await service.namespaces.put('shop', settings, optionsOf());
   expect(await connect().pipeline('AUTH shop any', 'SELECT 1')).toEqual(['+OK', '+OK']);
   const database = await service.namespaces.find('shop-1', optionsOf());
-  expect(database).toMatchObject(settings);
-  expect(database.placement).toEqual(namespace.placement);
+  expect(database).toEqual({ ...namespace, id: database.id, name: 'shop-1' });
 });
 
 it('neither changes a database that exists, nor makes one in place of a dropped one', async () => {

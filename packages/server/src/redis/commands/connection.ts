@@ -1,4 +1,5 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { settingsOf } from '../../node/service/namespaces.ts';
 import { type Client, DATABASES } from '../client.ts';
 import { hasCode, OK, RedisError, type Reply, refusal, Status } from '../replies.ts';
 import { copyOf } from '../values.ts';
@@ -139,9 +140,7 @@ async function ensureDatabase(client: Client): Promise<Reply> {
       throw thrown;
     try {
       const like = await service.namespaces.find(client.user, options);
-      const { mode, conflict, placement, partitionBy, defaultTtlSeconds, quotaBytes, localReads, atomicOnly } = like;
-      const same = { mode, conflict, placement, partitionBy, defaultTtlSeconds, quotaBytes, localReads, atomicOnly };
-      await service.namespaces.put(name, same, options);
+      await service.namespaces.put(name, settingsOf(like), options);
       return OK;
     } catch (refusal) {
       throw hasCode(refusal, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : refusal;
