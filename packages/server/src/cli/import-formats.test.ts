@@ -151,6 +151,13 @@ describe('import of CSV', () => {
     expect(Object.values(await stored()).flat()).toEqual(expected);
   });
 
+  it('names the columns whose numbers stay text because of commas', async () => {
+    const text = 'key;price;sum;stock;zip;size;note\n1,1;2,5;1,234.50;1.234;07030;7;a, b\n';
+    const { err } = await importing(text, '--detect-types');
+    expect(err).toContain('The numbers in "price", "sum", "stock" stay text');
+    expect((await importing(text, '--detect-types', '--value', 'size')).err).not.toContain('stay text');
+  });
+
   it('looks at all rows of a file for its types, and at the beginning of a pipe', async () => {
     // The beginning is measured in bytes, so long keys fill it with few rows.
     const words = Array.from({ length: 200 }, (_, at) => `${at === 0 ? 'w0' : `w${at}`.padEnd(600, '-')},90210\n`).join(

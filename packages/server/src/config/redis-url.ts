@@ -39,9 +39,10 @@ const PREFIX = matching(/^[A-Za-z0-9_.:/-]{1,64}$/, '1 to 64 of the characters A
 /**
  * Parses `redis://[user:password@]host[:port][/database]?ttl=60s&value_bytes_max=64KiB&timeout=20ms&prefix=meridian:`, or
  * `rediss` with TLS, or `redis+cluster://[user:password@]host:port,host:port` for a cluster (`rediss+cluster` with TLS).
+ * `otherPassword` counts if the URL has neither a password nor a file with one.
  * @throws Error with one line that says what is wrong, without the password
  */
-export function parseRedisUrl(url: string): RedisSettings {
+export function parseRedisUrl(url: string, otherPassword?: string): RedisSettings {
   // Allows no second @. It would belong to a password with a / or ? in it, and errors would quote a part of that password.
   const [, scheme, login, hosts, path, query] =
     /^([a-z+]+):\/\/(?:([^/?#]*)@)?([^@/?#]*)(?:\/([^@?#]*))?(?:\?([^@#]*))?$/.exec(url) ?? [];
@@ -62,7 +63,7 @@ export function parseRedisUrl(url: string): RedisSettings {
     servers,
     ...kind,
     ...certificates,
-    ...parseLogin(login, parameters.get('password_file')),
+    ...parseLogin(login, parameters.get('password_file'), otherPassword),
     database: Number(database),
     ttlMs: parameters.read('ttl', duration(1_000, 3_600_000), 60_000),
     valueBytesMax: parameters.read('value_bytes_max', bytes(1, 1024 * 1024), 64 * 1024),
@@ -81,16 +82,18 @@ function parseServer(text: string): { readonly host: string; readonly port: numb
 function parseLogin(
   login: string | undefined,
   passwordFile: string | undefined,
+  otherPassword: string | undefined,
 ): Pick<RedisSettings, 'user' | 'password' | 'passwordFile'> {
-  if (login === undefined) return { user: undefined, password: undefined, passwordFile };
+  const fallback = passwordFile === undefined ? otherPassword : undefined;
+  if (login === undefined) return { user: undefined, password: fallback, passwordFile };
   if (passwordFile !== undefined && login.includes(':'))
     throw new Error('give either a password or a password_file, not both');
   const [user = '', ...password] = login.split(':');
-  if (password.length === 0 && passwordFile === undefined)
+  if (password.length === 0 && (passwordFile ?? fallback) === undefined)
     throw new Error('expected user:password before the @, or :password alone');
   return {
     user: user === '' ? undefined : decodedPart(user, 'the user'),
-    password: passwordFile === undefined ? decodedPart(password.join(':'), 'the password') : undefined,
+    password: password.length > 0 ? decodedPart(password.join(':'), 'the password') : fallback,
     passwordFile,
   };
 }

@@ -51,6 +51,8 @@ it.each([
 it.each([
   ['redis://ada:own@HOST/2', ['AUTH ada own', 'SELECT 2']],
   ['redis://HOST?password_file=password', ['AUTH filed']],
+  ['redis://ada@HOST', ['AUTH ada variable']],
+  ['redis://ada@HOST?password_file=password', ['AUTH ada filed']],
   ['HOST', ['AUTH variable']],
 ])('redis-check logs in to %s with %j', async (url, login) => {
   const { address, received } = await serverWith();

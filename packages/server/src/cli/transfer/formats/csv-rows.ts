@@ -11,16 +11,14 @@ import { unreadableText } from './unreadable.ts';
 type Numbers = readonly boolean[] | undefined;
 
 /**
- * Reads the rows below the header of a table. Skips blank rows and repeated headers, which joined files have. Calls
- * `findNumbers` before the first row.
+ * Reads the rows below the header of a table. Skips blank rows and repeated headers, which joined files have.
  */
 export async function* csvRowsOf(
   pieces: AsyncIterable<string>,
   table: Table,
   prefix: string,
-  findNumbers: () => Promise<Numbers>,
+  numbers: Numbers,
 ): AsyncGenerator<ReadRow, void, void> {
-  const numbers = await findNumbers();
   let header: string | undefined;
   for await (const record of csvRecordsOf(withoutStart(pieces, table.start), table, table.line)) {
     const text = record.cells.join(table.separator);

@@ -10,7 +10,7 @@ import { decompressed } from './decompress.ts';
 import { refuseForeignBytes, refuseForeignText } from './foreign-files.ts';
 import { formatOf, problemOfOneObject } from './format-of.ts';
 import { rowsOfLines, rowsOfTexts } from './json-rows.ts';
-import { numberColumns } from './number-columns.ts';
+import { type ColumnKind, numberColumns } from './number-columns.ts';
 import { problemOfExport } from './other-stores.ts';
 import { decoded, encodingOf } from './text-encoding.ts';
 import { isRatherUtf8, wrongEncoding } from './unreadable.ts';
@@ -57,14 +57,15 @@ export async function readRows(
   if (format === 'json values') return { rows: rowsOfTexts(pieces, prefix, flags), notes };
   const table = format === 'csv' ? await tableOf(text, isWhole, flags) : format;
   if ('problem' in table) throw refused(name, table.problem);
-  const numbers = async (): Promise<readonly boolean[] | undefined> => {
-    if (!flags.detectTypes) return undefined;
+  const findKinds = async (): Promise<readonly ColumnKind[]> => {
     const whole = again ? decoded((await decompressed(again(), name)).bytes, encoding) : [text];
     return numberColumns(csvRecordsOf(withoutStart(whole, table.start), table), table.separator);
   };
+  const kinds = flags.detectTypes ? await findKinds() : undefined;
+  const numbers = kinds?.map((kind) => kind === 'numbers');
   const rows = csvRowsOf(pieces, table, prefix, numbers);
   if (flags.detectTypes && !again && !isWhole) notes.push(TYPES_OF_BEGINNING);
-  return { rows, notes: [...notes, noteOn(table, encoding, flags, name)] };
+  return { rows, notes: [...notes, noteOn(table, encoding, flags, name), ...notesOnCommas(table, kinds)] };
 }
 
 const TYPES_OF_BEGINNING =
@@ -86,4 +87,13 @@ function noteOn({ separator, columns, names }: Table, encoding: string, flags: F
   const value = columns.value === undefined ? `an object of ${quoted(others)}` : quoted([columns.value]);
   const cells = flags.detectTypes ? '' : ' Cells stay text; --detect-types converts numbers, true and false.';
   return `${name} is read as CSV with the separator ${JSON.stringify(separator)}, in ${encoding}. Key: ${quoted([columns.key])}. Value: ${value}.${cells}`;
+}
+
+function notesOnCommas({ names, columns }: Table, kinds: readonly ColumnKind[] = []): readonly string[] {
+  const isInValue = (name: string) => (columns.value === undefined ? name !== columns.key : name === columns.value);
+  const unclear = names.filter((name, at) => kinds[at] === 'commas' && isInValue(name));
+  if (unclear.length === 0) return [];
+  return [
+    `The numbers in ${quoted(unclear)} stay text, because a comma or a dot in them may mark either decimals or thousands. To store numbers, write them as in 1234.5.`,
+  ];
 }

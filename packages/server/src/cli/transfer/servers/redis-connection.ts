@@ -23,14 +23,14 @@ export async function connectToRedis(
   server: string,
   { env, folder }: Pick<Dependencies, 'env' | 'folder'>,
 ): Promise<RedisConnection> {
-  const settings = settingsOf(server);
+  const settings = settingsOf(server, env.REDISCLI_AUTH);
   const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
   if (isCluster)
     throw new CommandFailure(EXIT.usage, 'Name one primary of the cluster at a time, as redis://HOST:PORT.');
   const here = (file: string | undefined) => (file === undefined || file === 'system' ? file : resolve(folder, file));
   const { host, port } = servers[0] as RedisSettings['servers'][number];
   const inFile = passwordFile && readNamedFile(resolve(folder, passwordFile), 'there is no such password file');
-  const password = settings.password ?? inFile?.toString().trim() ?? env.REDISCLI_AUTH;
+  const password = settings.password ?? inFile?.toString().trim();
   const tls = readTlsFiles({ rootCertificate: here(rootCertificate), certificate: here(certificate), key: here(key) });
   const options = standaloneOptions({ ...settings, password, tls });
   const client = createClient({
@@ -63,9 +63,9 @@ export async function connectToRedis(
   };
 }
 
-function settingsOf(server: string): RedisSettings {
+function settingsOf(server: string, password: string | undefined): RedisSettings {
   try {
-    return parseRedisUrl(/^rediss?:\/|:\/\//.test(server) ? server : `redis://${server}`);
+    return parseRedisUrl(/^rediss?:\/|:\/\//.test(server) ? server : `redis://${server}`, password);
   } catch (error) {
     const advice = server.includes('@')
       ? '. Percent-encode special characters of a password, or put it into REDISCLI_AUTH'
@@ -80,7 +80,7 @@ function failureOf({ message, code }: NodeJS.ErrnoException, problem: string, is
     ? ' Check that a Redis runs there, and use rediss:// only if it has TLS.'
     : '';
   const advice = isLogin
-    ? ' Put the password into REDISCLI_AUTH, or into a URL: redis://user:password@HOST:PORT.'
+    ? ' Put the password into REDISCLI_AUTH, and a user, if there is one, into the URL: redis://user@HOST:PORT.'
     : ofProtocol;
   const isRefusal = isLogin || isConnected || /^[A-Z]+ /.test(message);
   return new CommandFailure(

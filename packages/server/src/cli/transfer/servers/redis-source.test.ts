@@ -11,6 +11,8 @@ const bytes = (...texts: readonly string[]) => texts.map((text) => Buffer.from(t
 const STRING = { TYPE: 'string', STRLEN: 1, GET: Buffer.from('v'), PTTL: -1 };
 const HASH = { TYPE: 'hash', HLEN: 1, HKEYS: bytes('f'), HPTTL: [-1], HGETALL: bytes('f', 'v'), PTTL: -1 };
 const SET = { TYPE: 'set', SCARD: 1, SMEMBERS: bytes('m'), PTTL: -1 };
+const SKETCH = Buffer.from('HYLL\x01'.padEnd(18, '\0'));
+const HYPERLOGLOG = { ...STRING, STRLEN: SKETCH.length, GET: SKETCH, GETRANGE: SKETCH };
 const refusal = (code: string) => new Error(`Cannot read: ${code} no.`);
 
 /** A source whose server has one key on each page. */
@@ -49,6 +51,8 @@ describe('a look at the keys of Redis', () => {
     ['a larger set', { ...SET, SCARD: 10_001, MEMORY: 1 }, 'more than 10,000 entries'],
     ['a field that expires', { ...HASH, HPTTL: [0] }, 'a TTL of their own'],
     ['a hash of an old server', { ...HASH, HPTTL: refusal('ERR unknown command') }, ''],
+    ['a HyperLogLog', HYPERLOGLOG, 'are HyperLogLogs'],
+    ['a text that begins like one', { ...HYPERLOGLOG, GETRANGE: Buffer.from('HYLLUS, a spider') }, ''],
     ['a list', { TYPE: 'list' }, 'are lists'],
     ['a key that is gone', { TYPE: 'none' }, ''],
     ['\xff', STRING, 'not UTF-8'],
@@ -70,6 +74,7 @@ describe('a look at the keys of Redis', () => {
     ['maxmemory:1\r\nmaxmemory_policy:allkeys-lru', 'evicts keys'],
     ['maxmemory:0\r\nmaxmemory_policy:allkeys-lru\r\nevicted_keys:0', ''],
     ['db0:keys=1\r\ndb3:keys=1', 'also has keys in db3.'],
+    ['cmdstat_setbit:calls=1', 'use bitmaps'],
     ['master_link_status:down', 'its data may be old'],
     ['cluster_enabled:1', 'only some of its keys'],
   ])('says what %j means for an import', async (info, note) => {
@@ -93,10 +98,18 @@ describe('reading Redis', () => {
     ['a key that expires meanwhile', { ...STRING, PTTL: -2 }],
     ['a set that is deleted meanwhile', { ...SET, SMEMBERS: [] }],
     ['a key that changes its type', { ...HASH, HGETALL: refusal('WRONGTYPE') }],
+    ['a HyperLogLog', HYPERLOGLOG],
     ['a hash that cannot move', { ...HASH, HPTTL: [5] }],
     ['\xff', STRING],
   ])('leaves out %s', async (name, replies) => {
     expect(await itemsOf(await sourceOf({ [name]: replies }))).toEqual({});
+  });
+
+  it('copies a HyperLogLog that it may not look for, and says so', async () => {
+    const source = await sourceOf({ a: { ...HYPERLOGLOG, GETRANGE: refusal('NOPERM') } });
+    expect(await surveyOf(source, () => undefined)).toMatchObject({ unmovable: 0 });
+    expect(source.notes()).toEqual([expect.stringContaining('HyperLogLogs cannot be found')]);
+    expect(await itemsOf(source)).toHaveProperty('a');
   });
 
   it('works at a replica of a cluster, and in a cluster that does not say that it is one', async () => {

@@ -20,6 +20,11 @@ const ENTRY_BYTES = 256;
 const OVERHEAD_MAX = 2;
 const SIZE_COMMANDS: Readonly<Record<string, string>> = { string: 'STRLEN', hash: 'HLEN', set: 'SCARD' };
 const TYPE_NAMES: Readonly<Record<string, string>> = { list: 'lists', zset: 'sorted sets', stream: 'streams' };
+/** How the string of a HyperLogLog begins: a mark, its encoding (dense or sparse), and three unused bytes. */
+const HYPERLOGLOG_STARTS = ['HYLL\x00\0\0\0', 'HYLL\x01\0\0\0'];
+const HYPERLOGLOG_HEADER_BYTES = 16;
+/** Nothing tells a bitmap from another string, so only the counts of these commands show that there are some. */
+const BITMAP_COMMANDS = ['setbit', 'getbit', 'bitcount', 'bitpos', 'bitop', 'bitfield', 'bitfield_ro'];
 
 interface Measured extends Looked {
   readonly type: string;
@@ -38,6 +43,7 @@ export class RedisSource implements ServerSource {
   /** As `look` has found it. It says how many strings one `MGET` may ask for. */
   #stringBytesMax = 0;
   #tellsMemory = true;
+  #tellsRanges = true;
   /** Without `INFO`, this shows only when a command is refused. */
   #isCluster: boolean;
   #mayHaveFieldTtls: boolean;
@@ -57,7 +63,9 @@ export class RedisSource implements ServerSource {
 
   static async open(redis: RedisConnection, rules: Rules): Promise<RedisSource> {
     // Some users may not send INFO. They only miss the notes.
-    const source = new RedisSource(redis, rules, String(await redis.send('INFO').catch(() => '')));
+    const asked = [redis.send('INFO'), redis.send('INFO', 'commandstats')];
+    const sections = await Promise.all(asked.map((reply) => reply.catch(() => '')));
+    const source = new RedisSource(redis, rules, sections.join('\n'));
     // A replica of a cluster would otherwise redirect every read. Other servers do not need it, and may refuse it.
     const needsIt = source.#isCluster && source.#info.get('role') === 'slave';
     if (needsIt) await redis.send('READONLY');
@@ -73,6 +81,10 @@ export class RedisSource implements ServerSource {
     return [
       evicts &&
         `The server evicts keys when it is full (${policy}, ${countText(Number(info.get('evicted_keys') ?? 0))} so far). Meridian never does: give the values a TTL, also before you import them.`,
+      BITMAP_COMMANDS.some((command) => info.has(`cmdstat_${command}`)) &&
+        'Clients of this server use bitmaps. These are copied as plain strings, and Meridian has no commands such as SETBIT or BITCOUNT.',
+      !this.#tellsRanges &&
+        'The server refuses GETRANGE, so HyperLogLogs cannot be found. They are copied as plain strings, which Meridian cannot count.',
       others.length > 0 &&
         `The server also has keys in ${others.join(', ')}. Import each into a namespace of its own, from a URL such as redis://HOST:PORT/${others[0]?.slice(2)}.`,
       info.get('master_link_status') === 'down' &&
@@ -129,10 +141,22 @@ export class RedisSource implements ServerSource {
             ? `are larger than ${bytesText(valueBytesMax)}`
             : undefined;
       const obstacle = obstacleOfName(name, this.#rules) ?? ofSize;
+      if (isString && obstacle === undefined && (await this.#isHyperLogLog(name, size)))
+        return { name, type, bytes, obstacle: 'are HyperLogLogs' };
       const hasFieldTtls = type === 'hash' && obstacle === undefined && (await this.#hasFieldTtls(name));
       return { name, type, bytes, obstacle: hasFieldTtls ? 'have fields with a TTL of their own' : obstacle };
     };
     return Promise.all(names.map(measure));
+  }
+
+  async #isHyperLogLog(name: Buffer, bytes: number): Promise<boolean> {
+    if (bytes < HYPERLOGLOG_HEADER_BYTES || !this.#tellsRanges) return false;
+    const header = await this.#redis
+      .send<Buffer>('GETRANGE', name, '0', String(HYPERLOGLOG_HEADER_BYTES - 1))
+      .catch(unlessReplied(CHANGED_TYPE, null))
+      .catch(unlessReplied(/: (?:NOPERM|ERR unknown command)/, undefined));
+    this.#tellsRanges &&= header !== undefined;
+    return header ? beginsAsHyperLogLog(header) : false;
   }
 
   async #hasFieldTtls(name: Buffer): Promise<boolean> {
@@ -165,9 +189,10 @@ export class RedisSource implements ServerSource {
       : undefined;
     this.#isCluster ||= isSmall && !values;
     if (values) {
-      rest = names.filter((_name, at) => values[at] === null);
+      const plain = values.map((value) => (value && beginsAsHyperLogLog(value) ? null : value));
+      rest = names.filter((_name, at) => plain[at] === null);
       const items = names.flatMap((name, at) =>
-        values[at] ? this.#itemOf(name, { type: 'string', bytes: values[at] }) : [],
+        plain[at] ? this.#itemOf(name, { type: 'string', bytes: plain[at] }) : [],
       );
       yield (await Promise.all(items)).flat();
     }
@@ -201,6 +226,10 @@ export class RedisSource implements ServerSource {
 
 const GONE = -2;
 const CHANGED_TYPE = /: WRONGTYPE /;
+
+function beginsAsHyperLogLog(value: Buffer): boolean {
+  return HYPERLOGLOG_STARTS.includes(value.toString('latin1', 0, 8));
+}
 
 function unlessReplied<Value>(reply: RegExp, instead: Value): (error: Error) => Value {
   return (error) => {
