@@ -10,8 +10,9 @@ endif
 # `make chaos` checks real processes while they have faults (test/chaos). SHAPE, MIX, REGIONS,
 # SECONDS_EACH and SEED are options.
 .PHONY: run check test test-ci test-release test-long coverage lint package bench duel sim bug-seeds soak chaos format clean
+# The demo. FLAGS has its flags, as in FLAGS="--base-port 8101".
 run: .stamp-install
-	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE))
+	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE)) $(FLAGS)
 # Lint and the quick tests.
 check: .stamp-install
 	@npm run --silent check

@@ -8,6 +8,7 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { makeFolder } from '../folders.ts';
 import { styles } from '../output/print.ts';
 import { onParentGone, onStopSignals } from '../stop-signals.ts';
+import { adviceOnPorts, withAdviceOnFlags } from './advice.ts';
 import { checkOpenToFetch, checkPorts } from './free-ports.ts';
 import { shownLogLine } from './log-line.ts';
 import {
@@ -50,6 +51,16 @@ const LOOPBACK_HOSTS = ['localhost', '*.localhost', '127.0.0.1', '[::1]'];
 
 /** Runs the nodes of each region until a signal comes. */
 export async function demo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
+  try {
+    await runDemo(flags, dependencies);
+  } catch (error) {
+    if (error instanceof CommandFailure || error instanceof SettingError)
+      error.message = withAdviceOnFlags(error.message, dependencies.env);
+    throw error;
+  }
+}
+
+async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
   const engine = engineOf(flags.engine);
   const nodesPerRegion = nodeCountOf(flags.nodesPerRegion);
   const {
@@ -74,7 +85,8 @@ export async function demo(flags: DemoFlags, dependencies: Dependencies): Promis
     const isNew = engine === 'postgres' && !hasPassword(folder);
     const file = prepareDemo(settings);
     if (isNew) await deleteOrphanedDatabases(file, folder);
-    await checkPorts(addressesOf(file, settings), PORTS_WAIT_MS);
+    const addresses = addressesOf(file, settings);
+    await checkPorts(addresses, PORTS_WAIT_MS, () => adviceOnPorts(addresses, basePort, dependencies.env));
     await checkOpenToFetch(file.regions.flatMap(({ nodes }) => nodes.map(({ http }) => http)));
     const redis = await redisAddresses(redisListen, basePort, places.length * nodesPerRegion);
     const databases = engine === 'postgres' ? databasesOf(file, folder, basePort, dependencies) : [];

@@ -3,25 +3,41 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 
 const TRY_EVERY_MS = 200;
+/** Another demo on the same base port has fewer nodes than this. */
+const BASE_PORT_STEP = 100;
+const OTHER_BASE_PORTS_MAX = 20;
+/** The limit of the setting. */
+const BASE_PORT_MAX = 63_000;
 
 /**
  * Fails unless all these ports are free. Waits up to `waitMs`, because the nodes of a killed demo need a moment to
  * notice it and to close their stores.
  */
-export async function checkPorts(addresses: readonly string[], waitMs: number, flag = '--base-port'): Promise<void> {
+export async function checkPorts(
+  addresses: readonly string[],
+  waitMs: number,
+  advice: () => string | Promise<string>,
+): Promise<void> {
   const deadlineMs = performance.now() + waitMs;
   for (const address of addresses) {
     while (!(await isFree(address))) {
       if (performance.now() > deadlineMs) {
         const port = address.slice(address.lastIndexOf(':') + 1);
-        throw new CommandFailure(
-          EXIT.usage,
-          `Another process uses port ${port}. Stop it, or choose other ports with ${flag}.`,
-        );
+        throw new CommandFailure(EXIT.usage, `Another process uses port ${port}. ${await advice()}`);
       }
       await sleep(TRY_EVERY_MS);
     }
   }
+}
+
+/** Another base port with which all these addresses, moved along with it, are free. */
+export async function freeBasePort(addresses: readonly string[], basePort: number): Promise<number | undefined> {
+  const step = basePort + OTHER_BASE_PORTS_MAX * BASE_PORT_STEP > BASE_PORT_MAX ? -BASE_PORT_STEP : BASE_PORT_STEP;
+  for (let steps = 1; steps <= OTHER_BASE_PORTS_MAX; steps++) {
+    const moved = addresses.map((address) => address.replace(/\d+$/, (port) => String(Number(port) + steps * step)));
+    if ((await Promise.all(moved.map(isFree))).every(Boolean)) return basePort + steps * step;
+  }
+  return undefined;
 }
 
 /**

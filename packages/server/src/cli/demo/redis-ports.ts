@@ -25,6 +25,6 @@ export async function redisAddresses(
   if (first + regions - 1 > PORT_MAX)
     throw new SettingError('--redis-listen', `the demo needs ${regions} ports from there on`);
   const addresses = places.map((at) => `${given.slice(0, colon)}:${first + at}`);
-  await checkPorts(addresses, 0, '--redis-listen');
+  await checkPorts(addresses, 0, () => 'Choose other ports with --redis-listen.');
   return addresses;
 }
