@@ -341,7 +341,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     await refused(restore('--namespace', 'new'), 3, /has no namespace "new"/);
     await refused(restore('--namespace', 'default', '--as', 'default'), 4, /exists/);
     await refused(restore(), 2, /Say what to restore/);
-    await refused(restore('--all', '--prefix', 'a'), 2, /leave out/);
+    await refused(restore('--all', '--prefix', 'a'), 2, /only a part/);
     await refused(restore('--namespace', 'default', '--replace'), 2, /--prefix/);
     await refused(restore('--namespace', 'new', '--prefix', 'a'), 3, /no namespace "new"/);
   });

@@ -91,8 +91,8 @@ describe('meridian backup restore', () => {
   });
 
   it.each([
-    ['--all --namespace a', 2, 'leave out'],
-    ['--all --as b', 2, 'leave out'],
+    ['--all --namespace a', 2, 'only a part'],
+    ['--all --as b', 2, 'only a part'],
     ['--namespace a --resume', 2, '--resume is for --all'],
     ['--access --as b', 2, 'are for keys'],
     ['--access --replace', 2, 'are for keys'],

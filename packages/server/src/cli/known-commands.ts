@@ -1,5 +1,5 @@
+import { nearest } from '@meridian/core/base/nearest';
 import type { Command } from 'commander';
-import { nearest } from '../config/nearest.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 
 /** Words of Redis, etcd, Consul, DynamoDB and Unix for the same thing. Some of each line are commands here, and are suggested. */

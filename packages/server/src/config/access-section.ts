@@ -1,8 +1,8 @@
+import { hint } from '@meridian/core/base/nearest';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { BUILT_IN_ROLES } from '@meridian/core/cluster/access/grants';
 import { type ClusterDocument, NAME_PATTERN } from './cluster-schema.ts';
 import { issuerRuleOf } from './issuer-rules.ts';
-import { hint } from './nearest.ts';
 import type { Complain } from './setting-error.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { normalize } from 'node:path';
+import { hint } from '@meridian/core/base/nearest';
 import type { ClusterDocument } from './cluster-schema.ts';
-import { hint } from './nearest.ts';
 import { parsePostgresUrl } from './postgres-url.ts';
 import { parseRedisUrl } from './redis-url.ts';
 import type { Complain } from './setting-error.ts';

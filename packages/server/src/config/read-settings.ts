@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import { hint, nearest } from './nearest.ts';
+import { hint, nearest } from '@meridian/core/base/nearest';
 import { SettingError } from './setting-error.ts';
 import { dashed, flagOf, SETTING_NAMES, SETTINGS, type SettingName, type Settings, variableOf } from './settings.ts';
 import { parseYaml } from './yaml-text.ts';

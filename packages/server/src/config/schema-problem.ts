@@ -1,3 +1,4 @@
+import { hint } from '@meridian/core/base/nearest';
 import { NAMESPACE_PATTERN } from '@meridian/core/cluster/access/grants';
 import type { TObject, TSchema } from 'typebox';
 import Value from 'typebox/value';
@@ -8,7 +9,6 @@ import {
   SHA256_PATTERN,
   SUBJECT_PATTERN,
 } from './cluster-schema.ts';
-import { hint } from './nearest.ts';
 
 interface SchemaProblem {
   /** As people write it: `regions[0].nodes[1].http`. Empty for the whole document. */

@@ -59,6 +59,6 @@ export function codingOf(codings: readonly Coding[], header: string): Coding | u
   if (coding) return coding;
   throw new MeridianError(
     'UNSUPPORTED_MEDIA_TYPE',
-    `Bodies can be compressed with ${codings.join(' or ')} only. Send the body without "Content-Encoding".`,
+    `Bodies can be compressed with ${codings.join(' or ')} only. Send the body uncompressed, and without "Content-Encoding".`,
   );
 }

@@ -15,6 +15,7 @@ import type { HttpContext } from './http-context.ts';
 import { HEADER_BYTES_MAX } from './limits.ts';
 import { answerCors } from './response/cors.ts';
 import { refuse } from './response/send.ts';
+import { UnknownHeaders } from './unknown-headers.ts';
 
 /** How often Node checks for requests that take too long to arrive. */
 const CHECK_INTERVAL_MS = 500;
@@ -25,6 +26,8 @@ const CHECK_INTERVAL_MS = 500;
  */
 export function createListener(http: HttpContext, handle: RequestListener): Server {
   const { limits } = http;
+  const unknownHeaders = new UnknownHeaders(http.log);
+  const isPlain = plainAt(http);
   const refuseAndClose = (request: IncomingMessage, response: ServerResponse, error: MeridianError): void => {
     response.shouldKeepAlive = false;
     refuse(http, request, response, error);
@@ -34,6 +37,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
       ? new MeridianError('SHUTTING_DOWN', 'This node is stopping. Send the request to another node.')
       : faultOf(request);
     if (answerCors(http.corsOrigins, request, response)) return;
+    unknownHeaders.report(request, response);
     if (fault) refuseAndClose(request, response, fault);
     else handle(request, response);
   };
@@ -65,7 +69,7 @@ export function createListener(http: HttpContext, handle: RequestListener): Serv
   server.answerPlain({
     handle: traced(handle) as unknown as PlainHandling['handle'],
     admit: http.longRequests.admit,
-    isPlain: plainAt(http),
+    isPlain: (request) => isPlain(request) && !unknownHeaders.areIn(request.headers),
     headersTimeoutMs: limits.headersTimeoutMs,
     idleTimeoutMs: limits.idleTimeoutMs,
     stallTimeoutMs: limits.stallTimeoutMs,

@@ -61,12 +61,12 @@ export function refusedEdit(refusal: EditRefusal, key: string, value?: string): 
       return new MeridianError('CONDITION_FAILED', detail, { key });
     }
     case 'too-large': {
-      const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} at once. Nothing was written. Write the whole value.`;
+      const detail = `Fields can be changed in values of up to ${MERGE_BYTES_MAX / 1024 ** 2} MiB, before and after the change, and up to ${PATCH_FIELDS_MAX} at once. Nothing was written. Read the value, and write it whole with the context of that read.`;
       return new MeridianError('VALUE_TOO_LARGE', detail, { key, bytesMax: MERGE_BYTES_MAX });
     }
     case 'too-deep': {
       const detail =
-        'The field is nested too deeply for a value of this size. Nothing was written. Write the whole value.';
+        'The field is nested too deeply for a value of this size. Nothing was written. Read the value, and write it whole with the context of that read.';
       return new MeridianError('VALUE_TOO_LARGE', detail, { key });
     }
     case 'too-many-entries': {

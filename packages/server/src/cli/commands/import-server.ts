@@ -125,7 +125,8 @@ async function report(source: ServerSource, flags: ServerImportFlags, dependenci
 async function refuseToReplace(copying: Copying): Promise<void> {
   const shared = Examples.of((await keysHere(copying, true)).keys);
   if (shared.count === 0) return;
-  const advice = 'Nothing was written. To overwrite them, add --replace. Or use another --namespace, or a --prefix.';
+  const advice =
+    'Nothing was written. Use another --namespace, or a --prefix. If Meridian has no newer values of them, add --replace to overwrite them.';
   throw new CommandFailure(EXIT.failed, `${shared.line('Meridian has already')}. ${advice}`);
 }
 
@@ -211,7 +212,8 @@ function comparisonLines(
   );
   const where = behind.length > 0 ? ' in this region' : regions.length > 0 ? ', in every region' : '';
   const same = `Compared ${plural(compared, 'key')}: both sides have the same values and times of expiry${where}.`;
-  const advice = 'If the source is still being written, stop its writers, and run the command again with --replace.';
+  const advice =
+    'If the source is still being written, stop its writers, and run the command again with --replace, unless clients already write these keys to Meridian.';
   return [
     ...(differing.count === 0 ? [same] : [differing.line('differ now'), advice]),
     ...behind,

@@ -45,10 +45,12 @@ export async function importRows(
   if (file !== undefined && /^(?:[a-z+]+:\/\/|[\w.-]+:\d+$|[\w.-]*:.*@)/i.test(file))
     throw new CommandFailure(EXIT.usage, 'Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.');
   const misplaced =
-    (flags.dryRun && '--dry-run') ||
-    (flags.skipUnmovable && '--skip-unmovable') ||
-    (flags.replace && '--replace') ||
-    (flags.prune && '--prune');
+    (flags.skipUnmovable && '--skip-unmovable') || (flags.replace && '--replace') || (flags.prune && '--prune');
+  if (flags.dryRun)
+    throw new SettingError(
+      '--dry-run',
+      'is for a server, and not for files; to try a file, import it into a new --namespace',
+    );
   if (misplaced) throw new SettingError(misplaced, 'is for a server, and not for files');
   const source = await sourceOf(file, dependencies);
   try {

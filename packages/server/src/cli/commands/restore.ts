@@ -106,7 +106,7 @@ function wantedOf({
 }: RestoreFlags): Wanted {
   const usage = (text: string): CommandFailure => new CommandFailure(EXIT.usage, text);
   if (all && (namespace !== undefined || prefix !== undefined || as !== undefined))
-    throw usage('--all restores everything, so leave out --namespace, --prefix and --as.');
+    throw usage('--all restores everything. To restore only a part, use --namespace, --prefix and --as without it.');
   if (resume && !all) throw usage('--resume is for --all. Any other restore can simply be run again.');
   if (!all && namespace === undefined && prefix === undefined) {
     if (access && as === undefined && !placement && !replace) return { kind: 'none' };

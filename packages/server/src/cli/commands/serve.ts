@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { hint } from '@meridian/core/base/nearest';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { type ClusterFile, findNode, readClusterFile } from '../../config/cluster-file.ts';
-import { hint } from '../../config/nearest.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { WanChange, WanStatus } from '@meridian/client/types';
+import { hint } from '@meridian/core/base/nearest';
 import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import { readClusterFile } from '../../config/cluster-file.ts';
-import { hint } from '../../config/nearest.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../client.ts';
 import type { Dependencies } from '../dependencies.ts';

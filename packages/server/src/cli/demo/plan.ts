@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { hint } from '@meridian/core/base/nearest';
 import { stringify } from 'yaml';
 import { type ClusterFile, parseClusterFile } from '../../config/cluster-file.ts';
-import { hint } from '../../config/nearest.ts';
 import { makeSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { linkName, measuredRttMs, type WanPlace, wanPlace, wanPlaces } from '../../config/wan-places.ts';
@@ -99,7 +99,7 @@ function checkOldRegions(path: string, { places, dataDir, engine, nodesPerRegion
   if (oldCount !== nodesPerRegion)
     throw new SettingError(
       dataDir,
-      `holds data for --nodes-per-region ${oldCount}; use that, --reset, or another --data-dir`,
+      `holds data for --nodes-per-region ${oldCount}; use that or another --data-dir, or delete the data with --reset`,
     );
   const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);

@@ -41,10 +41,13 @@ export class PartError extends JsonError {
   readonly path: (string | number)[] = [];
   /** The name of a field that is unknown there. */
   readonly field: string | undefined;
+  /** The fields that are known there. */
+  readonly known: readonly string[];
 
-  constructor(message: string, field?: string) {
+  constructor(message: string, field?: string, known: Iterable<string> = []) {
     super(message);
     this.field = field;
+    this.known = [...known];
   }
 }
 
@@ -162,7 +165,8 @@ function* readObject(
     while (!scanner.skip()) yield;
     const name = simpleValue(scanner, nameFrom, 'plain') as string;
     const shape = known?.get(name) ?? others;
-    if (shape === undefined) throw new PartError(`has the unknown field "${shortened(name)}"`, shortened(name));
+    if (shape === undefined)
+      throw new PartError(`has the unknown field "${shortened(name)}"`, shortened(name), known?.keys());
     if (members > max) throw new PartError(`must not have more than ${max} fields`);
     if (name in object) throw new JsonError(`has the name ${JSON.stringify(shortened(name))} twice in one object`);
     scanner.take(0x3a, 'a colon');

@@ -14,7 +14,7 @@ import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RESTORE, TRANSACTION } from '.
 import { Expansions } from './expansions.ts';
 import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
 import { checkRightToSend } from './right-to-send.ts';
-import { adviceFor } from './validators.ts';
+import { UnknownNameError } from './unknown-names.ts';
 
 /**
  * What a route expects as its body. `value` is a raw value or an envelope, `edit` a change in place or a merge, and `json` any other
@@ -161,17 +161,15 @@ function jsonIn(bytes: Buffer, shape: Shape): unknown {
 
 function errorOfJson(error: JsonError, shape: Shape | undefined): MeridianError {
   if (!(error instanceof PartError)) return invalidBody(`The body ${error.message}.`);
-  const { path, field } = error;
+  const { path, field, known } = error;
   const part = path.length === 0 ? 'The body' : `"${path.join('.').slice(0, 60)}"`;
   if (field === undefined) return invalidBody(`${part} ${error.message}.`);
-  const hint = HINTS.get(shape) ?? '';
-  return invalidBody(`${part} ${error.message}. ${adviceFor(field, `Leave it out${hint}.`)}`, {
-    field,
-  });
+  const problem = `${part} ${error.message}.`;
+  return new UnknownNameError({ kind: 'field', name: field, known, problem, hint: HINTS.get(shape) });
 }
 
 /** What somebody may have meant by a field that is unknown, by the shape of the body. */
 const HINTS: ReadonlyMap<Shape | undefined, string> = new Map<Shape, string>([
-  [ENVELOPE, ', or send the value in an envelope: {"value": ...}'],
-  [EDIT, ', or send fields of the value in a merge: {"merge": {...}}'],
+  [ENVELOPE, 'If it is part of the value, send the value in an envelope: {"value": ...}.'],
+  [EDIT, 'If it is a field of the value, send it in a merge: {"merge": {...}}.'],
 ]);

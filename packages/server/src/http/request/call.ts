@@ -40,7 +40,7 @@ export function keyOf(request: FastifyRequest): string {
   throw new MeridianError(
     'INVALID_KEY',
     TRAILING_SLASH.test(path)
-      ? 'The path ends in a slash. Write it as "%2F" if it belongs to the key, else leave it out.'
+      ? 'The path ends in a slash. Write it as "%2F" if it belongs to the key. Without the slash, the path names another key.'
       : 'The path has a part that is empty, "." or "..", which clients and proxies rewrite. Write the slashes of the key as "%2F".',
   );
 }
@@ -212,7 +212,7 @@ export function refuseRewrittenKey(request: FastifyRequest): void {
   if (TRAILING_SLASH.test(pathOf(request))) {
     throw new MeridianError(
       'INVALID_REQUEST',
-      'The path ends in a slash. Leave it out to change the namespace. A request for the key ".." arrives like this too, and ".." is not a key.',
+      'The path ends in a slash. A request for the key ".." arrives like this, and ".." is not a key. Without the slash, the request changes or drops the whole namespace.',
     );
   }
   for (const name of ['if-match', 'meridian-context']) {

@@ -23,9 +23,13 @@ export function editOf(sent: SentEdit, valueBytesMax: number): Edit | Promise<Ed
   const { increment, min, max, merge, create } = sent;
   if (increment !== undefined) {
     if (merge !== undefined)
-      throw invalidBody('"increment" and "merge" are two changes. Send each in a request of its own.');
+      throw invalidBody(
+        '"increment" and "merge" are two changes. Send each in a request of its own, or both in a transaction if they must happen together.',
+      );
     if (create === false)
-      throw invalidBody('An "increment" always creates a key that has no value. Leave out "create".');
+      throw invalidBody(
+        'An "increment" always creates a key that has no value. To count only where there is one, use "If-Match: *" in a strong namespace.',
+      );
     if (increment[0] === BRACE_OPEN) return inTimeSlices(fieldIncrementOf(increment, sent, valueBytesMax));
     if (min !== undefined && max !== undefined && min > max) throw invalidBody('"min" must not be above "max".');
     return { kind: 'increment', by: stepOf(increment), min, max, ttlMs: ttlMsOf(sent) };

@@ -2,6 +2,7 @@ import { type ErrorCode, invalidBody, MeridianError } from '@meridian/core/base/
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
 import { shortened } from '../json/reader.ts';
+import { namesIn, UnknownNameError } from './unknown-names.ts';
 
 type HttpPart = 'body' | 'querystring' | 'headers' | 'params';
 type Check = (data: unknown) => true | { error: MeridianError };
@@ -45,23 +46,6 @@ export const UNDECODABLE = '\u0000undecodable';
 
 const BEYOND_ASCII = /[\u0080-\uffff]/;
 const EMPTY: Record<string, string | string[]> = Object.freeze(Object.create(null) as Record<string, string>);
-
-/** Names of the TypeScript client, which programs may use here too. */
-const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
-  ['ttlSeconds', 'ttl'],
-  ['pageSize', 'limit'],
-]);
-
-/** Fields that must not simply be left out, because the request would then do something else. */
-const SAFEGUARDS: readonly (readonly [RegExp, string])[] = [
-  [/^overlap$/i, 'Send it as the header "Meridian-Overlap".'],
-  [/^idempotency[-_]?key$/i, 'Send it as the header "Idempotency-Key".'],
-  [
-    /^if[-_]?(?:none[-_]?)?match$/i,
-    'Conditions are "ifMatch" and "ifNoneMatch" in a transaction, and headers in a single write.',
-  ],
-  [/^(?:by|amount|delta)$/, 'The step of an increment is called "increment".'],
-];
 
 /** Compiled schemas. Many routes share one, and each takes memory and time at the start. */
 const compiled = new Map<string, Check>();
@@ -174,8 +158,11 @@ function errorOf(part: HttpPart, validate: ValidateFunction): MeridianError {
   const at =
     error.instancePath === '' ? 'The body' : `"${shortened(error.instancePath.slice(1).replaceAll('/', '.'))}"`;
   if (unknown !== undefined)
-    return invalidBody(`${at} has the unknown field "${unknown}". ${adviceFor(unknown)}`, {
-      field: unknown,
+    return new UnknownNameError({
+      kind: 'field',
+      name: unknown,
+      known: namesIn(error.parentSchema),
+      problem: `${at} has the unknown field "${unknown}".`,
     });
   const hint = error.instancePath === '' && isEnvelope(validate) ? ENVELOPE_HINT : '';
   return invalidBody(`${at} ${messageOf(error)}.${hint}`);
@@ -197,8 +184,11 @@ function parameterError(part: HttpPart, error: ErrorObject, unknown: string | un
   if (unknown === shortened(UNDECODABLE))
     return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
   if (unknown !== undefined)
-    return new MeridianError('INVALID_PARAMETER', `This call has no parameter "${unknown}". ${adviceFor(unknown)}`, {
-      parameter: unknown,
+    return new UnknownNameError({
+      kind: 'parameter',
+      name: unknown,
+      known: namesIn(error.parentSchema),
+      problem: `This call has no parameter "${unknown}".`,
     });
   if (error.keyword === 'required') {
     const missing = String(error.params.missingProperty);
@@ -265,12 +255,4 @@ function parsed(text: string): Record<string, string | string[]> {
 function decode(text: string): string | undefined {
   if (BEYOND_ASCII.test(text)) return undefined;
   return orUndefined(() => decodeURIComponent(text.includes('+') ? text.replaceAll('+', ' ') : text));
-}
-
-/** What to do with a field or parameter that a call does not have. */
-export function adviceFor(unknown: string, otherwise = 'Leave it out.'): string {
-  const name = OTHER_NAMES.get(unknown);
-  const advice = SAFEGUARDS.find(([pattern]) => pattern.test(unknown))?.[1];
-  if (advice) return advice;
-  return name === undefined ? otherwise : `It is called "${name}" here.`;
 }

@@ -10,6 +10,7 @@ const EXPOSED = [
   'Meridian-Forwarded',
   'Meridian-Session',
   'Meridian-Session-Added',
+  'Meridian-Warning',
   'Retry-After',
   'X-Request-Id',
 ].join(', ');
@@ -63,7 +64,7 @@ function preflightHeaders({ headers }: IncomingMessage): string[] {
 }
 
 /** The API passes all headers to `writeHead` in a list. The documentation pages set theirs one by one before it. */
-function addToHead(response: ServerResponse, more: readonly string[]): void {
+export function addToHead(response: ServerResponse, more: readonly string[]): void {
   const writeHead = response.writeHead.bind(response) as (status: number, headers?: unknown) => ServerResponse;
   response.writeHead = ((status: number, headers?: unknown) => {
     if (Array.isArray(headers)) return writeHead(status, [...(headers as string[]), ...more]);

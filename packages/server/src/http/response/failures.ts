@@ -1,6 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../http-context.ts';
+import { UnknownNameError } from '../request/unknown-names.ts';
 import { ACCEPT_PATCH, headerLine, sendFailure } from './send.ts';
 
 /** Turns Fastify's own errors into those of the table `ERRORS`. */
@@ -12,7 +13,8 @@ export function installFailures(app: App, http: HttpContext, paths: PathMethods)
       return;
     }
     http.spans?.of(request.raw)?.onRoute(request);
-    sendFailure(http, reply.raw, request.id, translated(error));
+    const failure = error instanceof UnknownNameError ? error.atRoute(request.routeOptions.schema) : translated(error);
+    sendFailure(http, reply.raw, request.id, failure);
   });
   app.setNotFoundHandler((request, reply) => {
     sendMissing(http, request, reply, paths);

@@ -82,7 +82,10 @@ describe('POST /replicate/', () => {
   });
 
   it.each([
-    [{ ...record, more: 1 }, '"records.1" has the unknown field "more". Leave it out.'],
+    [
+      { ...record, more: 1 },
+      '"records.1" has the unknown field "more". Its fields are: namespace, key, stored, vector, siblings, ledger.',
+    ],
     [{ ...record, vector: undefined }, '"records.1" has no "vector".'],
     [
       withSibling({ sequence: 'x' }),

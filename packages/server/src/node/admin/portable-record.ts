@@ -112,7 +112,7 @@ function notesFrom(text: string, timeMs: number): Notes {
   } catch (error) {
     if (!(error instanceof MalformedBytes || error instanceof SyntaxError)) throw error;
   }
-  throw invalidBody('The "notes" of a value are damaged. Send them as they were exported, or leave them out.');
+  throw invalidBody('The "notes" of a value are damaged. Send them as they were exported.');
 }
 
 /**

@@ -25,12 +25,12 @@ export function namespaceNotFound(name: string, restorable: readonly DroppedName
 function notFoundDetail(name: string, restorable: readonly DroppedNamespace[]): string {
   if (!isNamespaceName(name)) return `There can be no namespace with this name. ${NAME_RULE}`;
   if (!restorable.some((one) => one.name === name))
-    return `There is no namespace "${name}". Create it with: meridian namespace create ${name}`;
+    return `There is no namespace "${name}". Check the name. A new one is eventual for good, unless you add --mode strong. Create it with: meridian namespace create ${name}`;
   return `The namespace "${name}" was dropped. It can be restored with: meridian namespace restore ${name}`;
 }
 
 export function cannotDropDefault(): MeridianError {
-  const detail = `The namespace "${DEFAULT_NAMESPACE}" cannot be dropped. Delete its keys instead.`;
+  const detail = `The namespace "${DEFAULT_NAMESPACE}" cannot be dropped. Its keys can be deleted, but only a backup could bring them back.`;
   return new MeridianError('NAMESPACE_CONFLICT', detail, figuresOf(DEFAULT_NAMESPACE));
 }
 

@@ -146,7 +146,7 @@ async function refuseIfStrong(client: Client, transaction: Transaction): Promise
   transaction.isAborted = true;
   throw refusal(
     'VALUE_TOO_LARGE',
-    `In a strong namespace, a transaction may name at most ${TRANSACTION_KEYS_MAX} keys. Nothing was written. Send smaller ones, or a pipeline without MULTI.`,
+    `In a strong namespace, a transaction may name at most ${TRANSACTION_KEYS_MAX} keys. Nothing was written. If the commands need not be atomic together, send smaller transactions, or a pipeline without MULTI.`,
   );
 }
 

@@ -48,7 +48,7 @@ async function create(http: HttpContext, request: FastifyRequest, reply: Fastify
   if (conditions?.ifMatch !== undefined) {
     throw new MeridianError(
       'CONDITION_FAILED',
-      '"If-Match" cannot be used to create a value, because the key must not have one yet. Leave it out.',
+      '"If-Match" cannot be used to create a value, because the key must not have one yet. To replace the version that you have read, use PUT.',
     );
   }
   const idempotencyKey = conditions?.idempotencyKey;

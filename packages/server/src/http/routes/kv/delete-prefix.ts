@@ -49,7 +49,7 @@ async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: F
   if (prefix === '')
     throw new MeridianError(
       'INVALID_PARAMETER',
-      'An empty prefix stands for all keys of the namespace. Nothing was deleted. To delete them all, drop the namespace.',
+      'An empty prefix stands for all keys of the namespace. Nothing was deleted. Send the prefix of the keys that you mean.',
       { parameter: 'prefix' },
     );
   checkBound('prefix', prefix);

@@ -99,7 +99,7 @@ describe('PATCH /kv/{key}', () => {
     ['{"merge":{},"min":1}', '"min" and "max" belong to an "increment".'],
     ['{"increment":1,"min":2,"max":1}', '"min" must not be above "max".'],
     ['{"merge":[1]}', 'must be'],
-    ['{"items":4}', 'Leave it out, or send fields of the value in a merge: {"merge": {...}}'],
+    ['{"items":4}', 'If it is a field of the value, send it in a merge: {"merge": {...}}'],
     ['{"increment":1,"increment":2}', 'twice'],
     ['[]', 'The body must be a JSON object'],
   ])('refuses %s', async (body, detail) => {

@@ -93,7 +93,8 @@ function putValueOf(http: HttpContext, request: FastifyRequest, key: string): Pu
     return { body: body ?? Buffer.alloc(0), contentType: storedType(request.headers['content-type']), ttlSeconds };
   }
   if (body.key !== undefined && body.key !== key) {
-    const detail = 'The "key" in the body is not the key in the path. Leave it out, or send the same one.';
+    const detail =
+      'The "key" in the body is not the key in the path. Check which key you want to write, and name it in both.';
     throw invalidBody(detail, { key });
   }
   if (ttlSeconds === undefined) return valueOfEnvelope(body, http.limits.valueBytesMax);

@@ -116,7 +116,8 @@ async function putNamespace(service: Service, options: RequestOptions, request: 
   const sent = request.body as Static<typeof NamespaceBody>;
   const name = namespaceOf(request);
   if (sent.name !== undefined && sent.name !== name) {
-    const detail = 'The "name" in the body is not the name in the path. Leave it out, or send the same one.';
+    const detail =
+      'The "name" in the body is not the name in the path. A namespace cannot be renamed. Check which one you want to set, and name it in both.';
     throw invalidBody(detail, { name });
   }
   const { namespace, isNew } = await service.namespaces.put(name, changeOf(sent), options);

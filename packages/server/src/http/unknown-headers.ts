@@ -1,0 +1,59 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Log } from '../ports/log.ts';
+import { inHeaders, inQuery, spellingOf } from './request/unknown-names.ts';
+import { addToHead } from './response/cors.ts';
+
+const REQUEST_HEADERS = [
+  'Meridian-Context',
+  'Meridian-Max-Staleness',
+  'Meridian-Overlap',
+  'Meridian-Reach-Above',
+  'Meridian-Receipt',
+  'Meridian-Session',
+  'Meridian-Timeout',
+  'Meridian-Turn',
+];
+const KNOWN: ReadonlySet<string> = new Set(REQUEST_HEADERS.map((name) => name.toLowerCase()));
+const PLACES = [
+  inHeaders([...REQUEST_HEADERS, 'Idempotency-Key', 'If-Match', 'If-None-Match']),
+  inQuery(['consistency', 'ttl', 'dryRun']),
+  { names: ['namespace'], advice: () => 'Name it in the path, as in /namespaces/NAME/kv/KEY.' },
+];
+/** Clients choose the names, so they must not be able to fill an answer, the log or the memory. */
+const ANSWERED_MAX = 4;
+const NAME_LENGTH_MAX = 60;
+const LOGGED_MAX = 100;
+
+const isUnknown = (name: string): boolean => name.startsWith('meridian-') && !KNOWN.has(name);
+
+/** Tells of `Meridian-*` headers that no call has. They are not refused, because a newer client may send them. */
+export class UnknownHeaders {
+  readonly #log: Log;
+  readonly #logged = new Set<string>();
+  /** The last headers without an unknown one. Most requests share the object with the request before. */
+  #lastKnown: object | undefined;
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  areIn(headers: object): boolean {
+    if (headers === this.#lastKnown) return false;
+    if (Object.keys(headers).some(isUnknown)) return true;
+    this.#lastKnown = headers;
+    return false;
+  }
+
+  /** Names them in the answer, and each once in the log. Their values may be secrets, and appear in neither. */
+  report({ headers }: IncomingMessage, response: ServerResponse): void {
+    for (const name of Object.keys(headers).filter(isUnknown).slice(0, ANSWERED_MAX)) {
+      const header = name.slice(0, NAME_LENGTH_MAX);
+      const advice = spellingOf(header, PLACES);
+      const warning = `The header "${header}" is unknown, and was ignored.`;
+      addToHead(response, ['Meridian-Warning', advice === undefined ? warning : `${warning} ${advice}`]);
+      if (this.#logged.has(header) || this.#logged.size >= LOGGED_MAX) continue;
+      this.#logged.add(header);
+      this.#log.warn({ header, advice }, 'a client sends an unknown header, which is ignored');
+    }
+  }
+}

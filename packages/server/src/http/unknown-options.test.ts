@@ -1,0 +1,67 @@
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { JSON_HEADERS, type Opened, openHttp } from './http.testing.ts';
+
+let opened: Opened;
+let origin: string;
+beforeAll(async () => {
+  opened = await openHttp();
+  origin = `http://127.0.0.1:${(await opened.http.listen('127.0.0.1', 0)).port}`;
+});
+afterAll(() => opened.http.stop(0));
+beforeEach(() => opened.reset());
+
+it.each([
+  ['DELETE /kv/?prefix=cart&dry_run=true', 'It is called "dryRun" here.'],
+  ['DELETE /kv/a?dryRun=true', 'has no dry run'],
+  ['DELETE /kv/a?namespace=staging', '/namespaces/NAME/kv/KEY'],
+  ['DELETE /kv/a?if_match=1', 'the header "If-Match"'],
+  ['DELETE /namespaces/seats?prune=true', 'Its parameters are: purge.'],
+  ['GET /kv/a?consistancy=strong', 'It is called "consistency" here.'],
+  ['PUT /namespaces/seats {"consistency":"strong"}', 'It is called "mode" here.'],
+  ['PUT /namespaces/seats {"ttl":5}', 'It is called "defaultTtl" here.'],
+  ['PUT /namespaces/seats?mode=strong {}', '"mode" in the body'],
+  ['PUT /kv/a {"value":1,"consistency":"strong"}', '"consistency" in the query'],
+  ['PUT /kv/a {"value":1,"idempotency_key":"k"}', 'the header "Idempotency-Key"'],
+  ['PUT /kv/a {"value":1,"overlap":"refuse"}', 'the header "Meridian-Overlap"'],
+  ['PUT /kv/a {"value":1,"ttlMs":500}', '"ttl" here. It is a duration in seconds.'],
+  ['PUT /kv/a?expiration_ttl=60 {"value":1}', 'It is called "ttl" here.'],
+  ['PUT /kv/a?expires_at=1 {"value":1}', '"expiresAt" in the body'],
+  ['PUT /kv/a?version=3 {"value":1}', 'Conditions are'],
+  ['POST /kv/batch {"operations":[{"op":"delete","key":"a","ifMatch":"v1"}]}', 'in a transaction'],
+])('refuses %s, and keeps the guard in its advice', async (request, advice) => {
+  const [method = '', url = '', payload] = request.split(' ');
+  const answer = await opened.call(method, url, payload ? { headers: JSON_HEADERS, payload } : {});
+  expect([answer.statusCode, answer.json().detail]).toEqual([400, expect.stringContaining(advice)]);
+  expect(answer.json().detail).not.toMatch(/leave/i);
+});
+
+async function warningOf(names: readonly string[]): Promise<string | null> {
+  const answer = await fetch(`${origin}/kv/a`, { headers: Object.fromEntries(names.map((name) => [name, '1'])) });
+  await answer.arrayBuffer();
+  return answer.headers.get('meridian-warning');
+}
+
+it('accepts an unknown header, and says so in each answer and once in the log', async () => {
+  const warning =
+    'The header "meridian-consistency" is unknown, and was ignored. Send it as "consistency" in the query.';
+  const answer = await fetch(`${origin}/kv/a`, {
+    method: 'PUT',
+    body: 'a',
+    headers: { 'Meridian-Consistency': 'strong' },
+  });
+  expect([answer.status, answer.headers.get('meridian-warning')]).toEqual([201, warning]);
+  expect(await warningOf(['Meridian-Consistency'])).toBe(warning);
+  expect(opened.logged.flatMap(({ fields }) => fields.header ?? [])).toEqual(['meridian-consistency']);
+});
+
+it('warns of no header that a route has', { tags: 'ci' }, async () => {
+  const document = JSON.stringify((await opened.call('GET', '/openapi.json')).json());
+  const names = document.match(/(?<="name":")Meridian-[\w-]+/gi) ?? [];
+  expect(new Set(names).size).toBeGreaterThan(6);
+  expect(await warningOf([...names, 'X-Other'])).toBeNull();
+});
+
+it('names only a few of many unknown headers, and shortens them', async () => {
+  const warning = await warningOf(Array.from('abcdefgh', (letter) => `Meridian-${letter.repeat(500)}`));
+  expect(warning?.match(/"meridian-[a-z]{51}"/g)).toHaveLength(4);
+});
