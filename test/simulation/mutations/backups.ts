@@ -153,7 +153,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (!rows) break;',
       },
     ],
-    foundBy: seeds('backups', 80),
+    foundBy: scenario('damaged-backups', 'restoreReadsPastDamagedObject'),
   },
   'copy-ends-too-early': {
     rule: 'a copy has what the store held when it was asked for, even if it was under way',
