@@ -13,6 +13,7 @@ it.each<Edit>([
   { kind: 'touch', ttlMs: 1, expiresAtMs: 1_001 },
   { kind: 'merge', patch: OBJECT, create: true, ttlMs: 7, type: 'set' },
   { kind: 'merge', patch: OBJECT, create: false },
+  { kind: 'merge', patch: OBJECT, create: false, removeWith: 'x'.repeat(32) },
 ])('arrives with all its details: %o', (edit) => {
   const sent = detailedEditEntries(edit);
   expect(sentDetails.check([null, [sent], null, true])).toBe(true);

@@ -5,7 +5,7 @@ const NO_BYTES = new Uint8Array(0);
 
 /** Encodes the short form of an edit. It has no default lifetime, so an increment gets that as its own. */
 function editEntries(edit: Edit): SentEdit {
-  if (edit.kind === 'merge') return [edit.kind, '0', null, null, null, edit.patch];
+  if (edit.kind === 'merge') return [edit.kind, '0', edit.removeWith ?? null, null, null, edit.patch];
   if (edit.kind === 'increment-fields') return [edit.kind, '0', null, null, null, edit.steps];
   if (edit.kind === 'touch') return [edit.kind, '0', null, null, edit.ttlMs, null];
   const { kind, by, min, max, ttlMs = edit.defaultTtlMs ?? null } = edit;
@@ -26,7 +26,15 @@ export function detailedEditOf([sent, [ttlMs], [defaultTtlMs], expiresAtMs, type
   const [kind, by, min, max, , json] = sent;
   if (kind === 'touch') return { kind, ttlMs: ttlMs ?? null, expiresAtMs: expiresAtMs ?? undefined };
   if (kind === 'merge')
-    return { kind, patch: json ?? NO_BYTES, create: isFlagged, ttlMs, defaultTtlMs, type: type ?? undefined };
+    return {
+      kind,
+      patch: json ?? NO_BYTES,
+      removeWith: min ?? undefined,
+      create: isFlagged,
+      ttlMs,
+      defaultTtlMs,
+      type: type ?? undefined,
+    };
   if (kind === 'increment-fields')
     return { kind, steps: json ?? NO_BYTES, ttlMs, defaultTtlMs, type: type ?? undefined };
   const numberIn = (bound: string | null): number | undefined => (bound === null ? undefined : Number(bound));

@@ -10,5 +10,8 @@ export const PROTOCOL_VERSION = 15;
 /** The oldest version that nodes speak: that of release 0.6.0. Its features are always on. */
 export const PROTOCOL_VERSION_MIN = 14;
 
+/** A merge can set a field to `null`. Earlier versions would take that for a removal, in a request and in a record. */
+export const NULL_FIELDS_SINCE = 15;
+
 /** In a cluster that this version or a later one has made, the namespace `default` has three copies and heeds hash tags. */
 export const NEW_DEFAULTS_SINCE = 14;

@@ -4,7 +4,7 @@ import type { Edit } from './edit.ts';
 
 /**
  * An edit on the wire (`edit-entries.ts`). Fields: its kind, the amount to add, the lowest and the highest allowed result, the
- * lifetime in ms (null: for ever), and the JSON merge patch.
+ * lifetime in ms (null: for ever), and the JSON merge patch. A merge has its `removeWith` in the place of the lowest result.
  */
 export const sentEdit = tuple(
   text<Edit['kind']>(16),

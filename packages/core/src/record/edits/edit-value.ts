@@ -121,7 +121,7 @@ function editJson(current: PlainValue | undefined, edit: Merge | FieldIncrement,
   if (edit.type && edit.type !== 'json') return 'no-object';
   const json = current ? decompressed(plainCopyOf(current), decompress).body : EMPTY_OBJECT;
   if (edit.kind === 'merge') {
-    const body = mergeJson(json, edit.patch);
+    const body = mergeJson(json, edit.patch, edit.removeWith);
     return body ? { body, counter: undefined } : 'no-object';
   }
   if (!isValidObject(json)) return 'no-object';

@@ -19,7 +19,8 @@ export function createsKey(edit: Edit): boolean {
 
 /** Whether release 0.3.0 knew the edit. The ids of such requests are stored in registers, so they are still made as it made them. */
 export function isReleasedEdit(edit: Edit): boolean {
-  if (edit.kind === 'merge') return !edit.create && edit.ttlMs === undefined && edit.type === undefined;
+  if (edit.kind === 'merge')
+    return !edit.create && edit.ttlMs === undefined && edit.type === undefined && edit.removeWith === undefined;
   if (edit.kind !== 'increment') return edit.kind === 'touch';
   const { by } = edit;
   return Number.isSafeInteger(Number(by)) && (typeof by === 'number' || /^-?[0-9]+$/.test(by));
@@ -63,6 +64,8 @@ export interface Merge extends Creating {
   readonly kind: 'merge';
   /** The merge patch, as the bytes of a JSON object. */
   readonly patch: Uint8Array;
+  /** The string that removes a field in this patch. With it, `null` is a value like any other. */
+  readonly removeWith?: string | undefined;
   /** Creates the key if it has no value. Such a merge also outlives a concurrent delete. */
   readonly create?: boolean | undefined;
   /** Gives the key a new lifetime. Without it, the key keeps its expiry time. */

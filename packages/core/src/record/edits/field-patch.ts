@@ -2,16 +2,20 @@
 
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
 import { objectOfMembers, readObject, readQuotedName, readValue } from '../values/json-members.ts';
+import { removesField } from '../values/merge-json.ts';
 import type { QuotedName } from '../values/paths.ts';
 
-/** Each member is a nested patch, the JSON of any other value, or `null`. */
+/** Each member is a nested patch, the JSON of any other value, or `null` for a removal. */
 export type FieldPatch = ReadonlyMap<QuotedName, FieldPatch | Uint8Array | null>;
 
 const BRACE_OPEN = 0x7b;
-const LETTER_N = 0x6e;
 
 /** @throws JsonError if `json` is not an object, RangeError if it has more than `fieldsMax` members, counting nested ones */
-export function readFieldPatch(json: Uint8Array, fieldsMax = Number.POSITIVE_INFINITY): FieldPatch {
+export function readFieldPatch(
+  json: Uint8Array,
+  fieldsMax = Number.POSITIVE_INFINITY,
+  removeWith?: string,
+): FieldPatch {
   const scanner = new JsonScanner(json);
   let fields = 0;
   const readPatch = (depth: number): FieldPatch => {
@@ -21,7 +25,7 @@ export function readFieldPatch(json: Uint8Array, fieldsMax = Number.POSITIVE_INF
       if (++fields > fieldsMax) throw new RangeError('a patch has too many fields');
       const name = readQuotedName(scanner);
       const member = scanner.peek() === BRACE_OPEN ? readPatch(depth + 1) : readValue(scanner);
-      patch.set(name, member instanceof Uint8Array && member[0] === LETTER_N ? null : member);
+      patch.set(name, member instanceof Uint8Array && removesField(member, removeWith) ? null : member);
     });
     return patch;
   };

@@ -37,11 +37,11 @@ const LETTER_T = 0x74;
  * @throws JsonError if the edit's JSON is not an object
  */
 export function planFields(object: ShownObject, edit: Merge | FieldIncrement): FieldPlan | EditRefusal {
-  const json = edit.kind === 'merge' ? edit.patch : edit.steps;
+  const [json, removeWith] = edit.kind === 'merge' ? [edit.patch, edit.removeWith] : [edit.steps];
   if (edit.type && edit.type !== object.type) return 'no-object';
   if (!edit.type && json.length > MERGE_BYTES_MAX) return 'too-large';
   try {
-    const patch = readFieldPatch(json, edit.type ? undefined : PATCH_FIELDS_MAX);
+    const patch = readFieldPatch(json, edit.type ? undefined : PATCH_FIELDS_MAX, removeWith);
     const planner = new Planner(object, edit.kind === 'increment-fields');
     const refusal = planner.add(object.root, patch) ?? (edit.type ? undefined : planner.refusalOfSize());
     return refusal ?? { patch, steps: planner.steps, depth: depthOf(patch), mayGrow: planner.mayGrow };

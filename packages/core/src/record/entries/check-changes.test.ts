@@ -19,13 +19,13 @@ function check(kind: CrdtEntry['kind'], altered: object, copies = 1): void {
 }
 
 describe('imported changes', () => {
-  it.each([null, '{}', '[1]'])('may set a field to %j, once', (text) => {
+  it.each([null, 'null', '{}', '[1]'])('may set a field to %j, once', (text) => {
     const value = text && Buffer.from(text);
     expect(() => check('field', { value })).not.toThrow();
     expect(() => check('field', { value }, 2)).toThrow(MalformedBytes);
   });
 
-  it.each(['nope', ' 1', 'null', '{"a":1}'])('may not set a field to the text %j', (text) => {
+  it.each(['nope', ' 1', '{"a":1}'])('may not set a field to the text %j', (text) => {
     expect(() => check('field', { value: Buffer.from(text) })).toThrow(MalformedBytes);
   });
 

@@ -39,5 +39,5 @@ export function checkChanges(table: CrdtTable, vector: VersionVector): void {
 function isFieldValue(value: Uint8Array | null): boolean {
   if (value === null) return true;
   const text = textOfUtf8(value);
-  return isValidJson(value) && text === text.trim() && text !== 'null' && (!isObject(value) || text === '{}');
+  return isValidJson(value) && text === text.trim() && (!isObject(value) || text === '{}');
 }

@@ -3,12 +3,17 @@ import { JsonError } from '../../base/json/scanner.ts';
 import { MERGE_BYTES_MAX, mergeJson, PATCH_FIELDS_MAX } from './merge-json.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
-const merged = (target: string, patch: string): string | undefined => {
-  const result = mergeJson(bytes(target), bytes(patch));
+const merged = (target: string, patch: string, removeWith?: string): string | undefined => {
+  const result = mergeJson(bytes(target), bytes(patch), removeWith);
   return result && new TextDecoder().decode(result);
 };
 
 describe('a merge patch', () => {
+  it('stores null if a string removes fields, however that is escaped', () => {
+    const patch = '{"a":null,"b":"\\u002d","c":{"d":null,"e":"-"},"f":["-"],"g":"--"}';
+    expect(merged('{"a":1,"b":2}', patch, '-')).toBe('{"a":null,"c":{"d":null},"f":["-"],"g":"--"}');
+  });
+
   // RFC 7396, appendix A, where target and patch are objects.
   it.each([
     ['{"a":"b"}', '{"a":"c"}', '{"a":"c"}'],

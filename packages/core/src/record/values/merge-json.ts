@@ -1,4 +1,5 @@
 import { JSON_DEPTH_MAX, JsonError, JsonScanner } from '../../base/json/scanner.ts';
+import { textOfUtf8 } from '../../base/texts.ts';
 import { readName, skipValue } from './json-members.ts';
 import { MemberTable } from './member-table.ts';
 
@@ -10,6 +11,7 @@ export const MERGE_BYTES_MAX = 1024 * 1024;
 /** The most fields that a patch may have, counting nested ones. Each takes about a microsecond to merge. */
 export const PATCH_FIELDS_MAX = 10_000;
 
+const QUOTE = 0x22;
 const COMMA = 0x2c;
 const BRACE_OPEN = 0x7b;
 const BRACE_CLOSE = 0x7d;
@@ -25,6 +27,7 @@ interface Member {
   readonly to: number;
   /** The members of this member's value, if that value is an object. */
   readonly members: Members | undefined;
+  readonly isRemoval: boolean;
   /**
    * Shows whether the target object that is being merged already has a member of this name. The target's objects are numbered, and this is
    * the number of the last one in which the name was found. If the current object lacks the name, this member is appended to it.
@@ -32,6 +35,15 @@ interface Member {
   foundIn: number;
 }
 type Members = MemberTable<Member>;
+/** Gets the JSON of a member, and how many members of the patch come before it. */
+type IsRemoval = (json: Uint8Array, at: number) => boolean;
+
+/** Whether a member of a merge patch removes its field: `null` does, unless the merge names a string for that. */
+export function removesField(json: Uint8Array, removeWith: string | undefined): boolean {
+  if (removeWith === undefined) return json[0] === LETTER_N;
+  // An escaped character takes six bytes.
+  return json[0] === QUOTE && json.length <= 6 * removeWith.length + 2 && JSON.parse(textOfUtf8(json)) === removeWith;
+}
 
 /**
  * Applies a JSON merge patch (RFC 7396), and returns `undefined` if `target` is not a JSON object. Members that the patch does
@@ -40,16 +52,23 @@ type Members = MemberTable<Member>;
  *
  * @throws JsonError if the patch is not a JSON object, RangeError if the patch or the result is too large
  */
-export function mergeJson(target: Uint8Array, patch: Uint8Array): Uint8Array | undefined {
-  return patched(target, new Merging(patch, MERGE_BYTES_MAX), readPatch(new JsonScanner(patch), true));
+export function mergeJson(target: Uint8Array, patch: Uint8Array, removeWith?: string): Uint8Array | undefined {
+  const merging = new Merging(patch, MERGE_BYTES_MAX);
+  const members = readPatch(new JsonScanner(patch), true, (json) => removesField(json, removeWith));
+  return patched(target, merging, members);
 }
 
 /**
  * Like `mergeJson`, but a member of the patch that is an object replaces the target's member instead of being merged into it. Nothing is
- * too large, because readers use this to show changes that were accepted already.
+ * too large, because readers use this to show changes that were accepted already. `removals` says of each member whether it is one.
  */
-export function replaceMembers(target: Uint8Array, patch: Uint8Array): Uint8Array | undefined {
-  return patched(target, new Merging(patch, Number.POSITIVE_INFINITY), readPatch(new JsonScanner(patch), false));
+export function replaceMembers(
+  target: Uint8Array,
+  patch: Uint8Array,
+  removals: readonly boolean[],
+): Uint8Array | undefined {
+  const members = readPatch(new JsonScanner(patch), false, (_json, at) => removals[at] === true);
+  return patched(target, new Merging(patch, Number.POSITIVE_INFINITY), members);
 }
 
 function patched(target: Uint8Array, merging: Merging, members: Members): Uint8Array | undefined {
@@ -64,7 +83,7 @@ function patched(target: Uint8Array, merging: Merging, members: Members): Uint8A
   }
 }
 
-function readPatch(scanner: JsonScanner, isMerge: boolean): Members {
+function readPatch(scanner: JsonScanner, isMerge: boolean, removes: IsRemoval): Members {
   let fields = 0;
   const readObject = (depth: number): Members => {
     if (depth > JSON_DEPTH_MAX) throw new JsonError(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
@@ -72,14 +91,16 @@ function readPatch(scanner: JsonScanner, isMerge: boolean): Members {
     scanner.take(BRACE_OPEN, 'an object');
     if (scanner.takeIf(BRACE_CLOSE)) return table;
     do {
-      if (isMerge && ++fields > PATCH_FIELDS_MAX) throw new RangeError('a patch has too many fields');
+      const at = fields++;
+      if (isMerge && fields > PATCH_FIELDS_MAX) throw new RangeError('a patch has too many fields');
       scanner.peek();
       const nameFrom = scanner.at;
       const name = readName(scanner);
       const isObject = scanner.peek() === BRACE_OPEN && isMerge;
       const from = scanner.at;
       const members = isObject ? readObject(depth + 1) : skipValue(scanner);
-      table.set(name, { nameFrom, from, to: scanner.at, members, foundIn: 0 });
+      const isRemoval = removes(scanner.bytes.subarray(from, scanner.at), at);
+      table.set(name, { nameFrom, from, to: scanner.at, members, isRemoval, foundIn: 0 });
     } while (scanner.takeIf(COMMA));
     scanner.take(BRACE_CLOSE, 'a comma or the end of the object');
     return table;
@@ -140,7 +161,7 @@ class Merging {
       if (!scanner.takeIf(COMMA)) break;
     }
     for (const member of patch.members) {
-      if (member.foundIn === object || this.#isNull(member)) continue;
+      if (member.foundIn === object || member.isRemoval) continue;
       if (count++ > 0) this.#add(COMMA_BYTES, 0, 1);
       // Repeat the white space before the object's first member, so that a new member is indented like the others.
       this.#add(bytes, start, spaceEnd);
@@ -159,7 +180,7 @@ class Merging {
     const { bytes } = scanner;
     const kind = scanner.peek();
     const valueFrom = scanner.at;
-    if (change && this.#isNull(change)) {
+    if (change?.isRemoval) {
       skipValue(scanner);
       return false;
     }
@@ -175,16 +196,12 @@ class Merging {
   }
 
   #addNew({ from, to, members }: Member): void {
-    // Merging into an empty object leaves out the members that are null in the patch, as RFC 7396 requires.
+    // Merging into an empty object leaves out the members that the patch removes, as RFC 7396 requires.
     if (members) this.merge(new JsonScanner(EMPTY_OBJECT), members);
     else this.#add(this.#patch, from, to);
   }
 
   #ensureSize(bytes: number): void {
     if (bytes > this.#bytesMax) throw new RangeError('a text is too large to be merged');
-  }
-
-  #isNull({ from }: Member): boolean {
-    return this.#patch[from] === LETTER_N;
   }
 }

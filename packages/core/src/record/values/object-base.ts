@@ -33,7 +33,8 @@ export class JsonBase implements ObjectBase {
   with(changes: MemberChanges): Uint8Array {
     if (changes.size === 0) return this.#json;
     const patch = objectOfMembers([...changes].map(([name, value]) => [name, value ?? JSON_NULL]));
-    const json = replaceMembers(this.#json, patch);
+    const removals = Array.from(changes.values(), (value) => value === undefined);
+    const json = replaceMembers(this.#json, patch, removals);
     invariant(json !== undefined, 'the base of an object is a JSON object');
     return json;
   }

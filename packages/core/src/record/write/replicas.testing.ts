@@ -40,8 +40,10 @@ const edit =
   (made: Edit): Act =>
   (writer) =>
     writer.edit(made);
-export const merge = (patch: unknown, more: { create?: boolean; ttlMs?: number; type?: ObjectType } = {}) =>
-  edit({ kind: 'merge', patch: jsonOf(patch), ...more });
+export const merge = (
+  patch: unknown,
+  more: { create?: boolean; removeWith?: string; ttlMs?: number; type?: ObjectType } = {},
+) => edit({ kind: 'merge', patch: jsonOf(patch), ...more });
 export const touch = (ttlMs: number | null) => edit({ kind: 'touch', ttlMs });
 export const add = (by: number | object, more: { ttlMs?: number; type?: ObjectType } = {}) =>
   edit(

@@ -33,7 +33,7 @@ const EDIT_MEMBERS = new Map<string, Shape>([
   ['merge', 'sent'],
 ]);
 /** The body of `PATCH /kv/{key}`. */
-export const EDIT: Parts = { members: EDIT_MEMBERS };
+export const EDIT: Parts = { members: new Map([...EDIT_MEMBERS, ...plain('removeWith')]) };
 
 const OPERATION: Parts = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op')]) };
 export const BATCH: Parts = { members: new Map([['operations', { items: OPERATION, max: BATCH_OPERATIONS_MAX }]]) };

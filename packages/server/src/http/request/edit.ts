@@ -15,12 +15,14 @@ export interface SentEdit {
   readonly ttl?: number | null | undefined;
   /** The JSON that was sent. */
   readonly merge?: Buffer;
+  readonly removeWith?: string;
   readonly create?: boolean | undefined;
 }
 
 /** The one change that a request asks for. Many steps are checked in turn with other requests. @throws INVALID_BODY, VALUE_TOO_LARGE */
 export function editOf(sent: SentEdit, valueBytesMax: number): Edit | Promise<Edit> {
   const { increment, min, max, merge, create } = sent;
+  if (sent.removeWith !== undefined && merge === undefined) throw invalidBody('"removeWith" belongs to a "merge".');
   if (increment !== undefined) {
     if (merge !== undefined)
       throw invalidBody(
@@ -58,7 +60,7 @@ function mergeOf(patch: Buffer, sent: SentEdit, valueBytesMax: number): Edit {
     throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);
   // `"create": false` must be the same request as none, to an idempotency key and to nodes that do not know the option.
-  return { kind: 'merge', patch, create: sent.create || undefined, ttlMs: ttlMsOf(sent) };
+  return { kind: 'merge', patch, removeWith: sent.removeWith, create: sent.create || undefined, ttlMs: ttlMsOf(sent) };
 }
 
 function ttlMsOf({ ttl }: SentEdit): number | null | undefined {

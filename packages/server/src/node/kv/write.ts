@@ -1,6 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR, join, withDot } from '@meridian/core/record/causality/version-vector';
 import { createsKey } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
@@ -28,7 +29,7 @@ import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Readiness & Pick<NodeContext, 'catalog' | 'clock' | 'losses'>;
+type Dependencies = Readiness & Pick<NodeContext, 'catalog' | 'clock' | 'losses' | 'upgrade'>;
 
 export interface WriteParts {
   readonly brake: WriterBrake;
@@ -82,7 +83,7 @@ export class Writes {
    */
   async commit(name: string, commit: Commit, options: RequestOptions): Promise<Committed> {
     refuseOutside(this.#context);
-    const { catalog, clock } = this.#context;
+    const { catalog, clock, upgrade } = this.#context;
     const { brake, catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
     // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
@@ -91,6 +92,8 @@ export class Writes {
     try {
       if (!catalogWatch.isFresh(request.deadline.startedAtMs)) await catalogWatch.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
+      if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(maySetNull))
+        await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);
       const braked = brake.holds(namespace.id) ? placesOfNewKeys(commit, request) : undefined;
       if (braked) await brake.take(namespace.id, braked.length, request.deadline);
       const run = { namespace, session: tokens.openSession(request.session), request };
@@ -196,6 +199,11 @@ export class Writes {
       counter: outcome.counter,
     };
   }
+}
+
+function maySetNull({ action }: CommitOperation): boolean {
+  if (typeof action === 'string' || action.kind !== 'edit') return false;
+  return action.edit.kind === 'merge' && action.edit.removeWith !== undefined;
 }
 
 function unrefused(prepared: Mutations): readonly PreparedWrite[] {

@@ -31,6 +31,11 @@ export const Create = Type.Boolean({
   description:
     'Lets a merge create a key that has no value. Such a merge also outlives a concurrent delete. An increment always does both.',
 });
+export const RemoveWith = Type.String({
+  pattern: '^[!-~]{1,32}$',
+  description:
+    'A string of up to 32 visible ASCII characters that removes a field in this merge. With it, `null` is stored like any other value.',
+});
 export const Lifetime = nullable(Ttl);
 export const BOUNDS = {
   min: Type.Optional(

@@ -25,7 +25,7 @@ import {
   strictObject,
   Written,
 } from '../schemas.ts';
-import { BOUNDS, Create, Increment, Lifetime, Merge } from './edit-fields.ts';
+import { BOUNDS, Create, Increment, Lifetime, Merge, RemoveWith } from './edit-fields.ts';
 
 const EditBody = strictModel(
   'Edit',
@@ -34,6 +34,7 @@ const EditBody = strictModel(
     ...BOUNDS,
     ttl: Type.Optional(Lifetime),
     merge: Type.Optional(Merge),
+    removeWith: Type.Optional(RemoveWith),
     create: Type.Optional(Create),
   },
   {

@@ -239,7 +239,8 @@ function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null 
     return [isReleasedEdit(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, lifetime];
   if (edit.kind === 'increment-fields') return [hashes.bytes(edit.steps).toString(16), lifetime];
   const patch = hashes.bytes(edit.patch).toString(16);
-  return isReleasedEdit(edit) ? [patch] : [patch, lifetime, Number(edit.create === true)];
+  const marker = edit.removeWith === undefined ? [] : [edit.removeWith];
+  return isReleasedEdit(edit) ? [patch] : [patch, lifetime, Number(edit.create === true), ...marker];
 }
 
 /** The lifetime that a put asks for, in the form that goes into the request's hash. `null` if the request names none. */
