@@ -45,10 +45,14 @@ it('begins again if the value ends while the function runs', async () => {
 
 it('loses no update of an object, whether it sends fields or the whole value', async () => {
   const addOne = (at: number) =>
-    new MeridianClient({ endpoint: cluster.client('us-1').endpoint }).update<{ count: number }>('mixed', (old) => ({
-      count: (old?.count ?? 0) + 1,
-      note: at % 2 === 0 ? null : 'text',
-    }));
+    new MeridianClient({ endpoint: cluster.client('us-1').endpoint }).update<{ count: number }>(
+      'mixed',
+      (old) => ({
+        count: (old?.count ?? 0) + 1,
+        note: at % 2 === 0 ? null : 'text',
+      }),
+      { whole: at % 3 === 0 },
+    );
   await Promise.all(Array.from({ length: 30 }, (_none, at) => addOne(at)));
   expect(await cluster.client('us-1').get('mixed')).toMatchObject({ value: { count: 30 }, conflict: false });
 });

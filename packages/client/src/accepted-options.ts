@@ -98,6 +98,7 @@ export const CLIENT = reading(
     session: true,
     receipt: true,
     parse: true,
+    whole: true,
     fetch: true,
     ca: true,
     clientCertificate: true,
@@ -171,8 +172,11 @@ export const UPDATE = writing(
     idempotencyKey: true,
     expiresAt: true,
     merge: true,
+    whole: true,
+    create: true,
     schema: true,
   }),
+  [/^(?:xx|ifexists|mustexist)$/, 'Use `create: false`.'],
   [/^keepttl$/, 'It keeps the lifetime anyway.'],
 );
 export const EDIT = writing(Object.keys({ ...request, ...conditions }), [

@@ -3,6 +3,7 @@
 import { hasFields } from './edits.ts';
 import { type Digits, parseExact } from './exact-json.ts';
 import { jsonText } from './json-text.ts';
+import { randomHex } from './runtimes.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -18,36 +19,41 @@ export function storedFields(value: unknown, digits: Digits | undefined): Fields
   }
 }
 
-/** The merge that makes `after` of `before`. `undefined` if a field becomes `null`, which a merge would remove. */
-export function patchBetween(before: Fields, after: Fields): Fields | undefined {
+/** The members of a request that say what to merge. */
+export interface FieldChanges {
+  readonly merge: object;
+  readonly removeWith?: string;
+}
+
+/** The merge that makes `after` of `before`. Unless a field becomes `null`, it is a plain merge patch, which nodes of 0.6.0 take too. */
+export function changesBetween(before: Fields, after: Fields): FieldChanges {
+  const removeWith = randomHex(12);
+  const merge = patchBetween(before, after, removeWith);
+  return setsNull(merge) ? { merge, removeWith } : { merge: patchBetween(before, after, null) };
+}
+
+function patchBetween(before: Fields, after: Fields, removal: string | null): Fields {
   const patch: [string, unknown][] = [];
-  for (const name of Object.keys(before)) if (!Object.hasOwn(after, name)) patch.push([name, null]);
+  for (const name of Object.keys(before)) if (!Object.hasOwn(after, name)) patch.push([name, removal]);
   for (const [name, next] of Object.entries(after)) {
     const old = fieldOf(before, name);
     if (isSame(old, next)) continue;
-    const changed = hasFields(next) ? patchBetween(hasFields(old) ? old : {}, next) : next;
-    if (changed === undefined || changed === null) return undefined;
-    patch.push([name, changed]);
+    patch.push([name, hasFields(next) ? patchBetween(hasFields(old) ? old : {}, next, removal) : next]);
   }
   return Object.fromEntries(patch);
 }
 
-/**
- * Whether a merge would replace something that only this sibling has. A merge changes all siblings, but the function has seen only the
- * winner. Fields that are in `conflicts` do not count, because writing one is the way to resolve it.
- */
-export function overwritesSibling(
-  patch: unknown,
-  winner: unknown,
-  sibling: unknown,
-  conflicts: readonly (readonly string[])[],
-): boolean {
-  if (sibling === undefined || isSame(winner, sibling) || conflicts.some(({ length }) => length === 0)) return false;
+function setsNull(patch: unknown): boolean {
+  return patch === null || (hasFields(patch) && Object.values(patch).some(setsNull));
+}
+
+/** Whether a merge replaces something that only this sibling has. A merge changes all siblings, but the function has seen only the winner. */
+export function overwritesSibling(patch: unknown, winner: unknown, sibling: unknown): boolean {
+  if (sibling === undefined || isSame(winner, sibling)) return false;
   if (!hasFields(patch) || !hasFields(sibling)) return true;
-  return Object.entries(patch).some(([name, inner]) => {
-    const below = conflicts.filter(([first]) => first === name).map((path) => path.slice(1));
-    return overwritesSibling(inner, fieldOf(winner, name), fieldOf(sibling, name), below);
-  });
+  return Object.entries(patch).some(([name, inner]) =>
+    overwritesSibling(inner, fieldOf(winner, name), fieldOf(sibling, name)),
+  );
 }
 
 function fieldOf(value: unknown, name: string): unknown {

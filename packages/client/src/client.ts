@@ -3,6 +3,7 @@ import { essenceOf, JSON_MEDIA } from '../../core/src/base/media-types.ts';
 import * as Accepted from './accepted-options.ts';
 import { ensureSuccess, headOf, isOfEventualNamespace, unlessNotFound, valueHeadOf } from './answers.ts';
 import { BATCH_WAIT_MS, sendBatch } from './batch.ts';
+import type { FieldChanges } from './changed-fields.ts';
 import { ClusterClient } from './cluster-client.ts';
 import { conditionHeaders } from './conditions.ts';
 import type { HttpAnswer, HttpRequest, RepeatedEffect } from './connection.ts';
@@ -183,7 +184,8 @@ export class MeridianClient extends ClusterClient {
    * written in between, all this is repeated, so `change` may run more than once.
    *
    * In an eventual namespace it writes only the fields that `change` has changed, so updates of different fields in two regions are both
-   * kept. A value that is no object is written whole, and so is any value with the option `merge`.
+   * kept. A value that is no object is written whole, and so is any value with the option `whole` or `merge`.
+   * @throws MeridianRequestError KEY_NOT_FOUND if the key has no value and `create` is false
    */
   async update<Value>(
     key: string,
@@ -192,7 +194,7 @@ export class MeridianClient extends ClusterClient {
   ): Promise<Api.Updated<Value>> {
     const options = optionsOf('update', given, Accepted.UPDATE);
     const giveTurnBack = (turn: RequestOptions) => this.#waitInLine(key, 0, turn);
-    const merge = async (fields: object, how: MergeOptions & WriteOptions) => this.#merge(key, fields, how);
+    const merge = async (changes: FieldChanges, how: MergeOptions & WriteOptions) => this.#merge(key, changes, how);
     const digits = () => this.#digits.get(this.#keyPath(key, options));
     // A merge has only some fields, so the whole value is checked here.
     const checkedChange = async (value: Value | undefined): Promise<Value> => {
@@ -205,7 +207,7 @@ export class MeridianClient extends ClusterClient {
       this.#retries,
       key,
       checkedChange,
-      options,
+      { ...options, whole: options.whole ?? this.#requests.options.whole },
     );
   }
 
@@ -265,12 +267,12 @@ export class MeridianClient extends ClusterClient {
    * @throws MeridianRequestError KEY_NOT_FOUND if the key has no live value and `create` is not set, WRONG_TYPE if the value is no object
    */
   async merge(key: string, fields: object, given?: MergeOptions): Promise<Api.Written> {
-    return this.#merge(key, fields, optionsOf('merge', given, Accepted.MERGE));
+    return this.#merge(key, { merge: fields }, optionsOf('merge', given, Accepted.MERGE));
   }
 
-  async #merge(key: string, fields: object, options: MergeOptions): Promise<Api.Written> {
+  async #merge(key: string, changes: FieldChanges, options: MergeOptions): Promise<Api.Written> {
     // Nodes of earlier releases refuse `create`, even if it is false.
-    const change = { merge: fields, create: options.create || undefined, ttl: ttlOf(options) };
+    const change = { ...changes, create: options.create || undefined, ttl: ttlOf(options) };
     return this.#written(key, ensureSuccess(await this.#edit(key, change, options)), options);
   }
 

@@ -35,6 +35,8 @@ export interface ClientOptions {
    * `parseExact` keeps the exact text of all numbers.
    */
   readonly parse?: ((text: string) => unknown) | undefined;
+  /** The default for the option `whole` of `update`. */
+  readonly whole?: boolean | undefined;
   readonly fetch?: typeof fetch | undefined;
   /**
    * Root certificates in the PEM format. The nodes' certificates must come from one of them, instead of those that the platform
@@ -152,6 +154,13 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
    * know, and would be transformed again by each update.
    */
   readonly schema?: Schema<unknown, Value> | undefined;
+  /**
+   * Writes the whole value instead of the changed fields, for fields that belong together. Two such updates in different regions never
+   * mix: both values stay as siblings. Like a `put`, it outlives a concurrent delete. It makes no difference in a strong namespace.
+   */
+  readonly whole?: boolean | undefined;
+  /** With `false`, a key without a value fails the call with KEY_NOT_FOUND, and your function is not called for it. */
+  readonly create?: boolean | undefined;
   /** The media type of a new value that is text. Without it, the new value is JSON. An old value keeps its type. */
   readonly contentType?: string | undefined;
   /**

@@ -4,6 +4,8 @@ import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
 
 const ISSUES_SHOWN = 3;
+const REPAIR =
+  'To repair it, call `update` without `schema` and return a value that fits, with the option `merge` if the key has siblings. If updates of two regions have mixed its fields, `whole: true` prevents that.';
 
 /**
  * Returns what the schema makes of a value.
@@ -28,7 +30,7 @@ export async function checked<Value>(
   throw new MeridianRequestError(
     422,
     'SCHEMA_MISMATCH',
-    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}`,
+    `${what} does not fit the schema: ${issues.slice(0, ISSUES_SHOWN).join('; ')}${isWrite ? '' : `. ${REPAIR}`}`,
     { key, issues },
   );
 }

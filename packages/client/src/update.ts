@@ -1,8 +1,9 @@
 import { backoffMs } from '../../core/src/base/backoff.ts';
-import { type Fields, overwritesSibling, patchBetween, storedFields } from './changed-fields.ts';
+import { isOfEventualNamespace } from './answers.ts';
+import { changesBetween, type FieldChanges, type Fields, overwritesSibling, storedFields } from './changed-fields.ts';
 import { MeridianRequestError } from './errors.ts';
 import type { Digits } from './exact-json.ts';
-import { warnOnce } from './given-options.ts';
+import { refusal } from './given-options.ts';
 import type { MergeOptions, PutOptions, RequestOptions, UpdateOptions, WriteOptions } from './options.ts';
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
@@ -10,6 +11,7 @@ import { randomHex } from './runtimes.ts';
 import { checkedEntry } from './schema.ts';
 import { TURN, type WithTurn } from './turn.ts';
 import type { Finding, ReadEntry, Updated, Written } from './types.ts';
+import { type Surprise, warnOf } from './update-warnings.ts';
 import { contextOfWinner } from './values.ts';
 
 /** How long an update competes with others. */
@@ -19,19 +21,13 @@ const GIVE_BACK_MS_MAX = 1_000;
 const PAUSE_MS_MIN = 5;
 const PAUSE_MS_MAX = 500;
 
-/** In so many tries any newer write makes an update begin again. After them, other regions and increments no longer hold it up. */
+/** In so many tries any newer write makes an update begin again. After them, only those do that it would overwrite. */
 const STRICT_TRIES = 3;
-/** Whole writes spare what only a sibling has, but concurrent ones add siblings. Beyond so many values, that would never end. */
-const SPARED_SIBLINGS_MAX = 3;
-/** With one of these options, the value is written whole. */
-const OF_WHOLE_VALUES = ['merge', 'contentType', 'encoding', 'expiresAt', 'ifMatch', 'ifNoneMatch', 'idempotencyKey'];
-const WHOLE_WITH_EXPIRY =
-  'With `expiresAt`, `update` writes the whole value, which can undo the change or delete of another region. With `ttlSeconds` it sends only the changed fields.';
 
 interface ReadsAndWrites {
   read<Value>(key: string, options: RequestOptions): Promise<Finding<Value>>;
   put(key: string, value: unknown, options: PutOptions): Promise<Written>;
-  merge(fields: Fields, options: MergeOptions & WriteOptions): Promise<Written>;
+  merge(changes: FieldChanges, options: MergeOptions & WriteOptions): Promise<Written>;
   /** What the last read of the key has rounded. */
   digits(): Digits | undefined;
   giveTurnBack(options: RequestOptions): Promise<void>;
@@ -48,6 +44,9 @@ export async function update<Value>(
   options: UpdateOptions<Value>,
 ): Promise<Updated<Value>> {
   const { namespace, signal } = options;
+  for (const name of ['whole', 'create'] as const)
+    if (typeof (options[name] ?? false) !== 'boolean')
+      throw refusal(name, `The option \`${name}\` must be true or false.`);
   const run = new Update(client, key, change, options);
   const compete = async (): Promise<Updated<Value>> => {
     const giveUpMs = performance.now() + COMPETE_MS_MAX;
@@ -85,18 +84,24 @@ class Update<Value> {
 
   /** Returns `undefined` if nothing was written, and it is worth another try. */
   async attempt(): Promise<Updated<Value> | undefined> {
-    const { merge, schema } = this.#options;
+    const { merge, schema, create } = this.#options;
     const { entry, context } = await this.#read();
+    if (!entry && create === false) throw notFound(this.#key);
     if (entry && schema) await checkedEntry(schema, entry, this.#key);
-    const patchTo = this.#differ(entry);
+    // This is a copy, because the function may alter its argument.
+    const before = this.#fieldsOf(entry ? entry.value : {});
     const values = entry?.siblings?.map((sibling) => sibling.value);
     const isMerged = merge !== undefined && values !== undefined;
     const value = await this.#change(isMerged ? merged(await merge(values), this.#key) : entry?.value);
     const whole = { ...formOf(entry, isMerged), context: isMerged ? context : (contextOfWinner(entry) ?? context) };
     try {
-      const patch = patchTo(value);
-      const written = patch && (await this.#merge(patch, { context, create: entry === undefined }));
-      return { ...(written ?? (await this.#put(value, whole))), value };
+      const after = this.#fieldsOf(value);
+      const outcome = after && (await this.#merge(before, after, entry, context));
+      if (typeof outcome === 'object') return { ...outcome, value };
+      const written = await this.#put(value, whole);
+      if (outcome && isOfEventualNamespace(written.head)) warnOf(outcome);
+      if (values && !isMerged) warnOf('siblingsLeft');
+      return { ...written, value };
     } catch (error) {
       if (this.#isOvertaken(error)) return undefined;
       throw error;
@@ -123,43 +128,47 @@ class Update<Value> {
     return found;
   }
 
-  /** Returns a function that finds the merge from this entry to a new value, if there is one. It copies the entry, which `change` may alter. */
-  #differ(entry: ReadEntry<Value> | undefined): (value: Value) => Fields | undefined {
-    const reasons = Object.entries(this.#options).flatMap(([name, given]) =>
-      given !== undefined && OF_WHOLE_VALUES.includes(name) ? name : [],
-    );
-    if (entry && !this.#isStrong && reasons.join() === 'expiresAt') warnOnce(WHOLE_WITH_EXPIRY, WHOLE_WITH_EXPIRY);
-    if (reasons.length > 0 || this.#isStrong) return () => undefined;
-    const digits = this.#client.digits();
-    const before = entry ? storedFields(entry.value, digits) : {};
-    const { siblings = [] } = entry ?? {};
-    const others = (siblings.length > SPARED_SIBLINGS_MAX ? [] : siblings.slice(1)).map(
-      ({ value }) => storedFields(value, digits) ?? value,
-    );
-    return (value) => {
-      const after = before && storedFields(value, digits);
-      const patch = after && patchBetween(before, after);
-      return others.some((other) => overwritesSibling(patch, before, other, entry?.conflicts ?? []))
-        ? undefined
-        : patch;
-    };
+  /** `undefined` if the value is no object, or is meant to be written whole. Only strong namespaces take conditions. */
+  #fieldsOf(value: unknown): Fields | undefined {
+    const { ifMatch, ifNoneMatch, idempotencyKey } = this.#writing;
+    const isStrong = this.#isStrong || (ifMatch ?? ifNoneMatch ?? idempotencyKey) !== undefined;
+    return isStrong || this.#options.whole || this.#options.merge
+      ? undefined
+      : storedFields(value, this.#client.digits());
   }
 
   /** The options of this try's write. */
-  get #writing(): WriteOptions {
-    const { merge: _merge, schema: _schema, ...options } = this.#options;
+  get #writing(): PutOptions {
+    const { merge: _merge, schema: _schema, whole: _whole, create: _create, ...options } = this.#options;
     const inEventual = this.#tries > STRICT_TRIES ? 'refuse-region' : 'refuse-all';
     return { ...options, ...this.#turn, overlap: this.#isStrong ? 'refuse' : inEventual };
   }
 
-  /** Returns `undefined` if the node takes this change only as a whole value. */
-  async #merge(patch: Fields, how: MergeOptions & WriteOptions): Promise<Written | undefined> {
+  /** Writes the changed fields, or returns why this object can only be written whole. */
+  async #merge(
+    before: Fields | undefined,
+    after: Fields,
+    entry: ReadEntry<Value> | undefined,
+    context: string,
+  ): Promise<Written | Surprise> {
+    const options = { ...this.#writing, context, create: entry === undefined };
+    if (options.expiresAt !== undefined) return 'expiry';
+    if (!before || (options.contentType ?? options.encoding) !== undefined) return 'type';
+    const changes = changesBetween(before, after);
+    const losers = entry?.siblings?.slice(1).map(({ value }) => this.#fieldsOf(value));
     try {
-      return await this.#client.merge(patch, { ...this.#writing, ...how });
+      const written = await this.#client.merge(changes, options);
+      if (losers)
+        warnOf(
+          losers.some((loser) => overwritesSibling(changes.merge, before, loser)) ? 'loserReplaced' : 'siblingsLeft',
+        );
+      return written;
     } catch (error) {
       if (!(error instanceof MeridianRequestError)) throw error;
-      const isUnfit = ['WRONG_TYPE', 'VALUE_TOO_LARGE', 'INVALID_BODY'].includes(error.code);
-      if (isUnfit || error.figures.reason === 'needs-put' || isOfOlderCluster(error)) return undefined;
+      if (error.code === 'VALUE_TOO_LARGE') return 'size';
+      if (error.code === 'WRONG_TYPE' && entry?.contentType !== undefined) return 'type';
+      // Nodes of 0.6.0 refuse a body with `removeWith`.
+      if (error.code === 'INVALID_BODY' || isOfOlderCluster(error)) return 'upgrade';
       throw error;
     }
   }
@@ -180,8 +189,10 @@ class Update<Value> {
     if (!(error instanceof MeridianRequestError) || 'ifMatch' in options || 'ifNoneMatch' in options) return false;
     // The end that the value had when it was read has passed. It has expired, or somebody has prolonged it.
     const hasEnded = hasExpired(error) && !('expiresAt' in options);
+    // Another region has replaced what was read: by a value without fields, or on a key that has no room for one more sibling.
+    const isReplaced = this.#tries > STRICT_TRIES && (error.code === 'WRONG_TYPE' || 'siblingsMax' in error.figures);
     this.lastRequestId = error.requestId;
-    return error.code === 'CONDITION_FAILED' || error.code === 'KEY_NOT_FOUND' || hasEnded;
+    return error.code === 'CONDITION_FAILED' || error.code === 'KEY_NOT_FOUND' || hasEnded || isReplaced;
   }
 }
 
@@ -202,6 +213,11 @@ function merged<Value>(value: Value, key: string): Value {
   if (value !== undefined) return value;
   const detail = 'The function `merge` returned undefined. It must return the merged value. Nothing was written.';
   throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { key });
+}
+
+function notFound(key: string): MeridianRequestError {
+  const detail = 'The key has no value, and `update` was called with `create: false`. Nothing was written.';
+  return new MeridianRequestError(404, 'KEY_NOT_FOUND', detail, { key });
 }
 
 function alwaysOvertaken(key: string, requestId: string | undefined): MeridianRequestError {

@@ -4,6 +4,8 @@ import type { Schema } from './standard-schema.ts';
 
 type Call = (client: MeridianClient) => Promise<unknown>;
 
+const EVENTUAL = { 'meridian-region': 'us-east', etag: '"abc"' };
+
 afterEach(() => vi.restoreAllMocks());
 
 /** Makes a call twice. It loads the client anew, because each warning comes once in a process. */
@@ -15,8 +17,13 @@ async function warningsOf(call: Call): Promise<unknown[]> {
     const isStrong = (url as string).includes('/exact/');
     if ((url as string).endsWith('/new') && init?.method === 'GET')
       return Response.json({ code: 'KEY_NOT_FOUND' }, { status: 404 });
-    if ((url as string).endsWith('/small'))
-      return Response.json({ key: 'small', value: {} }, { headers: { 'meridian-region': 'us-east' } });
+    if (typeof init?.body === 'string' && init.body.includes('removeWith'))
+      return Response.json({ code: 'INVALID_BODY' }, { status: 400 });
+    if ((url as string).endsWith('/small')) return Response.json({ key: 'small', value: {} }, { headers: EVENTUAL });
+    if ((url as string).endsWith('/split')) {
+      const siblings = [{ value: { tag: 'a' } }, { value: { tag: 'b' } }];
+      return Response.json({ ...siblings[0], siblings }, { headers: EVENTUAL });
+    }
     const results = JSON.stringify([{ status: 200, etag: 'v1.1', ...(isStrong && { version: 1 }) }]);
     const headers = { 'meridian-region': 'us-east', etag: isStrong ? '"v1.1"' : '"abc"' };
     return new Response(`{"key":"k","value":1234567890123456789,"results":${results}}`, { headers });
@@ -39,6 +46,11 @@ it.each<[string, Call]>([
   ['is a bigint', (client) => client.batch([{ op: 'merge', key: 'k', merge: { id: 1n } }])],
   ['is a bigint', (client) => client.update('new', () => ({ id: 1n }))],
   ['writes the whole value', (client) => client.update('small', () => ({ a: 1 }), { pxat: 4e12 } as object)],
+  ['upgrade is finished', (client) => client.update('small', () => ({ a: null }))],
+  ['cannot set the type', (client) => client.update('small', () => ({}), { contentType: 'application/ld+json' })],
+  ['replaced the loser', (client) => client.update('split', () => ({ tag: 'c' }))],
+  ['left siblings', (client) => client.update('split', () => ({ tag: 'a', more: 1 }))],
+  ['left siblings', (client) => client.update('split', () => ({ tag: 'c' }), { whole: true })],
   ['rounded', (client) => client.get('k')],
   ['base64', (client) => client.create<Uint8Array>('k', bytes)],
   ['base64', (client) => client.batch([{ op: 'put', key: 'k', value: bytes }])],
@@ -55,6 +67,9 @@ it('does not warn of calls that do what they seem to', async () => {
   const exact = { ...strong, namespace: 'exact' };
   const warnings = await warningsOf(async (client) => {
     await client.create('k', 1);
+    await client.update('small', () => ({ a: null }), { whole: true });
+    await client.update('small', () => [1]);
+    await client.update('split', () => ({}), { merge: () => ({}) });
     await client.put('k', 1, strong);
     await client.create('k', 1, exact);
     await client.increment('k', 2n ** 60n, exact);

@@ -102,6 +102,8 @@ describe('the packages, installed outside of the checkout', () => {
         'true',
         'false',
         'true',
+        '[]',
+        "[ { name: 'Ada', city: 'Turin' } ]",
         "[ [ 'bulb' ], [ 'lamp' ] ]",
         '1',
         '2',

@@ -11,12 +11,21 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { eventually } from '../../support/eventually.ts';
 import { ROOT } from '../../support/installed-packages.ts';
 
-/** The functions of the page. */
+/** The functions of the recipes, and of the client's guide. */
 interface Recipes {
   addItem(cart: string, item: string, count: number): Promise<void>;
   setCount(cart: string, item: string, count: number): Promise<void>;
   logIn(user: string): Promise<string>;
   sessionOf(id: string): Promise<unknown>;
+  setTheme(id: string, theme: string | null): Promise<void>;
+  saveCustomer(id: string, customer: { name: string; city: string } | undefined): Promise<void>;
+  customersIn(city: string): Promise<unknown[]>;
+  bookSeat(show: string): Promise<unknown>;
+  setPreference(key: string, name: string, choice: string | null): Promise<unknown>;
+  changeEmail(key: string, email: string): Promise<unknown>;
+  verifyEmail(key: string, email: string): Promise<unknown>;
+  addToList(key: string, item: string): Promise<unknown>;
+  resolveList(key: string): Promise<void>;
   isAllowed(client: string, perMinute: number): Promise<boolean>;
   take(item: string, count: number, order: string): Promise<boolean>;
   transfer(from: string, to: string, amount: number, id: string): Promise<boolean>;
@@ -26,6 +35,7 @@ interface Recipes {
 }
 
 const PAGE = readFileSync(join(ROOT, 'docs/guide/recipes.md'), 'utf8');
+const CLIENT_PAGE = readFileSync(join(ROOT, 'docs/guide/client.md'), 'utf8');
 const DECLARATIONS = /^const [A-Z_]+ = .*?$|^(?:async )?function (\w+).*?^\}$/gms;
 const SIX_DAYS_MS = 6 * 86_400_000;
 
@@ -40,10 +50,10 @@ class StoppedDate extends Date {
 
 /** The application of one region, with the functions as the page prints them. */
 function applicationIn(region: string) {
-  const found = [...PAGE.matchAll(DECLARATIONS)];
+  const found = [...(PAGE + CLIENT_PAGE).matchAll(DECLARATIONS)];
   const source = stripTypeScriptTypes(found.map(([text]) => text).join('\n'));
   const clients = { nearby: cluster.client(region), exact: cluster.client(region, { namespace: 'exact' }) };
-  const given = { ...clients, MeridianRequestError, Date: StoppedDate };
+  const given = { ...clients, meridian: clients.nearby, MeridianRequestError, Date: StoppedDate };
   const load = compileFunction(
     `${source}\nreturn { ${found.flatMap(([, name]) => name ?? []).join()} };`,
     Object.keys(given),
@@ -108,6 +118,15 @@ const RACES: Readonly<Record<string, () => Promise<void>>> = {
     const user = await us.exact.get<{ name: string }>('user:bob');
     expect(items.map(({ key }) => key)).toEqual([`name:${user?.value.name}`]);
   },
+  'Finding a record by another field': async () => {
+    await everywhere((one) => one.saveCustomer('1', { name: 'Ada', city: one.region }));
+    const found = await everywhere((one) => one.customersIn(one.region));
+    expect(found.flat()).toEqual([(await us.exact.get('customer/1'))?.value]);
+    await everywhere((one) => one.saveCustomer('1', undefined));
+    expect((await us.exact.listPage({ prefix: 'by-city/' })).items).toEqual([]);
+    await everywhere((one) => one.saveCustomer(one.region, { name: one.region, city: 'Turin' }));
+    expect(await eu.customersIn('Turin')).toHaveLength(3);
+  },
   'A unique number': async () => {
     expect(new Set(await everywhere(({ exact }) => exact.increment('last-invoice'))).size).toBe(3);
   },
@@ -161,7 +180,8 @@ const RACES: Readonly<Record<string, () => Promise<void>>> = {
     await inSplit(async () => {
       await us.nearby.delete(`session:${ended}`);
       await ap.sessionOf(ended);
-      await ap.nearby.merge(`session:${ended}`, { theme: 'dark' });
+      await ap.setTheme(ended, null);
+      await expect(us.setTheme(ended, 'dark')).rejects.toThrow('KEY_NOT_FOUND');
       await ap.sessionOf(used);
       await us.nearby.touch(`session:${used}`, 1);
       await eventually(async () => !(await us.nearby.get(`session:${used}`)), { what: 'the end of the session' });
@@ -194,4 +214,42 @@ describe('the recipes of the guide', () => {
   });
 
   it.each(Object.entries(RACES))('keep their promises in races: %s', (_heading, race) => race());
+});
+
+describe("the examples of the client's guide, in several regions at once,", () => {
+  const valuesOf = async (key: string) => new Set((await eu.nearby.get(key))?.siblings?.map(({ value }) => value));
+
+  it('count every seat', async () => {
+    await us.exact.put('show', 5);
+    await Promise.all([us.bookSeat('show'), ap.bookSeat('show')]);
+    expect((await eu.exact.get('show'))?.value).toBe(7);
+  });
+
+  it('keep both preferences', async () => {
+    await us.setPreference('preferences', 'theme', 'dark');
+    await inSplit(() =>
+      Promise.all([us.setPreference('preferences', 'theme', null), ap.setPreference('preferences', 'font', 'large')]),
+    );
+    await expectEverywhere('preferences', { theme: null, font: 'large' });
+  });
+
+  it('never call a new address verified', async () => {
+    await us.changeEmail('account', 'old');
+    await inSplit(() => Promise.all([us.verifyEmail('account', 'old'), ap.changeEmail('account', 'new')]));
+    await expect
+      .poll(() => valuesOf('account'))
+      .toEqual(
+        new Set([
+          { email: 'old', verified: true },
+          { email: 'new', verified: false },
+        ]),
+      );
+  });
+
+  it('lose no item of a list', async () => {
+    await inSplit(() => everywhere((one) => one.addToList('list', one.region)));
+    await inSplit(() => Promise.all([us.addToList('list', 'jam'), ap.addToList('list', 'tea')]));
+    await inSplit(() => everywhere((one) => one.resolveList('list')));
+    await expectEverywhere('list', ['ap', 'eu', 'jam', 'tea', 'us']);
+  });
 });

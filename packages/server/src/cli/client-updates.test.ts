@@ -1,6 +1,7 @@
 // The client's `update` against a node of a simulated cluster, while another region writes.
 
 import { MeridianClient } from '@meridian/client/client';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { describe, expect, it } from 'vitest';
 import { optionsOf } from '../node/cluster.testing.ts';
@@ -22,11 +23,11 @@ const setting = (fields: Value) => client().update<Value>('key', (old) => ({ ...
 const shown = async () => (await client().get('key'))?.value;
 
 /** Writes in the other region, and gives that the time to arrive. */
-function abroad(action: KeyMutation['action']): Promise<void> {
+function abroad(action: KeyMutation['action'], context?: string): Promise<void> {
   return node.simulated.onCluster(async (cluster) => {
     await cluster.time.sleep(300);
     const { keyValues } = cluster.node('eu-central-1').service;
-    await keyValues.writeEach('default', [{ key: 'key', action, context: undefined }], optionsOf());
+    await keyValues.writeEach('default', [{ key: 'key', action, context }], optionsOf());
     await cluster.time.sleep(300);
   });
 }
@@ -52,13 +53,61 @@ describe('an update', () => {
     [{ a: 1 }, {}, '{"merge":{"a":null}}'],
     [undefined, {}, '{"merge":{},"create":true}'],
     [{}, JSON.parse('{"__proto__":{"a":1},"constructor":2}'), '{"merge":{"__proto__":{"a":1},"constructor":2}}'],
-    [{ a: 1 }, { a: { b: null } }, '{"value":{"a":{"b":null}},"expiresAt":null}'],
     [[1], { a: 1 }, '{"value":{"a":1},"expiresAt":null}'],
   ])('from %j to %j sends %s', async (before, after, body) => {
     if (before) await client().put('key', before);
     await client().update('key', () => after);
     expect(node.requests.at(-1)?.body).toBe(body);
     expect(await shown()).toEqual(after);
+  });
+
+  it.each([
+    [
+      { a: 1, b: 2, c: { d: 1, e: 2 } },
+      { a: null, c: { d: null }, f: { g: null } },
+    ],
+    [{ a: null, b: { c: 1 } }, { b: null }],
+    [undefined, { a: null }],
+  ])('from %j to %j merges null as a value', async (before, after) => {
+    if (before) await client().put('key', before);
+    await client().update('key', () => after);
+    expect(node.requests.at(-1)?.method).toBe('PATCH');
+    expect(await shown()).toEqual(after);
+  });
+
+  it('writes null whole until the upgrade is finished', async () => {
+    await node.reset({
+      prepare: ({ simulated }) => {
+        for (const member of simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
+      },
+    });
+    await setting({ a: null });
+    expect(node.requests.at(-1)?.method).toBe('PUT');
+    expect(await shown()).toEqual({ a: null });
+  });
+
+  it.each([
+    ['eventual', false],
+    ['eventual', true],
+    ['strong', false],
+  ] as const)('with `create: false` brings no key back (%s, whole: %s)', async (mode, whole) => {
+    await node.putNamespace('sessions', { mode });
+    const sessions = new MeridianClient({ endpoint: node.endpoint, namespace: 'sessions', whole });
+    await sessions.update('key', () => ({ flash: null }));
+    const seen: unknown[] = [];
+    const change = async (old: unknown) => {
+      seen.push(old);
+      await sessions.delete('key');
+      return { page: 2 };
+    };
+    await expect(sessions.update('key', change, { create: false })).rejects.toThrow('KEY_NOT_FOUND');
+    expect([seen, await sessions.get('key')]).toEqual([[{ flash: null }], undefined]);
+  });
+
+  it("follows the client's `whole`, unless it has its own", async () => {
+    const careful = new MeridianClient({ endpoint: node.endpoint, whole: true });
+    for (const whole of [undefined, false]) await careful.update('key', () => ({}), { whole });
+    expect(node.requests.map(({ method }) => method)).toEqual(['GET', 'PUT', 'GET', 'PATCH']);
   });
 
   it('may change its argument, and keeps long integers and the lifetime', async () => {
@@ -89,12 +138,12 @@ describe('an update', () => {
 
 describe('an update beside a concurrent write', () => {
   it.each([
-    ['another field', merging({ city: 'new' }), { name: 'new', city: 'new', visits: 1 }],
-    ['an increment', counting, { name: 'new', visits: 2 }],
+    ['another field', merging({ city: 'new' }), { name: 'new', code: null, city: 'new', visits: 1 }],
+    ['an increment', counting, { name: 'new', code: null, visits: 2 }],
     ['a delete', { kind: 'delete' } as const, undefined],
   ])('keeps %s', async (_what, there, expected) => {
     await setting({ name: 'old', visits: 1 });
-    await concurrently(there, () => setting({ name: 'new' }));
+    await concurrently(there, () => setting({ name: 'new', code: null }));
     expect(await shown()).toEqual(expected);
   });
 
@@ -103,8 +152,8 @@ describe('an update beside a concurrent write', () => {
     expect((await client().get('key'))?.siblings).toHaveLength(2);
   });
 
-  it('goes back to merging once whole values have piled up', async () => {
-    for (const count of [1, 2, 3, 4]) await client().put('key', { count }, { context: '' });
+  it('merges fields into a key that has siblings', async () => {
+    for (const count of [1, 2]) await client().put('key', { count }, { context: '' });
     await setting({ count: 5 });
     expect(node.requests.at(-1)?.method).toBe('PATCH');
   });
@@ -115,9 +164,9 @@ describe('an update beside a concurrent write', () => {
     await expect(client().put('key', { count: 1 }, { context, overlap: 'refuse' })).rejects.toThrow('CONDITION_FAILED');
   });
 
-  it('leaves a sibling what only that one has', async () => {
+  it('with `whole` leaves a sibling what only that one has', async () => {
     await concurrently(putting({ items: ['tea'] }), () => client().put('key', { items: ['milk'] }));
-    await setting({ items: ['milk', 'bread'] });
+    await client().update('key', () => ({ items: ['milk', 'bread'] }), { whole: true });
     expect((await client().get('key'))?.siblings).toMatchObject([
       { value: { items: ['milk', 'bread'] } },
       { value: { items: ['tea'] } },
@@ -127,37 +176,76 @@ describe('an update beside a concurrent write', () => {
 
 describe('an update during which a write arrives', () => {
   it.each([
-    ['fields', 1],
-    ['the whole value', null],
-  ])('runs again before it writes %s', async (_what, note) => {
+    ['fields', false],
+    ['the whole value', true],
+  ])('runs again before it writes %s', async (_what, whole) => {
     await setting({ password: 'old' });
-    await client().update<Value>('key', async (old) => {
-      if (old?.password === 'old') await abroad(putting({ password: 'new' }));
-      return { ...old, note, seen: old?.password };
-    });
+    await client().update<Value>(
+      'key',
+      async (old) => {
+        if (old?.password === 'old') await abroad(putting({ password: 'new' }));
+        return { ...old, seen: old?.password };
+      },
+      { whole },
+    );
     expect(await client().get('key')).toMatchObject({ value: { password: 'new', seen: 'new' }, conflict: false });
   });
 
   it.each([
-    ['merged', merging],
-    ['put', putting],
-  ])('shows a conflict with a field that was %s during its last try', async (_how, write) => {
+    ['merged', merging, false],
+    ['put', putting, true],
+  ])('shows a conflict with a field that was %s during its last try', async (_how, write, whole) => {
     await setting({ tag: 0 });
-    await client().update<Value>('key', async (old) => {
-      await abroad(write({ tag: Number(old?.tag) + 1 }));
-      return { tag: 'own' };
-    });
+    await client().update<Value>(
+      'key',
+      async (old) => {
+        await abroad(write({ tag: Number(old?.tag) + 1 }));
+        return { tag: 'own' };
+      },
+      { whole },
+    );
     expect((await client().get('key'))?.siblings?.map(({ value }) => value)).toEqual([{ tag: 'own' }, { tag: 4 }]);
   });
 
-  it('is held up by another region only a few times, and loses none of its increments', async () => {
+  it.each([
+    ['an increment', counting],
+    ['a put', putting({ visits: 7 })],
+    ['a value without fields', putting(7)],
+  ])('does not turn to a whole write because of %s', async (_what, write) => {
+    await setting({ visits: 1 });
+    let runs = 0;
+    await client().update<Value>('key', async () => {
+      if (++runs <= 4) await abroad(runs === 4 ? write : counting);
+      return { visits: 0 };
+    });
+    expect([runs, await client().get('key')]).toMatchObject([5, { value: { visits: 0 }, conflict: false }]);
+  });
+
+  it('gets through on a key that has no room for more siblings', { tags: 'ci' }, async () => {
+    await client().batch(
+      Array.from({ length: 100 }, (_none, value) => ({ op: 'put', key: 'key', value, context: '' })),
+    );
+    let runs = 0;
+    await client().update('key', async () => {
+      if (++runs <= 4) await abroad(putting('other'), (await client().get('key'))?.siblings?.[0]?.valueContext);
+      return 'own';
+    });
+    const entry = await client().get('key');
+    expect([runs, entry?.value, entry?.siblings?.length]).toEqual([5, 'own', 100]);
+  });
+
+  it('with `whole` is held up by another region only a few times, and loses none of its increments', async () => {
     await setting({ visits: 0, drained: 0 });
     let runs = 0;
-    await client().update<Value>('key', async (old) => {
-      runs += 1;
-      await abroad(counting);
-      return { visits: 0, drained: old?.visits };
-    });
+    await client().update<Value>(
+      'key',
+      async (old) => {
+        runs += 1;
+        await abroad(counting);
+        return { visits: 0, drained: old?.visits };
+      },
+      { whole: true },
+    );
     expect([runs, await shown()]).toEqual([4, { visits: 1, drained: 3 }]);
   });
 });

@@ -1,0 +1,23 @@
+import { warnOnce } from './given-options.ts';
+
+const WHOLE =
+  'so `update` writes the whole value, which can undo the change or delete of another region. If you mean that, pass `whole: true`.';
+const REMEDY =
+  'Pass the option `merge` to combine them, or use a strong namespace. `list({ conflicts: true })` finds keys with siblings.';
+
+const WARNINGS = {
+  expiry: `A merge of fields takes \`ttlSeconds\` but no \`expiresAt\`, ${WHOLE}`,
+  type: `A merge of fields cannot set the type of a value, ${WHOLE}`,
+  size: `The object is too large for a merge of fields, ${WHOLE}`,
+  upgrade: `The cluster cannot merge this change, such as a field that becomes null, until its upgrade is finished, ${WHOLE}`,
+  siblingsLeft: `\`update\` has left siblings behind: concurrent values that its function never saw. ${REMEDY}`,
+  loserReplaced: `\`update\` has replaced the loser of a conflict, because its function gets only the first of the siblings. ${REMEDY}`,
+};
+
+/** What an update has done that its caller may not expect. */
+export type Surprise = keyof typeof WARNINGS;
+
+/** The warnings name no key, because that of a session is a secret. */
+export function warnOf(surprise: Surprise): void {
+  warnOnce(WARNINGS[surprise], WARNINGS[surprise]);
+}
