@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import type { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { restored } from './cuts.testing.ts';
+import { isSureOf, restored } from './cuts.testing.ts';
 import { listBackup } from './listing.ts';
 import { segmentsOfPack } from './pack-file.ts';
 
@@ -111,6 +111,35 @@ it('reports a requested backup whose cut has too few stores', async () => {
     expect(await problemsWithout('us-1')).toEqual(Array(3).fill('done: null'));
   };
   await targetAfter(THREE_REGIONS, story, () => undefined);
+});
+
+it('refuses the keys that have changed since an old cut, unless the user accepts that', { tags: 'ci' }, async () => {
+  const story = async (cluster: TestCluster) => {
+    const { backups } = cluster.node('eu-1').service;
+    const backUp = async () => {
+      let { stores } = await backups.start({ target: 'file:///backups' }, optionsOf());
+      while (stores.some(({ state }) => state === 'running')) ({ stores } = await backups.status(optionsOf()));
+    };
+    await transfer(cluster, 'us-1', 'changed', 'old:same', 5);
+    await transfer(cluster, 'us-1', 'changed', 'old:deleted', 1);
+    await backUp();
+    await transfer(cluster, 'us-1', 'changed', 'new', 2);
+    await cluster.node('us-1').service.keyValues.delete('bank', 'old:deleted', undefined, optionsOf());
+    await cluster.time.sleep(61_000);
+    cluster.passes = (_from, _to, message) =>
+      !(message[0] === REQUEST && message[4][0] === CUT && message[4][1] === 'hold');
+    await backUp();
+  };
+  const target = await targetAfter(THREE_REGIONS, story, () => undefined);
+  for (const prefix of ['changed', 'new', 'old:'])
+    await expect(isSureOf(target, prefix), prefix).rejects.toMatchObject({
+      refusal: { kind: 'in-doubt', doubts: [{ reason: 'cut-behind' }] },
+    });
+  expect([await isSureOf(target, 'old:same'), await isSureOf(target, '', true)]).toEqual([true, false]);
+  expect(await restored(target)).toEqual({
+    balances: { changed: -6, 'old:same': 5, 'old:deleted': 1 },
+    warnings: ['cut-behind'],
+  });
 });
 
 it('lets writes go on if a hold is never released', async () => {

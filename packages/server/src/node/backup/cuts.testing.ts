@@ -5,6 +5,20 @@ import type { Warning } from '../../restore/surroundings.ts';
 
 const FAR_FUTURE_MS = 4e12;
 
+/** Whether a restore is sure of the keys of `bank` with this prefix. @throws RestoreRefused */
+export async function isSureOf(backup: SimulatedTarget, prefix: string, allowsMissing = false): Promise<boolean> {
+  const { rows, check } = await readBackup(
+    { backup, allowsMissing, nowMs: FAR_FUTURE_MS, scratchFolder: tmpdir() },
+    (_namespace, key) => key.startsWith(prefix),
+    { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) },
+  );
+  try {
+    return await check((await rows.namespaces()).find(({ name }) => name === 'bank')!);
+  } finally {
+    await rows.close();
+  }
+}
+
 /** The numbers that a restore puts into the namespace `bank`, and the kinds of its warnings. */
 export async function restored(backup: SimulatedTarget, atMs?: number, prefix = '') {
   const warnings: Warning['kind'][] = [];
