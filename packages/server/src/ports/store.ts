@@ -164,6 +164,9 @@ export interface KeySpan {
 /** A store sets this note if it has put wrong rows right. The node empties it, once it has discarded what it had derived from them. */
 export const REPAIRED_NOTE = 'repaired';
 
+/** The note in which the node records protocol versions, in JSON. Its `needed` is the last version that it gave to `requireVersion`. */
+export const PROTOCOL_NOTE = 'protocol';
+
 /** The name of the note that a store has if it was rebuilt from a damaged one. Its text is a `Salvage` in JSON. */
 export const SALVAGE_NOTE = 'salvage';
 
@@ -175,6 +178,8 @@ export interface Salvage {
   readonly files: readonly string[];
   /** The key ranges in which records may be missing, or older than their last write. */
   readonly lost: readonly KeySpan[];
+  /** The ids that the store had before its salvages, as far as they could be read. It recognizes its backups by them. */
+  readonly formerIds?: readonly StoreId[];
 }
 
 export function salvageIn(note: string | undefined): Salvage | undefined {

@@ -117,18 +117,16 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
     return storeIdFor(storeName, random.id(ID_LENGTH));
   };
   try {
-    const replaced = await replaceBySalvage(
-      {
-        from: folder,
-        known: damage.files,
-        idAfter,
-        logSalt: random.uint32(),
-        segmentBytes: limits.segmentBytes,
-        limits: limitsFor(space),
-        hasRoomFor: (bytes) => space.hasRoomFor(bytes),
-      },
-      !hasOtherStores,
-    );
+    const replaced = await replaceBySalvage({
+      from: folder,
+      known: damage.files,
+      idAfter,
+      hasOtherStores,
+      logSalt: random.uint32(),
+      segmentBytes: limits.segmentBytes,
+      limits: limitsFor(space),
+      hasRoomFor: (bytes) => space.hasRoomFor(bytes),
+    });
     options.onSalvaged?.(replaced);
   } catch (error) {
     throw failedOpening(`${damage.message}, and the undamaged rows cannot be copied`, error);

@@ -5,7 +5,7 @@ import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
-import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
+import { PROTOCOL_NOTE, StoreFailedError, StoreFullError } from '../../ports/store.ts';
 import type { Transport } from '../../ports/transport.ts';
 import { begin, Deadline, type RunningRequest } from '../runtime/deadline.ts';
 import { PING_MS } from '../runtime/limits.ts';
@@ -15,7 +15,6 @@ import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
-const NOTE = 'protocol';
 /** The protocol version of release 0.1.0, whose stores have no such note. */
 const FIRST_RELEASE = 9;
 
@@ -71,12 +70,12 @@ export class Upgrade implements UpgradeService {
   constructor(parts: UpgradeParts) {
     this.#parts = parts;
     this.#newest = parts.transport.newestVersion;
-    this.#note = { text: parts.store.note(NOTE), noted: notedIn(parts.store, this.#newest) };
+    this.#note = { text: parts.store.note(PROTOCOL_NOTE), noted: notedIn(parts.store, this.#newest) };
   }
 
   get #noted(): Noted {
     const { store } = this.#parts;
-    const text = store.note(NOTE);
+    const text = store.note(PROTOCOL_NOTE);
     if (text !== this.#note.text) this.#note = { text, noted: notedIn(store, this.#newest) };
     return this.#note.noted;
   }
@@ -95,7 +94,8 @@ export class Upgrade implements UpgradeService {
       // Another node of a shared store may be doing the same, or be further on. Its note must not be set back.
       const needed = Math.max(this.#noted.needed, PROTOCOL_VERSION_MIN);
       const noted: Noted = { ...this.#noted, needed, neededByAll: PROTOCOL_VERSION_MIN };
-      if (!(await store.replaceNote(NOTE, this.#note.text, JSON.stringify(noted)))) await store.shared?.refresh();
+      if (!(await store.replaceNote(PROTOCOL_NOTE, this.#note.text, JSON.stringify(noted))))
+        await store.shared?.refresh();
     }
     if (isOld) log.warn({}, 'from now on, releases before 0.6.0 cannot open this store');
     // A new cluster of one node has nobody to wait for, so even its first write gets the newest rules.
@@ -286,7 +286,7 @@ export class Upgrade implements UpgradeService {
   }
 
   #keep(change: Partial<Noted>): Promise<void> {
-    return this.#parts.store.setNote(NOTE, JSON.stringify({ ...this.#noted, ...change }));
+    return this.#parts.store.setNote(PROTOCOL_NOTE, JSON.stringify({ ...this.#noted, ...change }));
   }
 }
 
@@ -297,7 +297,7 @@ function neededBy({ versions }: Peer): number {
 function notedIn(store: Store, newest: number): Noted {
   // A store without writes is as good as new. Another node of a shared store may have made it a moment ago.
   const madeBy = store.isNew || store.sequence === NO_SEQUENCE ? newest : FIRST_RELEASE;
-  return { madeBy, needed: 0, neededByAll: 0, ...(JSON.parse(store.note(NOTE) ?? '{}') as Partial<Noted>) };
+  return { madeBy, needed: 0, neededByAll: 0, ...(JSON.parse(store.note(PROTOCOL_NOTE) ?? '{}') as Partial<Noted>) };
 }
 
 function notReady(waitingFor: readonly string[]): MeridianError {

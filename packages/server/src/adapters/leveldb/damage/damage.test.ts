@@ -6,7 +6,7 @@ import { compareKeys, type RecordKey, type Sequence, type StoreId, type StoreNam
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import { SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
+import { PROTOCOL_NOTE, SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { Database } from '../database.ts';
 import type { EmbeddedStoreOptions } from '../embedded-store.ts';
@@ -94,6 +94,13 @@ async function expectSalvaged(text: (key: string) => string | null = textOf) {
   const missing = KEYS.filter((key) => !found.has(key) && text(key) !== null);
   expect(missing.filter((key) => !isLost(key))).toEqual([]);
   return { store, missing, lost: KEYS.filter(isLost), files: salvage.files };
+}
+
+async function storedFormat(): Promise<number | undefined> {
+  const level = new ClassicLevel<string, StoredHead>(inRows(), { valueEncoding: 'json' });
+  const head = await level.get(HEAD_KEY);
+  await level.close();
+  return head?.format;
 }
 
 beforeAll(async () => {
@@ -220,6 +227,30 @@ describe('a store that was damaged while it was closed', () => {
     expect(existsSync(join(path, 'accept-loss'))).toBe(false);
   });
 
+  it('remembers its former ids through two salvages', async () => {
+    await zeroBlock(await fileLike(TABLE));
+    const { store } = await expectSalvaged();
+    await store.close();
+    await change(inRows('CURRENT'), flip(2));
+    const again = await open({ hasOtherStores: true });
+    expect(salvageIn(again.note(SALVAGE_NOTE))?.formerIds).toEqual([formerId, store.id]);
+  });
+
+  it.each([
+    { needed: PROTOCOL_VERSION_MIN, hasOtherStores: false, format: 7 },
+    { needed: PROTOCOL_VERSION, hasOtherStores: true, format: 8 },
+    { needed: undefined, hasOtherStores: true, format: 7 },
+    { needed: undefined, hasOtherStores: false, format: 8 },
+  ])('gets a format although its head is lost: %o', async ({ needed, hasOtherStores, format }) => {
+    const store = await open();
+    if (needed) await store.setNote(PROTOCOL_NOTE, JSON.stringify({ needed }));
+    await store.close();
+    for (const name of await readdir(inRows())) if (TABLE.test(name)) await rm(inRows(name));
+    await writeFile(join(path, 'accept-loss'), '');
+    await (await open({ hasOtherStores })).close();
+    expect(await storedFormat()).toBe(format);
+  });
+
   it('is not salvaged for another store, nor on a disk without room', async () => {
     const table = await fileLike(TABLE);
     await zeroBlock(table);
@@ -315,10 +346,7 @@ it.each([
     const salvaged = await expectSalvaged();
     await write(salvaged.store, KEYS, textOf);
     await salvaged.store.close();
-    const level = new ClassicLevel<string, StoredHead>(inRows(), { valueEncoding: 'json' });
-    const head = await level.get(HEAD_KEY);
-    await level.close();
-    expect(head?.format).toBe(format);
+    expect(await storedFormat()).toBe(format);
   },
 );
 

@@ -23,9 +23,9 @@ export interface Replaced extends Pick<Salvaged, 'files' | 'records'> {
  * Replaces the damaged store in the folder `from` with a new store that has its intact rows. After a crash, the next start repeats the
  * copying or finishes the swap.
  *
- * The old files are moved to another folder. To save space, the SSTables that were copied completely are deleted, unless `keepsAll` is set.
+ * The old files are moved to another folder. To save space, the SSTables that were copied completely are deleted, unless it is the only store.
  */
-export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>, keepsAll: boolean): Promise<Replaced> {
+export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>): Promise<Replaced> {
   const { from } = options;
   const to = from + UNFINISHED;
   const { files, records, copiedTables } = await salvage({ ...options, to }).catch(async (error: unknown) => {
@@ -35,7 +35,7 @@ export async function replaceBySalvage(options: Omit<SalvageOptions, 'to'>, keep
   await renameDurably(to, from + FINISHED);
   const folder = unusedName(from + DAMAGED);
   await finishReplacing(from, folder);
-  if (!keepsAll) for (const name of copiedTables) await rm(join(folder, ROWS_FOLDER, name));
+  if (options.hasOtherStores) for (const name of copiedTables) await rm(join(folder, ROWS_FOLDER, name));
   return { files, records, folder };
 }
 

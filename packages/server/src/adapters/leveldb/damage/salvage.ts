@@ -1,7 +1,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { type KeySpan, SALVAGE_NOTE, type Salvage, salvageIn } from '../../../ports/store.ts';
+import { type KeySpan, PROTOCOL_NOTE, SALVAGE_NOTE, type Salvage, salvageIn } from '../../../ports/store.ts';
 import type { StoreState } from '../../commit-batch.ts';
 import { CommitLog, entriesLeftIn, SEGMENT_FILES } from '../commit-log.ts';
 import { Database, type DatabaseLimits, UnknownFormat } from '../database.ts';
@@ -11,6 +11,7 @@ import { outliveBirth, syncDirectories } from '../store-directory.ts';
 import {
   COUNT_KEY,
   FINAL_KEY,
+  formatFor,
   HEAD_KEY,
   type Head,
   intactRowOf,
@@ -39,6 +40,7 @@ export interface SalvageOptions {
   readonly known: readonly DamagedFile[];
   /** Returns the id for the new store. It receives the id of the damaged store, if that is readable, and may throw to stop the salvage. */
   readonly idAfter: (former: StoreId | undefined) => StoreId;
+  readonly hasOtherStores: boolean;
   readonly logSalt: number;
   readonly segmentBytes: number;
   readonly limits: DatabaseLimits;
@@ -73,12 +75,14 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   await outliveBirth(join(to, SEGMENT_FILES[0]));
   const database = await Database.open(join(to, ROWS_FOLDER), options.limits, true);
   try {
-    await database.raiseFormat(state.format);
+    await database.raiseFormat(state.format ?? formatWithoutHead(state, options));
     const sequence = await copyRows(source, state, new RowWriter(database, hasRoomFor));
     const files = [...new Set([...found.damagedNames, ...state.damagedLogs])];
+    const earlier = salvageIn(state.notes.get(SALVAGE_NOTE));
     // Keep the lost ranges of an earlier salvage too, because they may not have been refilled yet.
-    const lost = [...(salvageIn(state.notes.get(SALVAGE_NOTE))?.lost ?? []), ...source.lostRecords()];
-    const note: Salvage = { stage: 'salvaged', files, lost };
+    const lost = [...(earlier?.lost ?? []), ...source.lostRecords()];
+    const formerIds = [...(earlier?.formerIds ?? []), ...(state.formerId ? [state.formerId] : [])];
+    const note: Salvage = { stage: 'salvaged', files, lost, formerIds };
     const notes = new Map([...state.notes, [SALVAGE_NOTE, JSON.stringify(note)]]);
     const rows = new PendingRows(emptyState(id));
     rows.take({ rows: [], removed: [], after: { ...emptyState(id), sequence, notes } });
@@ -93,10 +97,19 @@ export async function salvage(options: SalvageOptions): Promise<Salvaged> {
   }
 }
 
+/**
+ * Keeps the way back to the previous release open, unless the upgrade was finished. If the note about that is lost too, the node learns it
+ * from its peers, which refuse the previous release after a finished upgrade. The only store has nobody to ask, so it assumes the worst.
+ */
+function formatWithoutHead({ notes }: StateLeft, { hasOtherStores }: SalvageOptions): number {
+  const { needed } = JSON.parse(notes.get(PROTOCOL_NOTE) ?? '{}') as { readonly needed?: number };
+  return needed === undefined && !hasOtherStores ? NEWEST_FORMAT : formatFor(needed ?? 0);
+}
+
 /** What could be recovered from a damaged store apart from the rows in its SSTables: its metadata and its log. */
 interface StateLeft extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly formerId: StoreId | undefined;
-  readonly format: number;
+  readonly format: number | undefined;
   readonly origin: Origin | undefined;
   readonly isFinal: boolean;
   /** The commits from the write-ahead log that had not been flushed to the SSTables, in order. */
@@ -154,9 +167,7 @@ class Remains {
     // The next start must not prefer an old LMDB store in the same folder to the salvaged store. It would do so if `origin`, the record of
     // the migration from LMDB, is missing. In that case declare the migration final, so that the LMDB store is ignored.
     const isFinal = values.has(FINAL_KEY) || !origin;
-    // Without the head, the rows may be of any format, so earlier releases must stay out.
-    const format = head?.format ?? NEWEST_FORMAT;
-    return { formerId: head?.id, format, sequence, notes, origin, isFinal, entries, damagedLogs };
+    return { formerId: head?.id, format: head?.format, sequence, notes, origin, isFinal, entries, damagedLogs };
   }
 
   async *rows(): AsyncGenerator<{ readonly key: RecordKey; readonly sequence: Sequence; readonly record: Uint8Array }> {
