@@ -107,8 +107,9 @@ it('makes one new full copy of a store that has put wrong rows right', () =>
 it('tells the client why a place is refused, and takes no place of another cluster unasked', async () => {
   const writers: BackupWriter[] = [];
   const store = { id: 'us.new', positions: { has: (id: string) => id === 'us.old' } };
+  const lostKeys = { salvage: { formerIds: ['us.damaged'] } };
   const backups = new Backups(
-    stub({ store, clock: manualClock(0), peers: { all: () => [{ storeId: 'eu.a' }].values() } }),
+    stub({ store, lostKeys, clock: manualClock(0), peers: { all: () => [{ storeId: 'eu.a' }].values() } }),
     stub({}),
     {
       openBackupTarget: async (_place, writer) => {
@@ -123,7 +124,8 @@ it('tells the client why a place is refused, and takes no place of another clust
       message: 'It is taken.',
     });
   expect(writers.map(({ maySucceed }) => maySucceed)).toEqual([false, true]);
-  expect((['us.new', 'us.old', 'eu.a', 'eu.foreign'] as StoreId[]).map(writers[0]!.knows)).toEqual([
+  expect((['us.new', 'us.old', 'us.damaged', 'eu.a', 'eu.foreign'] as StoreId[]).map(writers[0]!.knows)).toEqual([
+    true,
     true,
     true,
     true,

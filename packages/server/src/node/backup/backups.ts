@@ -101,6 +101,7 @@ interface Copy {
   last: OwnSegment | undefined;
   /** The open target of a schedule. It is kept, so that credentials are not fetched for each copy. */
   backup: Backup | undefined;
+  /** Why the copy has failed. A retry keeps it until the target takes a segment, or the retry ends. */
   problem: string | null;
 }
 
@@ -276,9 +277,13 @@ export class Backups implements BackupService {
   }
 
   #writer(mayBegin: boolean): BackupWriter {
-    const { store, peers } = this.#context;
+    const { store, peers, lostKeys } = this.#context;
+    const formerIds = lostKeys.salvage?.formerIds ?? [];
     const knows = (id: StoreId) =>
-      id === store.id || store.positions.has(id) || [...peers.all()].some(({ storeId }) => storeId === id);
+      id === store.id ||
+      formerIds.includes(id) ||
+      store.positions.has(id) ||
+      [...peers.all()].some(({ storeId }) => storeId === id);
     return { store: store.id, knows, mayBegin };
   }
 
@@ -380,7 +385,7 @@ export class Backups implements BackupService {
       state: 'running',
       isAskedAgain: false,
       isForCut,
-      problem: null,
+      problem: before?.problem ?? null,
       startedAtMs: this.#context.clusterClock.wallMs(),
       progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
       completeAtMs: before?.completeAtMs ?? null,
@@ -458,6 +463,7 @@ export class Backups implements BackupService {
       },
       onUploaded: () => {
         [copy.uploadedAtMs, copy.isTargetFailing] = [this.#context.clusterClock.wallMs(), false];
+        if (copy.state === 'running') copy.problem = null;
         this.#due.onUploaded(place.target);
       },
       ensureGoingOn: () => this.#ensureGoingOn(),

@@ -120,6 +120,40 @@ describe('a missed copy', () => {
     ));
 });
 
+it('a failure is reported during each retry, until the target takes something', () =>
+  onCluster(
+    { us: 1 },
+    async (cluster) => {
+      const { status, backups } = cluster.node('us-1').service;
+      const { simulated, time } = cluster;
+      simulated.backups.onWrite = () => time.sleep(2_000).then(() => Promise.reject(new Error('It is full.')));
+      await writeFor(cluster, 5);
+      for (let looks = 0; looks < 12; looks++) {
+        await time.sleep(500);
+        expect((await status.health()).problems).toEqual([expect.stringContaining('It is full.')]);
+      }
+      slowTarget(cluster, 2_000);
+      await time.sleep(7_000);
+      expect((await backups.status(optionsOf())).stores).toMatchObject([{ state: 'running', problem: null }]);
+    },
+    every(1_000),
+  ));
+
+it('a long first copy is late but leaves the node healthy, and a requested backup waits until it is late no more', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    await writeFor(cluster, 2);
+    slowTarget(cluster, 20_000);
+    every(10_000)(cluster);
+    cluster.crash('us-1');
+    await cluster.start('us-1');
+    await cluster.time.sleep(50_000);
+    const { status, backups } = cluster.node('us-1').service;
+    expect(await status.health()).toMatchObject({ status: 'ok', problems: [expect.stringContaining('a full copy')] });
+    await backups.start({ target: 'main' }, optionsOf());
+    while ((await backups.status(optionsOf())).stores[0]?.state === 'running') await cluster.time.sleep(250);
+    expect(await status.health()).toMatchObject({ status: 'ok', problems: [] });
+  }));
+
 it('restore points keep coming during the weekly full copy, also over a restart', () =>
   onCluster(
     { us: 1 },

@@ -115,6 +115,9 @@ export interface StoreBackup {
   readonly bytes: number;
   /** The progress of the backup, from 0 to 1. */
   readonly share: number;
-  /** Why the backup failed, as a message for the operator. A copy that is `done` has one if it got no cut with enough stores. */
+  /**
+   * Why the backup failed, as a message for the operator. A retry that is `running` keeps it until the target takes something. A copy that
+   * is `done` has one if it got no cut with enough stores.
+   */
   readonly problem: string | null;
 }
