@@ -15,6 +15,7 @@ export const RELEASE_PARTS: Readonly<Record<string, string>> = {
   bugs: 'the simulator finds every planted bug',
   storage: 'LevelDB and PostgreSQL under faults, and the Redis cache',
   recovery: 'backups, lost stores, and what older releases have left',
+  runbooks: 'the recoveries of the manual, played on real nodes',
   operations: 'setting up, changing and monitoring a cluster, and its deployments',
   clients: 'libraries and applications for Redis, other languages, imports and recipes',
 };

@@ -1,4 +1,4 @@
-// @module-tag release/recovery
+// @module-tag release/runbooks
 
 // The recoveries of docs/operations/backups.md, and of a dropped namespace.
 

@@ -1,4 +1,4 @@
-// @module-tag release/recovery
+// @module-tag release/runbooks
 
 // The recoveries of docs/operations/disks.md and postgres.md.
 
@@ -165,7 +165,6 @@ it.for([{ regions: ONE_NODE }, {}])('the only replica goes on with what is intac
   expect(left.size).toBeGreaterThan(play.data.size / 2);
   for (const key of play.data.keys()) if (!left.has(key)) await play.client(play.node, 'orders').delete(key);
   play.data = new Map([...play.data].filter(([key]) => left.has(key)));
-  if (shape.regions) await play.run(section('Without another replica').quoted('meridian backup create'));
   await moveToNewDisk(play);
   await play.expectRecovered();
 });

@@ -1,4 +1,4 @@
-// @module-tag release/recovery
+// @module-tag release/runbooks
 
 // The recoveries of docs/operations/failures.md, changing-the-layout.md and two-regions.md, and that from a leaked secret.
 
