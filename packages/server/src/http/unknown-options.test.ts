@@ -12,6 +12,9 @@ beforeEach(() => opened.reset());
 
 it.each([
   ['DELETE /kv/?prefix=cart&dry_run=true', 'It is called "dryRun" here.'],
+  ['DELETE /kv/?prefix=cart {"dryRun":true}', '"dryRun" in the query'],
+  ['DELETE /kv/?prefix=cart {"dry_run":true}', '"dryRun" in the query'],
+  ['DELETE /kv/?prefix=cart {"limit":5}', '"limit" in the query'],
   ['DELETE /kv/a?dryRun=true', 'has no dry run'],
   ['DELETE /kv/a?namespace=staging', '/namespaces/NAME/kv/KEY'],
   ['DELETE /kv/a?if_match=1', 'the header "If-Match"'],
@@ -33,6 +36,19 @@ it.each([
   const answer = await opened.call(method, url, payload ? { headers: JSON_HEADERS, payload } : {});
   expect([answer.statusCode, answer.json().detail]).toEqual([400, expect.stringContaining(advice)]);
   expect(answer.json().detail).not.toMatch(/leave/i);
+});
+
+it.each(['{}', 'null', 'text', '{"dryRun":false}'])(
+  'deletes a prefix whose request has the body %s',
+  async (payload) => {
+    expect((await opened.call('DELETE', '/kv/?prefix=cart', { headers: JSON_HEADERS, payload })).statusCode).toBe(200);
+  },
+);
+
+it('reads the context of a DELETE whatever else its body has', async () => {
+  await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload: '{"value":1}' });
+  const payload = '{"limit":{"a":[1]},"context":"wrong"}';
+  expect((await opened.call('DELETE', '/kv/a', { headers: JSON_HEADERS, payload })).statusCode).toBe(400);
 });
 
 async function warningOf(names: readonly string[]): Promise<string | null> {

@@ -23,6 +23,8 @@ function rightsFor(request: FastifyRequest): readonly (Wanted | WantedSomewhere)
     const verbs = request.method === 'PATCH' ? (['read', 'write'] as const) : (['write'] as const);
     return verbs.map((verb) => ({ verb, namespace, key: keyOf(request) }));
   }
+  // The right that the deletion of a prefix needs depends on whether it is a dry run.
+  if (request.method === 'DELETE' && /\/kv\/?$/.test(path)) return [{ somewhereIn: namespace }];
   // These name their keys in the body.
   if (path.endsWith('/kv/batch') || path.endsWith('/transaction')) return [{ somewhereIn: namespace }];
   if (/\/(?:kv\/?|ledger\/restore)$/.test(path)) return [{ somewhereIn: namespace, verb: 'write' }];

@@ -5,7 +5,9 @@ import type { DeletedPage, KeyRange } from '../../../node/service/key-values.ts'
 import { hasLeft } from '../../connection/closing.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_MAX } from '../../limits.ts';
+import { DELETE_GUARDS } from '../../request/body-shapes.ts';
 import { checkBound, countOperations, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
+import { inQuery, namesIn, UnknownNameError } from '../../request/unknown-names.ts';
 import { sessionHeader } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../../response/send.ts';
@@ -28,6 +30,7 @@ export function deletePrefixRoute(app: App, http: HttpContext, base: Base): void
   app.route({
     method: 'DELETE',
     url: `${base}/kv/`,
+    config: { body: 'context' },
     schema: {
       tags: ['Keys and values'],
       operationId: 'deletePrefix',
@@ -53,6 +56,7 @@ async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: F
       { parameter: 'prefix' },
     );
   checkBound('prefix', prefix);
+  refuseGuardsInBody(request);
   const service = serviceOf(http, request);
   const options = optionsOf(http, request);
   const namespace = namespaceOf(request);
@@ -78,6 +82,16 @@ async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: F
   }
   const headers = `${commonHeaders(request.id, JSON_TYPE)}${sessionHeader(page.session)}Meridian-Region: ${service.region}\r\n`;
   send(http, reply.raw, 200, headers, JSON.stringify({ deleted, more: page.cursor !== undefined }));
+}
+
+/** Any other body is ignored, as is a guard that stands in the query too. @throws INVALID_BODY */
+function refuseGuardsInBody({ body, query }: FastifyRequest): void {
+  const isSet = (part: unknown, name: string): boolean =>
+    Boolean((part as Record<string, unknown> | undefined)?.[name]);
+  const name = DELETE_GUARDS.find((guard) => isSet(body, guard) && !isSet(query, guard));
+  if (name === undefined || isSet(query, 'dryRun')) return;
+  const problem = `The body has the field "${name}". Nothing was deleted.`;
+  throw new UnknownNameError({ kind: 'field', name, known: [], problem }, [inQuery(namesIn(DeleteQuery))]);
 }
 
 /** The same error, which also says how many keys were deleted before. */
