@@ -169,17 +169,19 @@ function edit(
 
 function merge(choice: Choice, creates: boolean): Operation {
   const { random, unique } = choice;
+  const removeWith = random.chance(0.3) ? 'gone' : undefined;
   const patch = someFields(random, () =>
-    random.pick([random.below(4), random.below(4), `m${unique()}`, null, null, {}]),
+    random.pick([random.below(4), random.below(4), `m${unique()}`, null, removeWith ?? null, {}]),
   );
-  return mergeOf(choice, patch, creates, someTtl(random, 0.2));
+  return mergeOf(choice, patch, creates, someTtl(random, 0.2), removeWith);
 }
 
-export function mergeOf(target: Target, patch: Fields, creates: boolean, ttlMs?: Ttl): Operation {
-  return edit(target, { kind: 'merge', patch: bytesOf(patch), create: creates, ttlMs }, (draft) => ({
+export function mergeOf(target: Target, patch: Fields, creates: boolean, ttlMs?: Ttl, removeWith?: string): Operation {
+  return edit(target, { kind: 'merge', patch: bytesOf(patch), create: creates, ttlMs, removeWith }, (draft) => ({
     kind: 'merge',
     patch,
     creates,
+    removeWith,
     endMs: endFor(draft, ttlMs),
   }));
 }

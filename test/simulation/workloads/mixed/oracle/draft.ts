@@ -33,6 +33,8 @@ export type Step =
 export interface FieldStep {
   readonly kind: 'merge' | 'count';
   readonly patch: Fields;
+  /** What removes a field in the patch, if `null` does not. */
+  readonly removeWith?: string | undefined;
   readonly creates: boolean;
   /** The type of the object, which `Draft` fills in. */
   readonly type?: ObjectType | undefined;
@@ -107,7 +109,7 @@ export class Draft {
       return { value: text(number + step.by), endMs: counter?.endMs ?? step.endMs ?? this.defaultEndMs };
     }
     const type = step.type as ObjectType;
-    const fields = patched(winner && 'fields' in winner.value ? winner.value.fields : {}, step.patch, step.kind, type);
+    const fields = patched(winner && 'fields' in winner.value ? winner.value.fields : {}, step.patch, step, type);
     const endMs = step.kind === 'merge' ? (step.endMs ?? winner?.endMs) : (winner?.endMs ?? step.endMs);
     return { value: { type, fields }, endMs: endMs ?? this.defaultEndMs };
   }
@@ -118,16 +120,17 @@ export function counterAmong(values: readonly Shown[], needsWhole = false): Show
   return values.find(({ value }) => (needsWhole ? Number.isInteger : Number.isFinite)(numberIn(value)));
 }
 
-function patched(before: Json | undefined, patch: Fields, kind: FieldStep['kind'], type: ObjectType): Fields {
+function patched(before: Json | undefined, patch: Fields, step: FieldStep, type: ObjectType): Fields {
+  const { kind, removeWith = null } = step;
   if (kind === 'count' && before !== undefined && !isObject(before)) throw new Refusal('WRONG_TYPE');
   let fields = isObject(before) ? before : {};
   for (const [name, given] of Object.entries(patch)) {
     let to: Json | undefined = given;
-    if (isObject(given)) to = patched(fields[name], given, kind, type);
+    if (isObject(given)) to = patched(fields[name], given, step, type);
     else if (kind === 'count') to = counted(type, fields[name], Number(given));
-    const fits = to === null || type === 'json' || (type === 'hash' ? typeof to === 'string' : to === true);
+    const fits = to === removeWith || type === 'json' || (type === 'hash' ? typeof to === 'string' : to === true);
     if (to === undefined || !fits) throw new Refusal('WRONG_TYPE');
-    fields = withField(fields, [name], to ?? undefined);
+    fields = withField(fields, [name], to === removeWith ? undefined : to);
   }
   return fields;
 }

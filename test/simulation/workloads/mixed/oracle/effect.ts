@@ -309,13 +309,14 @@ class Write {
     const [type, winner] = [step.type as ObjectType, values[0]];
     const keepsEnd = winner && (step.kind === 'count' || step.endMs === undefined);
     const endMs = keepsEnd ? winner.endMs : this.#setLifetime(step.endMs);
+    const leafOf = (given: Json) => (given === (step.removeWith ?? null) ? undefined : given);
     const walk = (patch: Fields, before: Json | undefined, parent: Path): void => {
       for (const [name, given] of Object.entries(patch)) {
         const [path, found] = [[...parent, name], fieldAt(before, [name])];
         if (step.kind === 'count' && !isObject(given))
           this.#state({ kind: 'count', type, path, by: Number(given), endMs });
         else if (!isObject(given) || !isObject(found))
-          this.#setField(type, path, found, isObject(given) ? {} : (given ?? undefined), values);
+          this.#setField(type, path, found, isObject(given) ? {} : leafOf(given), values);
         if (isObject(given)) walk(given, found, path);
       }
     };

@@ -1,7 +1,7 @@
 import { COLLECTION_MEDIA, JSON_MEDIA } from '@meridian/core/base/media-types';
 import type { ObjectType } from '@meridian/core/record/values/object-types';
 
-/** The clients write no arrays and no nulls, so `null` appears only in patches. */
+/** The clients write no arrays. */
 export type Json = string | number | boolean | null | Fields;
 export interface Fields {
   readonly [name: string]: Json;
