@@ -196,6 +196,13 @@ describe('meridian backup', () => {
     ]);
   });
 
+  it('says up to when a restore has writes, if one store was copied before the others', async () => {
+    await writeBackup();
+    await writeEmptyStore('ap.abc', AT_MS - 10 * 60_000);
+    const { out, err } = await backup('restore', './backups', '--all', '--plan');
+    expect(out + err).toContain('As of 2026-01-02 02:54:06 UTC, with later writes up to 2026-01-02 03:04:06 UTC:');
+  });
+
   it('verifies the earlier copies of a store, too', async () => {
     const [first] = await writeBackup();
     await writeEmptyStore('us.abc', AT_MS + 1_000);

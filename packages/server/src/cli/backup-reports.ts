@@ -99,7 +99,7 @@ function doubtText({ reason, stores: ids, keys: count, examples }: Doubt): strin
     case 'lost-disk-damaged':
       return `The cluster lost writes with ${stores}, whose last copy is damaged.`;
     case 'disks-put-back':
-      return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together.`;
+      return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together. Back up all stores, or leave the others out with --without-store.`;
     case 'damaged-records':
       return `A disk had damaged ${keys}, of which no other store has a copy.`;
     case 'no-cut':
@@ -109,8 +109,12 @@ function doubtText({ reason, stores: ids, keys: count, examples }: Doubt): strin
   }
 }
 
-export async function printPlan(output: Output, { atMs, namespaces, access, withAccess }: RestorePlan): Promise<void> {
-  await printLine(output, `As of ${secondText(atMs)}:`);
+export async function printPlan(
+  output: Output,
+  { atMs, namespaces, access, withAccess, rows }: RestorePlan,
+): Promise<void> {
+  const [earliest, latest] = [secondText(atMs), secondText(rows.atMs)];
+  await printLine(output, `As of ${earliest}${latest === earliest ? '' : `, with later writes up to ${latest}`}:`);
   for (const planned of namespaces) {
     const { from, into, keys, bytes } = planned;
     const place = into === from.name ? '' : ` into ${into}`;

@@ -1,3 +1,4 @@
+import { storeNameOf } from '@meridian/core/base/ids';
 import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
@@ -69,4 +70,28 @@ export function putBackAmong(copies: readonly StoreCopy[], segments: readonly Se
     const held = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
     return copies.some((older) => older.point.atMs < atMs && (older.summary?.claims[id] ?? 0) > held);
   });
+}
+
+/**
+ * The copies that lack writes which their store had made under a former id, and which an older copy has, if they are a majority. Unlike
+ * `putBackAmong`, this still shows after further restarts. Replaced disks can look the same, so it is no reason to leave a copy out.
+ */
+export function regressedAmong(
+  copies: readonly StoreCopy[],
+  segments: readonly Segment[],
+  layout: LayoutDefinition | undefined,
+): readonly StoreCopy[] {
+  const losses = lossesKnownTo(copies);
+  const regressed = copies.filter(({ first, summary, point, beganAtMs }) => {
+    if (!first || !summary) return false;
+    const older = copies.filter((other) => other.point.atMs < first.start.atMs);
+    return segments.some(({ store: id, copy, upTo, atMs }) => {
+      if (id === point.id || storeNameOf(id) !== point.store || copy >= beganAtMs) return false;
+      // A loss that the cluster knows of explains what is missing.
+      if (losses.some(({ stores, mark }) => stores.includes(point.store) && versionByClock(atMs) < mark)) return false;
+      const held = summary.claims[id] ?? 0;
+      return upTo > held && older.some((other) => (other.summary?.claims[id] ?? 0) > held);
+    });
+  });
+  return regressed.length >= quorumOf(storesOf(layout).length) ? regressed : [];
 }

@@ -6,7 +6,7 @@ import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/r
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
 import type { BackupRow } from '../node/backup/segment.ts';
 import { encodeSummary, type StoreSummary, SUMMARY_KEY } from '../node/backup/segment-summary.ts';
@@ -92,6 +92,18 @@ async function restored(...given: Parameters<typeof read>): Promise<string> {
   }
 }
 
+describe('a store that was never copied', () => {
+  it('is named in a warning', async () => {
+    const backup = new SimulatedTarget();
+    for (const store of [US, EU])
+      await writeSegment(backup, { store: store as StoreId, atMs: hour(1) }, {}, [layoutRow(THREE_REGIONS)]);
+    const observer = { ...observerOf(), warn: vi.fn() };
+    const { rows } = await readBackup({ backup, nowMs: hour(2), scratchFolder: tmpdir() }, () => true, observer);
+    await rows.close();
+    expect(observer.warn.mock.calls).toEqual([[{ kind: 'store-absent', store: 'ap-1', atMs: hour(1) }]]);
+  });
+});
+
 describe('an older copy', () => {
   const records = [written('deleted', AP, 1), written('unsent', AP, 3)];
   const registers = [chosen('deleted', 1), chosen('late', 3)];
@@ -151,6 +163,26 @@ describe('an older copy', () => {
     copies.push([US, 1, [], {}], [EU, 1, [], {}]);
     expect(await restored(copies)).toBe('disks-put-back');
     expect(await restored([...copies, putBack(EU)])).toBe('kept1');
+  });
+
+  it('is in doubt if most disks were put back, took new ids, and were restarted before their next copy', async () => {
+    const claimsOf = (upTo: number) => ({ [US]: upTo as Sequence, [EU]: upTo as Sequence });
+    const restarted = (id: string, upTo: number): Copy => [
+      id,
+      3,
+      [written('kept', US, 1)],
+      { start: { id: id as StoreId, sequence: 10 as Sequence, atMs: hour(2) }, claims: claimsOf(upTo) },
+    ];
+    const copies: Copy[] = [
+      [AP, 1, [written('undone', US, 9)], { claims: claimsOf(9) }],
+      [US, 1, [], {}],
+      [EU, 1, [], {}],
+      restarted(NEW_US, 5),
+    ];
+    expect(await restored([...copies, restarted(NEW_EU, 9)])).toBe('kept1 undone9');
+    copies.push(restarted(NEW_EU, 5));
+    expect(await restored(copies)).toBe('disks-put-back');
+    expect(await restored(copies, {}, { withoutStores: ['ap-1'] })).toBe('kept1');
   });
 
   it('of release 0.6.0 is judged by what the later stores have had', async () => {

@@ -5,7 +5,7 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
 import type { Listing, Segment } from '../node/backup/listing.ts';
 import type { Backup } from '../ports/backup-target.ts';
-import { departedAmong, lostAmong, putBackAmong, retiredAmong, undoneAmong } from './chosen-copies.ts';
+import { departedAmong, lostAmong, putBackAmong, regressedAmong, retiredAmong, undoneAmong } from './chosen-copies.ts';
 import { storesOf } from './coverage.ts';
 import { takeFromCuts } from './cut-points.ts';
 import { clusterAt, listClusters } from './listed-clusters.ts';
@@ -74,7 +74,10 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
       const undone = undoneAmong(rows.copies, segments, layout);
       const gone = [...departedAmong(rows.copies, layout), ...lostAmong(rows.copies)];
       if (retired.length + undone.length + gone.length === 0) {
-        for (const warning of [...warningsAbout(chosen, rows), ...(await finish(reading, rows))])
+        const neverCopied = storesOf(layout).filter(
+          (name) => !listing.segments.some(({ store }) => storeNameOf(store) === name),
+        );
+        for (const warning of [...warningsAbout(chosen, rows, neverCopied), ...(await finish(reading, rows))])
           await observer.warn(warning);
         return judged(source, listing, rows, observer);
       }
@@ -103,7 +106,10 @@ async function finish(reading: Reading, rows: MergedRows): Promise<readonly Warn
     const ofCut: Reading = { ...reading, wants: (name, key) => names.includes(name) && reading.wants(name, key) };
     return withMerged(ofCut, cut, (atCut) => settle(ofCut, atCut).then(() => atCut));
   });
-  const putBack = putBackAmong(rows.copies, reading.segments);
+  const putBack = [
+    ...putBackAmong(rows.copies, reading.segments),
+    ...regressedAmong(rows.copies, reading.segments, await rows.layout()),
+  ];
   if (putBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.sourceOf(id).doubts.add(id, 'disks-put-back', putBack);
@@ -137,9 +143,15 @@ function pointIn(segments: readonly Segment[], source: BackupSource): readonly S
 }
 
 /** Names the stores whose writes a restore of this point may lack. */
-function warningsAbout(segments: readonly Segment[], rows: MergedRows): readonly Warning[] {
+function warningsAbout(
+  segments: readonly Segment[],
+  rows: MergedRows,
+  neverCopied: readonly StoreName[],
+): readonly Warning[] {
   const { point, atMs: lastMs } = rows;
-  const absent = absentFrom(point, segments).map((store): Warning => ({ kind: 'store-absent', store, atMs: lastMs }));
+  const absent = [...absentFrom(point, segments), ...neverCopied].map(
+    (store): Warning => ({ kind: 'store-absent', store, atMs: lastMs }),
+  );
   const behind = point
     .filter(({ atMs }) => lastMs - atMs > BEHIND_MS_MAX)
     .map(({ store, atMs }): Warning => ({ kind: 'store-behind', store, behindMs: lastMs - atMs }));
