@@ -27,7 +27,10 @@ export function comparisonReport({ namespaces, notCompared }: LiveComparison): {
     lines.push(
       `Not compared, because they were dropped or replaced since, or this target does not get them: ${notCompared.join(', ')}.`,
     );
-  const problem = problemOf(sum('missing') + sum('extra') + sum('different'), sum('undecided'), namespaces.length);
+  // Every cluster has the namespace `default`, so an empty one in common proves nothing.
+  const hasKeys = sum('equal') + sum('changed') + sum('perhapsDeleted') > 0;
+  const hasCompared = hasKeys || (namespaces.length > 0 && notCompared.length === 0);
+  const problem = problemOf(sum('missing') + sum('extra') + sum('different'), sum('undecided'), hasCompared);
   return { lines, failure: problem === undefined ? undefined : new CommandFailure(EXIT.failed, problem) };
 }
 
@@ -38,12 +41,12 @@ function linesOf({ namespace, counts, examples }: ComparedNamespace): readonly s
   });
 }
 
-function problemOf(wrong: number, undecided: number, compared: number): string | undefined {
+function problemOf(wrong: number, undecided: number, hasCompared: boolean): string | undefined {
   if (wrong > 0)
     return `The backup differs from the cluster in ${plural(wrong, 'key')} that no client has changed since. Keep it, back up to an empty place, and compare that.`;
   if (undecided > 0)
     return `It is not known whether the backup is right about ${plural(undecided, 'key')}. A node does not answer at its own address, or stores were replaced or moved since. Run "meridian backup create" when all nodes are up, and compare again.`;
-  return compared === 0
-    ? 'Nothing was compared, because the cluster has none of the namespaces that were backed up.'
-    : undefined;
+  return hasCompared
+    ? undefined
+    : 'Nothing was compared, because the cluster has none of the namespaces that have keys in the backup.';
 }

@@ -100,10 +100,12 @@ it('finds a whole namespace that the backup lacks', async () => {
   expect((await compare()).text).toContain('shop: 6 keys missing in the backup');
 });
 
-it('names a namespace that was created anew, and does not compare it', async () => {
+it('names a namespace that was created anew, and fails if that leaves no key to compare', async () => {
   const client = await filled('eventual');
   await backUp(client);
   await client.dropNamespace('shop');
   await node.putNamespace('shop');
+  expect((await compare()).problem).toContain('Nothing was compared');
+  await new MeridianClient({ endpoint: node.endpoint }).put('other', 1);
   expect(await compare()).toEqual({ text: expect.stringMatching(/Not compared.*: shop\.$/) });
 });
