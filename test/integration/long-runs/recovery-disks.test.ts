@@ -23,8 +23,9 @@ async function damage(play: Rehearsal): Promise<void> {
   await play.stop('eu-1');
   await zeroSector(play.path('data/eu-1'), 0.3);
   const node = play.cluster.spawn('eu-1');
+  // Other replicas may have repaired the store already. The node then only blames its disk.
   const hasNoticed = async () =>
-    node.end !== undefined || /damage/.test(String((await play.client('eu-1').health()).problems));
+    node.end !== undefined || /damage|other bytes/.test(String((await play.client('eu-1').health()).problems));
   await eventually(hasNoticed, { what: 'the damage' });
   // The only node of a cluster may refuse to start.
   if (node.end) expect([node.end.code, node.tail()]).toEqual([1, expect.stringContaining('damage')]);
