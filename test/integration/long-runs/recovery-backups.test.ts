@@ -94,7 +94,7 @@ describe.each<Setup>([{ replicas: 1, regions: ONE_NODE }, { replicas: 3 }])('wit
     }
     await play.expectRecovered();
     const listed = (await play.run('meridian backup list main --json')).match(/(?<="clusterNumber":)\d/g);
-    expect(listed).toEqual([...'123'].flatMap((number) => play.cluster.nodes.map(() => number)));
+    expect(listed).toEqual('123'.split('').flatMap((number) => play.cluster.nodes.map(() => number)));
     const first = await play.run(
       'meridian backup get main lock --namespace locks --key-file backup.key --cluster-number 1',
     );

@@ -151,7 +151,7 @@ export class Rehearsal {
   async work(): Promise<void> {
     const round = ++this.#rounds;
     const deleted = [...this.data.keys()].slice(1, 3);
-    const written = ['cart:7', ...[...'abcdef'].map((name) => `cart:${round}${name}`)];
+    const written = ['cart:7', ...'abcdef'.split('').map((name) => `cart:${round}${name}`)];
     const operations = [
       ...deleted.map((key) => ({ op: 'delete', key }) as const),
       ...written.map((key) => ({ op: 'put', key, value: round }) as const),

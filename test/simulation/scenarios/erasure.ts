@@ -22,7 +22,7 @@ async function erase(cluster: TestCluster, hasProblem = false): Promise<readonly
     while (statuses().some(({ phase }) => phase !== 'ended')) await cluster.time.sleep(500);
   }
   const problems = statuses().flatMap(({ problem }) => problem ?? []);
-  deepStrictEqual(problems.length > 0, hasProblem, `the erasure reports these problems: [${problems}]`);
+  deepStrictEqual(problems.length > 0, hasProblem, `the erasure reports these problems: [${problems.join(', ')}]`);
   return statuses().map(({ keysLeft }) => keysLeft);
 }
 

@@ -62,7 +62,7 @@ describe.each([false, true])('random histories, where the last writer wins: %s',
   const steps = fc.array(fc.tuple(kind, fc.nat(2), fc.nat(5)), { minLength: 8, maxLength: 20 });
 
   function take(replicas: Replicas, [what, at, pick]: readonly [string, number, number], number: number): void {
-    const [x, y, z] = [...'xyz'].map((letter) => `<${letter}${number}>`);
+    const [x, y, z] = 'xyz'.split('').map((letter) => `<${letter}${number}>`);
     const patch = [{ a: x }, { a: null }, { n: { b: x } }, { n: x }, { a: { b: x } }, { n: { c: null } }][pick];
     if (what === 'send') replicas.send(at, (at + 1 + (pick % 2)) % 3);
     else if (what === 'delete') replicas.write(at, remove());
