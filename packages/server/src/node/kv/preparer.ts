@@ -177,7 +177,7 @@ function refuseInEventual(
   if (conditions) {
     const isOfKey = conditions.ifMatch === undefined && conditions.ifNoneMatch === undefined;
     const what = isOfKey ? '"Idempotency-Key"' : '"If-Match" and "If-None-Match"';
-    const instead = isOfKey ? 'Use' : 'Create with POST, or use';
+    const instead = isOfKey || conditions.ifMatch !== undefined ? 'Use' : 'Create with POST, or use';
     throw new MeridianError(
       'CONDITION_NEEDS_STRONG_NAMESPACE',
       `In an eventual namespace ${what} would be checked against one replica only. ${instead} a namespace of mode strong.`,

@@ -147,6 +147,7 @@ describe('PUT /kv/{key}', () => {
     for (const header of ['if-match', 'if-none-match', 'idempotency-key']) {
       const put = await opened.put('/kv/a', { value: 1 }, { [header]: '*' });
       expect([put.statusCode, put.json().code]).toEqual([409, 'CONDITION_NEEDS_STRONG_NAMESPACE']);
+      expect(put.json().detail.includes('Create with POST'), header).toBe(header === 'if-none-match');
       expect((await call('DELETE', '/kv/a', { [header]: '"v1"' })).json().code).toBe(
         'CONDITION_NEEDS_STRONG_NAMESPACE',
       );
