@@ -193,6 +193,11 @@ export class MeridianClient extends ClusterClient {
     given?: UpdateOptions<Value>,
   ): Promise<Api.Updated<Value>> {
     const options = optionsOf('update', given, Accepted.UPDATE);
+    if (typeof change !== 'function')
+      throw refusal(
+        'change',
+        '`update` takes a function that returns the new value. To set some fields, use `merge`, where `null` removes a field.',
+      );
     const giveTurnBack = (turn: RequestOptions) => this.#waitInLine(key, 0, turn);
     const merge = async (changes: FieldChanges, how: MergeOptions & WriteOptions) => this.#merge(key, changes, how);
     const digits = () => this.#digits.get(this.#keyPath(key, options));

@@ -126,6 +126,16 @@ describe('an option that nobody knows', () => {
     expect(warn.mock.calls).toEqual([[expect.stringMatching(/`commandTimeout`.*`timeoutMs`/)]]);
   });
 
+  it('warns if its `false` was meant to keep a key from being created', async () => {
+    await call('merge', 'k', {}, { create: false });
+    await call('put', 'k', 1, { create: false });
+    await call('update', 'k', () => 2, { upsert: false });
+    expect(warn.mock.calls).toEqual([
+      [expect.stringMatching(/`put` ignores `create: false`/)],
+      [expect.stringMatching(/`update` ignores `upsert: false`.*`create: false`/)],
+    ]);
+  });
+
   it('is no field of an answer that is passed back, and no option that is unset', async () => {
     const finding = await client.read('k');
     for (const options of [finding, finding.entry, finding.head, { nx: false, ex: undefined }, null]) {
@@ -215,6 +225,8 @@ describe('what would change the outcome if it were ignored', () => {
     ['`ttlSeconds`', 'increment', 'k', 1, { exat: IN_2100_MS / 1_000 }],
     ['`ttlSeconds`', 'merge', 'k', {}, { expiresAt: '2100-01-01T00:00:00Z' }],
     ['`create: true`', 'merge', 'k', {}, { upsert: true }],
+    ['combines siblings', 'update', 'k', () => 2, { merge: true }],
+    ['`merge`', 'update', 'k', { a: 1 }],
     ['second argument', 'touch', 'k', 60, { ttlSeconds: 60 }],
     ['`namespace`', 'get', 'k', { db: 2 }],
     ['promise', 'get', 'k', () => {}],

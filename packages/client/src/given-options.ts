@@ -39,6 +39,9 @@ const ANSWER_FIELDS: ReadonlySet<string> = new Set([
   'receipt',
 ]);
 
+/** For these options, `false` asks for something. */
+const CREATING = /^(?:create|upsert|createif(?:missing|notexists|absent))$/;
+
 /** A program that passes its data as options must not fill the log or the memory. */
 const WARNINGS_MAX = 100;
 const warned = new Set<string>();
@@ -65,6 +68,7 @@ export function optionsOf<Options extends object>(
   const options = withOwnLifetime(given, names);
   const isAnswer = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
+    if (value === false && CREATING.test(plain(name)) && !names.includes(name)) warnOfCreating(method, name);
     if (names.includes(name) || isUnset(name, value) || (isAnswer && ANSWER_FIELDS.has(name))) continue;
     const meant = names.find((known) => plain(known) === plain(name));
     const instead = meant === undefined ? adviceFor(name, refused) : `Use \`${meant}\`.`;
@@ -125,6 +129,11 @@ function checkOtherArgument(method: string, given: unknown, { names, isWrite }: 
   if (!isWrite || isIndex) warnOnce(problem, `${problem}, and ignores anything else in their place.`);
   else if (method === 'delete') throw refusal('options', `${problem}. For several keys, use \`batch\`.`);
   else throw refusal('options', `${problem}${names.includes('ttlSeconds') ? ', such as `{ ttlSeconds: 60 }`' : ''}.`);
+}
+
+function warnOfCreating(method: string, name: string): void {
+  const warning = `\`${method}\` ignores \`${name}: false\`. To write only a key that has a value, pass \`create: false\` to \`update\` or \`merge\`.`;
+  warnOnce(`${name}: false`, warning);
 }
 
 /** In Deno KV, `versionstamp: null` is a condition: the key has no value. Database 0 is the default of Redis. */

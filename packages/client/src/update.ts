@@ -47,6 +47,11 @@ export async function update<Value>(
   for (const name of ['whole', 'create'] as const)
     if (typeof (options[name] ?? false) !== 'boolean')
       throw refusal(name, `The option \`${name}\` must be true or false.`);
+  if (options.merge && typeof options.merge !== 'function')
+    throw refusal(
+      'merge',
+      'The option `merge` must be a function that combines siblings. To keep the other fields, return them too: `(old) => ({ ...old, ...fields })`.',
+    );
   const run = new Update(client, key, change, options);
   const compete = async (): Promise<Updated<Value>> => {
     const giveUpMs = performance.now() + COMPETE_MS_MAX;
@@ -91,7 +96,7 @@ class Update<Value> {
     // This is a copy, because the function may alter its argument.
     const before = this.#fieldsOf(entry ? entry.value : {});
     const values = entry?.siblings?.map((sibling) => sibling.value);
-    const isMerged = merge !== undefined && values !== undefined;
+    const isMerged = typeof merge === 'function' && values !== undefined;
     const value = await this.#change(isMerged ? merged(await merge(values), this.#key) : entry?.value);
     const whole = { ...formOf(entry, isMerged), context: isMerged ? context : (contextOfWinner(entry) ?? context) };
     try {
