@@ -10,11 +10,14 @@ import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
  *
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
  */
-export const BACKUP_FORMAT = 3;
+export const BACKUP_FORMAT = 4;
+
+/** What nodes write until the upgrade is finished, so that release 0.6.0 can still read it. */
+export const PREVIOUS_BACKUP_FORMAT = 3;
 
 /**
- * Formats differ only in what their rows may have: changes in place from 2 on, and notes from 3 on. Each segment has its own format, so a
- * backup that was begun before an upgrade goes on after it.
+ * Formats differ only in what their rows may have: changes in place from 2 on, notes from 3 on, and fields that a merge has set to `null`
+ * from 4 on. Each segment has its own format, so a backup that was begun before an upgrade goes on after it.
  */
 export const FIRST_BACKUP_FORMAT = 1;
 

@@ -35,6 +35,7 @@ type Dependencies = ClusterView &
     | 'bootstrap'
     | 'coverage'
     | 'losses'
+    | 'upgrade'
     | 'hashes'
     | 'lifecycle'
     | 'localStore'

@@ -22,10 +22,12 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
   const { store, clock } = alone;
   const layout = { epoch: 0, isChanging: false };
   const removed = { upTo: 0 };
+  const upgrade = { isOn: (): boolean => true };
   const context = stub<Parameters<typeof copyStore>[0]>({
     store,
     clock,
     clusterClock: clock,
+    upgrade,
     metrics: newMetrics(),
     lostKeys: { hasAny: false },
     localStore: { removedFrom: () => removed },
@@ -78,13 +80,24 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
     (await copies())
       .at(-1)!
       .flatMap(({ object }) => [...segmentRows(target.objects.get(object.name)!)].map(({ key }) => plainKeyOf(key)));
-  return { ...alone, target, layout, removed, copy, write, writeMany, interrupt, copies, keys };
+  return { ...alone, target, layout, removed, upgrade, copy, write, writeMany, interrupt, copies, keys };
 }
 
 type Scene = ReturnType<typeof sceneOf>;
 const onScene = (play: (scene: Scene) => Promise<void>) => onStore((alone) => play(sceneOf(alone)));
 
 describe('the copy of a store', () => {
+  it.each([
+    [3, false],
+    [4, true],
+  ])('has format %i where a finished upgrade is %s', (format, isFinished) =>
+    onScene(async ({ write, copy, target, upgrade }) => {
+      upgrade.isOn = () => isFinished;
+      await write(keyRow('here', 'a'));
+      expect(target.objects.get(segmentName(await copy()))?.[0]).toBe(format);
+    }),
+  );
+
   it('takes to a region only the definitions, and the namespaces that have replicas there', () =>
     onScene(async ({ write, copy, target }) => {
       await write(

@@ -1,6 +1,7 @@
 import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
-import { BACKUP_FORMAT, folderOf, segmentName } from '@meridian/core/protocol/backup-names';
+import { BACKUP_FORMAT, folderOf, PREVIOUS_BACKUP_FORMAT, segmentName } from '@meridian/core/protocol/backup-names';
+import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import type { PageLimits } from '../../ports/store.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -16,7 +17,7 @@ import { type PageToCopy, pagesToCopy, type ReadFrom, readAll, readBehind } from
 import { isTransacted, SegmentWriter } from './segment.ts';
 import type { Summarize } from './summarize-store.ts';
 
-type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'metrics' | 'store'>;
+type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'metrics' | 'store' | 'upgrade'>;
 
 /** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
 export interface SegmentLimits {
@@ -140,8 +141,9 @@ async function addSegments(
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
     recent = [...recent.slice(-2), name];
+    const format = context.upgrade.isOn(NULL_FIELDS_SINCE) ? BACKUP_FORMAT : PREVIOUS_BACKUP_FORMAT;
     const [stored] = await Promise.all([
-      backup.encode(segment.take(BACKUP_FORMAT)),
+      backup.encode(segment.take(format)),
       remember(store, options.targetName, recent),
     ]);
     if (writing) await pace.waitFor(isWriting ? writing : undefined);
