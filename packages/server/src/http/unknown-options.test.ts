@@ -51,6 +51,11 @@ it('reads the context of a DELETE whatever else its body has', async () => {
   expect((await opened.call('DELETE', '/kv/a', { headers: JSON_HEADERS, payload })).statusCode).toBe(400);
 });
 
+it('deletes no prefix if a header asks for a dry run', async () => {
+  const answer = await opened.call('DELETE', '/kv/?prefix=cart', { headers: { 'Meridian-Dry-Run': 'true' } });
+  expect([answer.statusCode, answer.json().detail]).toEqual([400, expect.stringContaining('"dryRun" in the query')]);
+});
+
 async function warningOf(names: readonly string[]): Promise<string | null> {
   const answer = await fetch(`${origin}/kv/a`, { headers: Object.fromEntries(names.map((name) => [name, '1'])) });
   await answer.arrayBuffer();

@@ -56,7 +56,7 @@ async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: F
       { parameter: 'prefix' },
     );
   checkBound('prefix', prefix);
-  refuseGuardsInBody(request);
+  refuseMisplacedGuards(request);
   const service = serviceOf(http, request);
   const options = optionsOf(http, request);
   const namespace = namespaceOf(request);
@@ -84,12 +84,19 @@ async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: F
   send(http, reply.raw, 200, headers, JSON.stringify({ deleted, more: page.cursor !== undefined }));
 }
 
-/** Any other body is ignored, as is a guard that stands in the query too. @throws INVALID_BODY */
-function refuseGuardsInBody({ body, query }: FastifyRequest): void {
+/** Any other body is ignored, as is a guard that stands in the query too. @throws INVALID_BODY, INVALID_PARAMETER */
+function refuseMisplacedGuards({ body, headers, query }: FastifyRequest): void {
   const isSet = (part: unknown, name: string): boolean =>
     Boolean((part as Record<string, unknown> | undefined)?.[name]);
+  if (isSet(query, 'dryRun')) return;
+  if ((headers['meridian-dry-run'] ?? headers['meridian-dryrun'] ?? 'false') !== 'false')
+    throw new MeridianError(
+      'INVALID_PARAMETER',
+      'A dry run cannot be asked for in a header. Nothing was deleted. Send it as "dryRun" in the query.',
+      { parameter: 'dryRun' },
+    );
   const name = DELETE_GUARDS.find((guard) => isSet(body, guard) && !isSet(query, guard));
-  if (name === undefined || isSet(query, 'dryRun')) return;
+  if (name === undefined) return;
   const problem = `The body has the field "${name}". Nothing was deleted.`;
   throw new UnknownNameError({ kind: 'field', name, known: [], problem }, [inQuery(namesIn(DeleteQuery))]);
 }
