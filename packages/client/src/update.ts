@@ -144,9 +144,11 @@ class Update<Value> {
 
   /** The options of this try's write. */
   get #writing(): PutOptions {
-    const { merge: _merge, schema: _schema, whole: _whole, create: _create, ...options } = this.#options;
+    const { merge: _merge, schema: _schema, whole: _whole, create, ...options } = this.#options;
     const inEventual = this.#tries > STRICT_TRIES ? 'refuse-region' : 'refuse-all';
-    return { ...options, ...this.#turn, overlap: this.#isStrong ? 'refuse' : inEventual };
+    // The context of a value that has expired since the read still matches.
+    const alive = this.#isStrong && create === false ? { ifMatch: '*' } : undefined;
+    return { ...alive, ...options, ...this.#turn, overlap: this.#isStrong ? 'refuse' : inEventual };
   }
 
   /** Writes the changed fields, or returns why this object can only be written whole. */

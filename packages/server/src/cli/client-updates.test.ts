@@ -104,6 +104,17 @@ describe('an update', () => {
     expect([seen, await sessions.get('key')]).toEqual([[{ flash: null }], undefined]);
   });
 
+  it('with `create: false` prolongs a strong key, unless that expires while the function runs', async () => {
+    await node.putNamespace('sessions', { mode: 'strong' });
+    const sessions = new MeridianClient({ endpoint: node.endpoint, namespace: 'sessions' });
+    await sessions.put('key', 1);
+    const options = { create: false, ttlSeconds: 5 };
+    expect((await sessions.update('key', () => 2, options)).value).toBe(2);
+    const slowly = () => node.simulated.onCluster((cluster) => cluster.time.sleep(6_000)).then(() => 3);
+    await expect(sessions.update('key', slowly, options)).rejects.toThrow('KEY_NOT_FOUND');
+    expect(await sessions.get('key')).toBeUndefined();
+  });
+
   it("follows the client's `whole`, unless it has its own", async () => {
     const careful = new MeridianClient({ endpoint: node.endpoint, whole: true });
     for (const whole of [undefined, false]) await careful.update('key', () => ({}), { whole });
