@@ -36,3 +36,17 @@ it('a drill tells a missing key from one that cannot be read', async () => {
   node.intercept = () => ({ status: 200, body: { results: [{ status: 403, detail: 'It refuses.' }] } });
   await expect(cluster.read('default', ['a'])).rejects.toThrow('cannot be read: It refuses.');
 });
+
+it('a restore takes over a target that a new node has not tried yet', async () => {
+  const body = {
+    status: 'ok',
+    node: 'us-1',
+    region: 'us',
+    stores: [{ state: 'none', target: null }],
+    backups: [{ target: 'main' }, { target: 'file:///other' }],
+  };
+  node.intercept = () => ({ status: 200, body });
+  expect(await restoreClusterOf({}, dependencies()).continueBackups()).toEqual([]);
+  const started = node.requests.filter(({ method }) => method === 'POST');
+  expect(started.map((request) => JSON.parse(request.body))).toEqual([{ target: 'main', takeOver: true }]);
+});

@@ -65,12 +65,12 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const problems: string[] = [];
       const note = (error: unknown): undefined => void problems.push(errorLine(error));
       const status = await client.backups().catch(note);
+      const stores = status?.stores ?? [];
+      // A node that has just started has tried no target yet, and names them only in its health.
+      const health = stores.some(({ state }) => state === 'none') ? await client.health().catch(note) : undefined;
+      const waiting = [...stores.filter(({ state }) => state !== 'done'), ...(health?.backups ?? [])];
       // Only the cluster file gives names. Other targets have URLs.
-      const names = new Set(
-        status?.stores.flatMap(({ target, state }) =>
-          target && !/[:/]/.test(target) && state !== 'done' ? target : [],
-        ),
-      );
+      const names = new Set(waiting.flatMap(({ target }) => (target && !/[:/]/.test(target) ? target : [])));
       for (const name of names) await client.startBackup(name, { takeOver: true }).catch(note);
       return problems;
     },
