@@ -74,7 +74,7 @@ export const EXTRA = {
    * PING: set if the sender's store was retired, and now runs again on a new disk that has never been bootstrapped. That disk has taken part in
    * no quorum, so other stores need not wait to read it. The value has the shape `isNeverBootstrapped`.
    */
-  neverFilled: 21,
+  neverBootstrapped: 21,
   /** REQUEST with a WRITE or CHANGE: the edits and the time of expiry, in the shape `sentDetails`. */
   details: 22,
   /** REQUEST with a WRITE: what the client's context says about changes of fields. The value has the shape `sentFieldContext` (`calls.ts`). */
@@ -105,8 +105,8 @@ export const EXTRA = {
   turnOnly: 35,
   /** REQUEST with a FETCH: the sender is about to commit an update of these keys as their decider. The shape is `flag`. */
   isDeciding: 36,
-  /** REQUEST with a WRITE: `Context.life`, in the shape `sentLife` (`calls.ts`). */
-  life: 37,
+  /** REQUEST with a WRITE: `Context.incarnation`, in the shape `sentIncarnation` (`calls.ts`). */
+  incarnation: 37,
   /** DECIDED: the sender's distance from the replicas of each namespace that the notice is about, in the shape `toldDistances`. */
   distances: 38,
   /** PING: the sender's monotonic clock, in the shape `toldMonotonic`. */

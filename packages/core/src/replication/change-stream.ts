@@ -16,7 +16,10 @@ export interface StreamPosition {
   readonly cursor: Sequence;
   /** The claim: every write of the origin up to this sequence was merged here, for the keys that this store holds. */
   readonly applied: Sequence;
-  /** Whether the bootstrap from this origin is complete: all its records were merged once, including those that other stores wrote. */
+  /**
+   * Whether the bootstrap from this origin is complete: all its records were merged once, including those that other stores wrote.
+   * Positions are stored as JSON, so this name must stay.
+   */
   readonly isFilled: boolean;
 }
 

@@ -86,7 +86,7 @@ export class ModelStore {
   /** By origin: the number of the last request. */
   readonly #streams = new Map<StoreId, number>();
   /** Whether it has taken in what its peers held when it was made. */
-  #isFilled: boolean;
+  #isBootstrapped: boolean;
   /** Whether it began with records that the others may have removed since. */
   #isCopy = false;
   #sequence = 0 as Sequence;
@@ -95,9 +95,9 @@ export class ModelStore {
   /** By origin: what it had claimed before this store began to read it. */
   readonly #claimedBefore = new Map<StoreId, VersionVector>();
 
-  constructor(id: StoreId, isFilled: boolean, { without, isLww = false, clockAheadMs = 0 }: ModelOptions) {
+  constructor(id: StoreId, isBootstrapped: boolean, { without, isLww = false, clockAheadMs = 0 }: ModelOptions) {
     this.id = id;
-    this.#isFilled = isFilled;
+    this.#isBootstrapped = isBootstrapped;
     this.#without = without;
     this.#isLww = isLww;
     this.#clockAheadMs = clockAheadMs;
@@ -114,8 +114,8 @@ export class ModelStore {
     return copy;
   }
 
-  get isFilled(): boolean {
-    return this.#isFilled;
+  get isBootstrapped(): boolean {
+    return this.#isBootstrapped;
   }
 
   get sequence(): Sequence {
@@ -183,7 +183,7 @@ export class ModelStore {
     const { cursor, applied, isFilled } = this.position(origin);
     const stream = (this.#streams.get(origin) ?? 0) + 1;
     this.#streams.set(origin, stream);
-    return { stream, cursor, applied, isBootstrap: !isFilled && !this.#isFilled && !this.#without.has('fill') };
+    return { stream, cursor, applied, isBootstrap: !isFilled && !this.#isBootstrapped && !this.#without.has('fill') };
   }
 
   onFollow(follower: StoreId, { stream, cursor, applied, isBootstrap }: Follow): void {
@@ -233,7 +233,7 @@ export class ModelStore {
   compareWith(other: ModelStore): void {
     const claims = other.claims();
     for (const [key, { bytes }] of [...other.rows]) this.merge(key, bytes);
-    if (other.isFilled) this.#removeAbsent(claims, other.rows);
+    if (other.isBootstrapped) this.#removeAbsent(claims, other.rows);
     for (const [key, { bytes }] of [...this.rows]) other.merge(key, bytes);
   }
 
@@ -260,11 +260,11 @@ export class ModelStore {
 
   /** Ends the bootstrap once all others were read. */
   checkBootstrapped(others: readonly ModelStore[]): void {
-    if (this.#isFilled || !others.every(({ id }) => this.position(id).isFilled)) return;
+    if (this.#isBootstrapped || !others.every(({ id }) => this.position(id).isFilled)) return;
     const claimed = others.map(({ id }) => this.#claimedBefore.get(id) ?? EMPTY_VECTOR).reduce(join);
     this.claim(new Map([...claimed].filter(([id]) => others.every((other) => other.id !== id))));
-    if (this.#isCopy) for (const other of others) if (other.isFilled) this.compareWith(other);
-    this.#isFilled = true;
+    if (this.#isCopy) for (const other of others) if (other.isBootstrapped) this.compareWith(other);
+    this.#isBootstrapped = true;
   }
 
   #remove(key: RecordKey): void {
@@ -274,7 +274,7 @@ export class ModelStore {
 
   /** Removes records with nothing live in them, if all `others` have seen them. Returns how many. */
   collect(others: readonly StoreId[]): number {
-    if (!this.#isFilled) return 0;
+    if (!this.#isBootstrapped) return 0;
     const told = others.map((id) => this.#reports.get(storeNameOf(id))?.counted?.claims ?? EMPTY_VECTOR);
     let collected = 0;
     for (const [key, { bytes }] of this.rows) {
@@ -290,10 +290,10 @@ export class ModelStore {
   }
 
   /** Another store reports what it claims. */
-  hear(id: StoreId, claims: VersionVector, isFilled: boolean): void {
+  hear(id: StoreId, claims: VersionVector, isBootstrapped: boolean): void {
     const name = storeNameOf(id);
     const merged = this.#without.has('merged-before-report') ? claims : this.claims();
     const before = this.#reports.get(name) ?? NO_REPORTS;
-    this.#reports.set(name, isFilled ? addReport(before, { id, claims, pastMs: 0 }, merged) : NO_REPORTS);
+    this.#reports.set(name, isBootstrapped ? addReport(before, { id, claims, pastMs: 0 }, merged) : NO_REPORTS);
   }
 }

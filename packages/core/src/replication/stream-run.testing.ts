@@ -46,7 +46,7 @@ type Content =
   | { readonly kind: 'batch'; readonly batch: Batch }
   | { readonly kind: 'applied'; readonly applied: Sequence }
   | { readonly kind: 'record'; readonly key: RecordKey; readonly bytes: Uint8Array }
-  | { readonly kind: 'told'; readonly claims: VersionVector; readonly isFilled: boolean };
+  | { readonly kind: 'told'; readonly claims: VersionVector; readonly isBootstrapped: boolean };
 type Message = Content & { readonly from: StoreId; readonly to: StoreId };
 
 interface Write {
@@ -103,7 +103,7 @@ class Run {
     for (let at = 0; at < 3; at++) this.#stores.push(this.#newStore(at, true));
   }
 
-  #newStore(at: number, isFilled: boolean): ModelStore {
+  #newStore(at: number, isBootstrapped: boolean): ModelStore {
     this.#made += 1;
     const id = `s${at}.${this.#made}` as StoreId;
     const { without, isLww = false } = this.#options;
@@ -112,8 +112,8 @@ class Run {
       isLww,
       clockAheadMs: isLww && at === 0 ? 10_000 : 0,
     };
-    const copy = isFilled ? undefined : this.#copies[at];
-    return copy ? copy.copyAs(id, options) : new ModelStore(id, isFilled, options);
+    const copy = isBootstrapped ? undefined : this.#copies[at];
+    return copy ? copy.copyAs(id, options) : new ModelStore(id, isBootstrapped, options);
   }
 
   #othersOf(store: ModelStore): readonly ModelStore[] {
@@ -219,7 +219,7 @@ class Run {
     if (!store) return;
     if (message.kind === 'follow') store.onFollow(message.from, message.follow);
     else if (message.kind === 'applied') store.onApplied(message.from, message.applied);
-    else if (message.kind === 'told') store.hear(message.from, message.claims, message.isFilled);
+    else if (message.kind === 'told') store.hear(message.from, message.claims, message.isBootstrapped);
     else if (message.kind === 'record') store.merge(message.key, message.bytes);
     else this.#deliverBatch(store, message.from, message.batch);
     if (message.kind === 'record')
@@ -248,7 +248,7 @@ class Run {
   }
 
   #copy(store: ModelStore): void {
-    if (!store.isFilled) return;
+    if (!store.isBootstrapped) return;
     this.#copies[this.#stores.indexOf(store)] = store.copyAs(store.id, { without: new Set() });
     this.#tell(`a copy of ${store.id} is made`);
   }
@@ -290,7 +290,7 @@ class Run {
   #catchUp(among: readonly ModelStore[], late?: readonly [ModelStore, ModelStore]): void {
     for (const [origin, receiver] of pairs(among))
       if (origin !== late?.[0] || receiver !== late[1]) this.#stream(origin, receiver);
-    for (const [from, to] of pairs(among)) to.hear(from.id, from.claims(), from.isFilled);
+    for (const [from, to] of pairs(among)) to.hear(from.id, from.claims(), from.isBootstrapped);
   }
 
   /** The receiver asks, and gets batch after batch until there is no more. Merging moves rows: but never for ever. */
@@ -353,7 +353,7 @@ function recordText(store: ModelStore, key: RecordKey): string {
 }
 
 function reportOf(store: ModelStore): Content {
-  return { kind: 'told', claims: store.claims(), isFilled: store.isFilled };
+  return { kind: 'told', claims: store.claims(), isBootstrapped: store.isBootstrapped };
 }
 
 function pairs(stores: readonly ModelStore[]): readonly (readonly [ModelStore, ModelStore])[] {

@@ -105,7 +105,7 @@ export class MeridianNode {
     }
     this.#cancelTick();
     await context.links.close();
-    // If the disk takes no write, the next start counts the store again.
+    // If the disk takes no write, the next start scans the store again.
     await context.storeChunks.saveDigests().catch(() => undefined);
     await this.#options.store.close();
   }

@@ -1,4 +1,4 @@
-// What a write notes of the key as it found it, so that a merge need not guess. Releases before 0.5.0 have written no causal metadata.
+// What a write records of the key as it found it, so that a merge need not guess. Releases before 0.5.0 have written no causal metadata.
 
 import type { VersionVector } from './version-vector.ts';
 
@@ -14,7 +14,7 @@ export interface Incarnation {
 /** Everything without causal metadata belongs to this incarnation. */
 export const EARLIEST_INCARNATION: Incarnation = { firstMs: 0, lastMs: 0 };
 
-/** The causal metadata of a value or a tombstone. A change notes only its incarnation. */
+/** The causal metadata of a value or a tombstone. A change records only its incarnation. */
 export interface CausalMetadata {
   readonly incarnation: Incarnation;
   /** The vector of the put's context, and what it has inherited from other siblings. It is empty if the key surely never had changes. */

@@ -27,7 +27,7 @@ export interface Context {
   /** Beside `BY_DOT`, if fields of the value were in conflict: the digest of the version that the client replaces (`Version.digest`). */
   readonly version?: number | undefined;
   /**
-   * What the writers of the values had seen, if `vector` lacks some of it. A write notes that (`CausalMetadata.seen`), but
+   * What the writers of the values had seen, if `vector` lacks some of it. A write records that (`CausalMetadata.seen`), but
    * neither waits for it nor replaces it. Beside `BY_DOT` it is also set if they had seen more than the writer of the client's value, which
    * may then lack changes that they have replaced.
    */

@@ -1,4 +1,4 @@
-// A put of release 0.4.0 does not note what it had seen. So readers guess which fields it has left alone, as that release did.
+// A put of release 0.4.0 does not record what it had seen. So readers guess which fields it has left alone, as that release did.
 
 import type { FieldEntry } from '../entries/crdt-entry.ts';
 import { digestOfJson, NO_DIGEST } from '../values/digests.ts';

@@ -3,7 +3,7 @@
 
 import { utf8BytesOf } from '../../base/texts.ts';
 
-/** What a change notes as the former content of a field that was missing. No value has this digest. */
+/** What a change records as the former content of a field that was missing. No value has this digest. */
 export const NO_DIGEST = 0;
 /** Stands for contents that a field has had, and that its change does not remember. No value has this digest. */
 export const UNKNOWN_DIGEST = 2 ** 42;

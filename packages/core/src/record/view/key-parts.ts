@@ -201,7 +201,7 @@ export class KeyParts {
   }
 }
 
-/** The different incarnations that writes have noted. Most records have one. */
+/** The different incarnations that the writes name. Most records have one. */
 function incarnationsOf(siblings: readonly Sibling[], changes: readonly CrdtEntry[]): readonly Incarnation[] {
   const incarnations: Incarnation[] = [];
   const add = (incarnation: Incarnation): unknown =>

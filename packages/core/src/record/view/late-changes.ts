@@ -1,5 +1,5 @@
 // Where the last writer wins, a put replaces only what its store has, because no other could keep the losers for the ledger. So changes
-// that its client had read elsewhere can arrive after the put was deleted. The tombstone notes them as seen, and readers leave them out.
+// that its client had read elsewhere can arrive after the put was deleted. The tombstone lists them as seen, and readers leave them out.
 // The same holds if the put has lost to a write that knows nothing of them.
 
 import { incarnationOf } from '../causality/causal-metadata.ts';

@@ -45,15 +45,15 @@ export class Peer {
   nearestRttMs: number | undefined;
   storeId: StoreId | undefined;
   sequence: Sequence = NO_SEQUENCE;
-  isFilled = false;
+  isBootstrapped = false;
   /** The id of the peer's store, if the peer reports that the store was retired and is back with a disk that has never been bootstrapped. */
-  neverFilledAs: StoreId | undefined;
+  neverBootstrappedAs: StoreId | undefined;
   /** Whether the peer's last ping said that its store is being bootstrapped onto an empty disk, or after damage. */
   lacksFormerData = false;
   /** `Bootstrap.rollback` of the peer's store, as of its last ping. */
   rollback: ToldRollback | undefined;
   /** How often the peer has reported that its store is being bootstrapped. */
-  unfilledReports = 0;
+  bootstrappingReports = 0;
   /** Whether the peer can reach its own store. A node may be up, but cut off from its database or waiting for a stalled disk. */
   isServing = true;
   /** Whether it does not serve only because it is stopping. */

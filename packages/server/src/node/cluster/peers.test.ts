@@ -129,10 +129,10 @@ describe('a peer', () => {
     const { peers, peer, meet } = peersOfUs();
     const eu = peer('eu-1');
     meet('eu-1', STORE, 3);
-    expect(eu).toMatchObject({ storeId: STORE, sequence: 3, isFilled: true });
+    expect(eu).toMatchObject({ storeId: STORE, sequence: 3, isBootstrapped: true });
     const claims: VersionVector = new Map([[OTHER, 4 as Sequence]]);
     peers.pinged(eu, [PING, 1, STORE, 8 as Sequence, false, [...claims], 0, true]);
-    expect(eu).toMatchObject({ storeId: STORE, sequence: 8, isFilled: false, applied: claims });
+    expect(eu).toMatchObject({ storeId: STORE, sequence: 8, isBootstrapped: false, applied: claims });
   });
 });
 

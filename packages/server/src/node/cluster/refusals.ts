@@ -43,7 +43,7 @@ export class Refusals {
    * stores that accept each other look like a new cluster, however many they are.
    */
   get ofEmptyStore(): Refusal | undefined {
-    if ([...this.#peers.all()].some(({ isUp, isFilled }) => isUp && isFilled)) return undefined;
+    if ([...this.#peers.all()].some(({ isUp, isBootstrapped }) => isUp && isBootstrapped)) return undefined;
     const refusals = [...this.#remembered.values()];
     return refusals.find(({ isStranger }) => isStranger) ?? refusals[0];
   }

@@ -9,7 +9,7 @@ import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { AbsentRecords } from './absent-records.ts';
 
 const key = storedKey('a');
-const WELL = { isHeld: true, isArriving: false, isFilled: true };
+const WELL = { isHeld: true, isArriving: false, isBootstrapped: true };
 
 /** `during` changes the facts while the store is read. */
 function absentAt({ store, clock }: StoreAlone, before = {}, during = {}): AbsentRecords {
@@ -26,7 +26,7 @@ function absentAt({ store, clock }: StoreAlone, before = {}, during = {}): Absen
       coverage: { allClaims: () => vector({ 'eu.a': 1 }) },
       localStore: { readAllBytes, update: store.update.bind(store), removedNotes: new RemovedNotes() },
       catalog: { isHeldHere: () => facts.isHeld, isArriving: () => facts.isArriving },
-      status: statusWith(() => ({ isBootstrapped: facts.isFilled })),
+      status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),
     }),
   );
 }
@@ -35,8 +35,8 @@ it.each([
   ['it is a bootstrapped replica', true, {}, {}],
   ['it does not hold the key', false, { isHeld: false }, {}],
   ['the key was still moving to it', false, { isArriving: true }, { isArriving: false }],
-  ['it was bootstrapped only during the read', false, { isFilled: false }, { isFilled: true }],
-  ['it must be bootstrapped again', false, {}, { isFilled: false }],
+  ['it was bootstrapped only during the read', false, { isBootstrapped: false }, { isBootstrapped: true }],
+  ['it must be bootstrapped again', false, {}, { isBootstrapped: false }],
 ])('a store without a key lets a peer remove it if %s: %s', (_name, expected, before, during) =>
   onStore(async (alone) => {
     const [, claims, [isAbsent]] = (await absentAt(alone, before, during).onCall([ABSENT, [key]])) as [

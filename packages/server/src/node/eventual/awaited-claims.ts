@@ -93,7 +93,7 @@ export class AwaitedClaims {
     // A call passes what waits for the link.
     if (write.bytes <= LARGE_BYTES && this.#context.links.queuedBytes(peer.node, FLOW.stream) > 0) return false;
     const { epoch } = this.#context.catalog.layout;
-    if (!peer.isFilled || peer.progress.epoch !== epoch) return false;
+    if (!peer.isBootstrapped || peer.progress.epoch !== epoch) return false;
     // Until the first online change, each node places keys by its own cluster file.
     if (epoch === 0 && peer.layout?.file !== this.#context.layoutFingerprint) return false;
     return replicas.some(({ store }) => store === peer.storeName) && this.#streams.carries(peer, sequence);

@@ -72,7 +72,7 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
       const grade = peer ? peers.gradeOf(peer) : ownGrade;
       // Within a grade, a replica with a bad link in its region comes last, because its updates would wait for that link.
       const rank = grade + ((peer ?? peers.own).hasBadNearLink ? 0.5 : 0);
-      const isUnfit = peer ? !peer.isFilled || peers.isRetired(peer) : !isFitHere(context);
+      const isUnfit = peer ? !peer.isBootstrapped || peers.isRetired(peer) : !isFitHere(context);
       return { peer, grade, rank, distance, isUnfit: Number(isUnfit) };
     })
     .sort((one, other) => compareRegions(one, other, VERY_SLOW) || one.isUnfit - other.isUnfit || one.rank - other.rank)

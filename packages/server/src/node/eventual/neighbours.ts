@@ -56,7 +56,7 @@ export function withoutLate(
   const hasMajority = (key: RecordKey): boolean => {
     const all = neighboursOf(context, key);
     const asked = all.filter(({ store }) =>
-      rest.some((peer) => peer.storeName === store && peer.isFilled && peer.isServing),
+      rest.some((peer) => peer.storeName === store && peer.isBootstrapped && peer.isServing),
     );
     return asked.length + 1 >= quorumOf(all.length + 1);
   };
@@ -125,7 +125,7 @@ export function fetchFrom(
   keys: readonly RecordKey[],
   { requestId, deadline }: Pick<RunningRequest, 'requestId' | 'deadline'>,
 ): Promise<readonly RowEntries[]> {
-  const asked = neighbours.filter((peer) => peer.isFilled && peers.gradeOf(peer) !== AWAY);
+  const asked = neighbours.filter((peer) => peer.isBootstrapped && peers.gradeOf(peer) !== AWAY);
   const timeoutMs = Math.ceil(Math.min(FETCH_MS, deadline.leftMs / 4));
   const answers: RowEntries[] = [];
   return new Promise((resolve) => {

@@ -4,7 +4,7 @@ import { covers, descends, EMPTY_VECTOR, type VersionVector } from '@meridian/co
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dependsOnPresence } from '@meridian/core/record/mutation';
 import type { ReadOutcome } from '../routing/outcomes.ts';
-import { readFilled } from '../routing/replica-reads.ts';
+import { readBootstrapped } from '../routing/replica-reads.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { KeyAccess } from '../store/next-record.ts';
@@ -97,7 +97,7 @@ export class ReadBeforeWrite {
     if (this.#lacksSession(write, request)) return this.#reads.read(key, session, request);
     return this.#context.bootstrap.isBootstrapped()
       ? undefined
-      : readFilled(this.#context, { key, token: null, request });
+      : readBootstrapped(this.#context, { key, token: null, request });
   }
 
   /** Fetches and merges the versions that the client's context names and this store lacks, if the write needs them. */

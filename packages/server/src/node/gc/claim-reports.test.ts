@@ -4,17 +4,17 @@ import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
 import { ClaimReports } from './claim-reports.ts';
 
-const WELL = { isFilled: true, merged: 5, compared: 0, pending: [] as string[] };
+const WELL = { isBootstrapped: true, merged: 5, compared: 0, pending: [] as string[] };
 
 it.each<[string, Partial<typeof WELL>, number | undefined]>([
   ['counts once its writes have arrived', {}, 9],
   ['counts once a comparison has brought its writes', { merged: 4, compared: 5 }, 9],
   ['does not count before', { merged: 4 }, undefined],
-  ['does not count while it is being bootstrapped', { isFilled: false }, undefined],
+  ['does not count while it is being bootstrapped', { isBootstrapped: false }, undefined],
   ['lets nothing expired go while a comparison is owed', { pending: ['eu'] }, 0],
 ])('the report of another store %s', (_name, given, pastMs) => {
-  const { isFilled, merged, compared, pending } = { ...WELL, ...given };
-  const peer = { storeId: 'eu.a', sequence: 5, applied: vector({}), promisedPastMs: 9, isFilled };
+  const { isBootstrapped, merged, compared, pending } = { ...WELL, ...given };
+  const peer = { storeId: 'eu.a', sequence: 5, applied: vector({}), promisedPastMs: 9, isBootstrapped };
   const reports = new ClaimReports(
     stub({
       peers: { otherStores: () => [['eu']], ofStore: () => peer },

@@ -49,7 +49,7 @@ export class ClaimReports {
     const report = claimsOf(peer);
     // Discard the progress reports of a store that is being bootstrapped, because it may still receive records that the other
     // stores have removed.
-    if (!report || !peer.isFilled) return NO_REPORTS;
+    if (!report || !peer.isBootstrapped) return NO_REPORTS;
     const merged = join(ownClaims, this.#comparisons.comparedAt(peer.storeName) ?? EMPTY_VECTOR);
     // While an anti-entropy comparison with the peer is pending, ignore the peer's expiry promise, `pastMs`. A value may have been
     // prolonged already, by a write of a lost disk that reached the peer but not this store. Only the comparison would bring that write

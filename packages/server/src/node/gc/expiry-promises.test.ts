@@ -197,24 +197,24 @@ describe('the promise not to prolong expired values', () => {
 });
 
 describe('a store whose peer has promised more', () => {
-  const WELL = { nowMs: 60_000, isAgreed: true, isFilled: true, isUpToDate: true };
+  const WELL = { nowMs: 60_000, isAgreed: true, isBootstrapped: true, isUpToDate: true };
 
   it.each<[string, Partial<typeof WELL>, number]>([
     ['promises as much', {}, 9_000],
     ['promises nothing that a slower clock may still show', { nowMs: 10_000 }, 7_000],
     ['waits until the time of the cluster is known', { isAgreed: false }, 0],
-    ['waits until it is bootstrapped', { isFilled: false }, 0],
+    ['waits until it is bootstrapped', { isBootstrapped: false }, 0],
     ['waits until it knows that it has lost no writes', { isUpToDate: false }, 0],
   ])('%s', (_name, given, pastMs) =>
     onStore(async ({ store, clock, time }) => {
-      const { nowMs, isAgreed, isFilled, isUpToDate } = { ...WELL, ...given };
+      const { nowMs, isAgreed, isBootstrapped, isUpToDate } = { ...WELL, ...given };
       const promises = new ExpiryPromises(
         stub({
           store,
           clock,
           log: SILENT_LOG,
           clusterClock: { isAgreed, wallMs: () => nowMs },
-          status: statusWith(() => ({ isBootstrapped: isFilled, isVerified: isUpToDate })),
+          status: statusWith(() => ({ isBootstrapped, isVerified: isUpToDate })),
           peers: { all: () => [{ promisedPastMs: 9_000 }].values() },
         }),
       );

@@ -267,7 +267,7 @@ describe('a pass over the only replica', () => {
     }));
     const facts = {
       isChanging: false,
-      isFilled: true,
+      isBootstrapped: true,
       isUpToDate: true,
       backedUp: length,
       isKept: false,
@@ -282,7 +282,7 @@ describe('a pass over the only replica', () => {
         log: SILENT_LOG,
         self: { store: 'us-1' },
         catalog: { layout: facts, byId: () => ({}), mustHaveSeen: () => [{ store: 'us-1' }] },
-        status: statusWith(() => ({ isBootstrapped: facts.isFilled, isVerified: facts.isUpToDate })),
+        status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped, isVerified: facts.isUpToDate })),
         coverage: { allClaims: () => vector({ [store.id]: store.sequence }) },
         localStore: { removedNotes: new RemovedNotes() },
         storeChunks: { onRemoved: () => {} },
@@ -316,7 +316,7 @@ describe('a pass over the only replica', () => {
     ['keeps', 'the key was written', ({ write }) => write(Uint8Array.of(1))],
     ['keeps', 'the key was deleted again', ({ write }) => write(null)],
     ['keeps', 'a change of the layout has begun', ({ facts }) => Object.assign(facts, { isChanging: true })],
-    ['keeps', 'a bootstrap has begun', ({ facts }) => Object.assign(facts, { isFilled: false })],
+    ['keeps', 'a bootstrap has begun', ({ facts }) => Object.assign(facts, { isBootstrapped: false })],
     ['keeps', 'the disk has turned out old', ({ facts }) => Object.assign(facts, { isUpToDate: false })],
     ['keeps', 'the node has stopped', ({ collector }) => collector.job.stop()],
   ])('%s a row if %s since its scan', (expected, _name, change) =>

@@ -10,7 +10,7 @@ const key = storedKey('a');
 const WELL = {
   dueMs: 16_000,
   isLive: true,
-  isFilled: true,
+  isBootstrapped: true,
   storeId: 'eu.a',
   promisedPastMs: 1_000,
   claimed: 1,
@@ -25,7 +25,7 @@ it.each<[string, string, Partial<typeof WELL>]>([
   ['stays', 'has not promised', { promisedPastMs: 999 }],
   ['stays', 'has not got it yet', { claimed: 0 }],
   ['stays', 'has another disk now', { storeId: 'eu.b' }],
-  ['stays', 'is being bootstrapped', { isFilled: false }],
+  ['stays', 'is being bootstrapped', { isBootstrapped: false }],
   ['stays', 'is down', { isLive: false }],
   ['stays', 'may still agree in the usual way', { dueMs: 15_999 }],
 ])('an expired row %s on a full disk if the other replica %s', async (expected, _name, given) => {

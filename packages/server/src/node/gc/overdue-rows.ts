@@ -49,7 +49,7 @@ function endOf(record: Uint8Array): number {
 function hasPromised({ peers }: Dependencies, reports: ClaimReports, store: StoreName, row: RemovableRow): boolean {
   const peer = peers.ofStore(store);
   const counted = reports.of(store);
-  if (!peer || !counted || !peers.isLive(peer) || !peer.isFilled || peer.storeId !== counted.id) return false;
+  if (!peer || !counted || !peers.isLive(peer) || !peer.isBootstrapped || peer.storeId !== counted.id) return false;
   return descends(counted.claims, row.vector) && peer.promisedPastMs >= endOf(row.record);
 }
 

@@ -52,7 +52,7 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
     },
     peers: {
       otherStores: () => [['eu'], ['ap']],
-      ofStore: (name) => ({ node: name, sequence: 1, isFilled: stateOf(name) !== 'bootstraps' }),
+      ofStore: (name) => ({ node: name, sequence: 1, isBootstrapped: stateOf(name) !== 'bootstraps' }),
       isStoreServing: (name) => stateOf(name) !== 'is away',
       returning: () => undefined,
     },

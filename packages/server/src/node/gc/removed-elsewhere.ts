@@ -132,7 +132,7 @@ function sourceOf(context: Dependencies, name: StoreName): Peer | undefined {
   if (!returning || bootstrap.isBootstrapped()) return undefined;
   const live = [...peers.all()].filter((peer) => peers.isLive(peer));
   const areAllEmpty = lacksFormerData(context) && live.every((peer) => peer.lacksFormerData);
-  return areAllEmpty || live.some(({ isFilled }) => isFilled) ? returning : undefined;
+  return areAllEmpty || live.some(({ isBootstrapped }) => isBootstrapped) ? returning : undefined;
 }
 
 async function removeFormer(context: Dependencies, id: NamespaceId): Promise<void> {
@@ -238,7 +238,7 @@ async function lackingAt(
   for (const [name] of peers.otherStores()) {
     const peer = peers.ofStore(name);
     const held = keys.filter((key) => lacking.has(key) && catalog.isHeldBy(name, key));
-    if (!peer?.isFilled || !peers.isStoreServing(name) || held.length === 0) continue;
+    if (!peer?.isBootstrapped || !peers.isStoreServing(name) || held.length === 0) continue;
     const [, claims, areAbsent] = await calls.call(
       peer.node,
       'fill',

@@ -11,7 +11,7 @@ import { TombstoneQuestions } from './tombstone-questions.ts';
 const key = storedKey('a');
 const WELL = {
   isChanging: false,
-  isFilled: true,
+  isBootstrapped: true,
   isHeld: true,
   replicas: 'abc',
   disk: 1,
@@ -23,13 +23,13 @@ it.each<[string, string, Partial<typeof WELL>]>([
   ['refuses', 'it still has the deleted value', { row: encodeRegister(state(ballot(1), proposal(1))) }],
   ['refuses', 'its row is damaged', { row: encodeRegister(state(ballot(1), proposal(1))).subarray(0, -1) }],
   ['refuses', 'the layout is changing', { isChanging: true }],
-  ['refuses', 'it is being bootstrapped', { isFilled: false }],
+  ['refuses', 'it is being bootstrapped', { isBootstrapped: false }],
   ['refuses', 'it does not hold the key', { isHeld: false }],
   ['refuses', 'it knows other replicas', { replicas: 'ab' }],
   ['refuses', 'it knows newer disks', { disk: 2 }],
 ])('a replica %s to remove a tombstone if %s', (expected, _name, given) =>
   onStore(async ({ store }) => {
-    const { isChanging, isFilled, isHeld, replicas, disk, row } = { ...WELL, ...given };
+    const { isChanging, isBootstrapped, isHeld, replicas, disk, row } = { ...WELL, ...given };
     if (row) await putRow(store, key, row);
     const questions = new TombstoneQuestions(
       stub({
@@ -40,7 +40,7 @@ it.each<[string, string, Partial<typeof WELL>]>([
           isHeldHere: () => isHeld,
           mustHaveSeen: () => replicas.split('').map((name) => ({ store: name })),
         },
-        status: statusWith(() => ({ isBootstrapped: isFilled })),
+        status: statusWith(() => ({ isBootstrapped })),
       }),
       stub({ idOf: (name) => `${name}.${disk}` }),
     );

@@ -114,7 +114,7 @@ export class ClaimsOfLostStores {
     if (!bootstrap.isBootstrapped()) return [];
     const live = this.#others().flatMap((name) => {
       const peer = peers.ofStore(name);
-      return peer && peers.isLive(peer) && peer.isFilled ? [peer] : [];
+      return peer && peers.isLive(peer) && peer.isBootstrapped ? [peer] : [];
     });
     const isBehind = live.some((peer) =>
       this.#claimsOfLost(peer).some(([id, sequence]) => coverage.appliedOf(id) < sequence),

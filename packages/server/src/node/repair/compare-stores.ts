@@ -258,7 +258,7 @@ export class StoreComparison implements ComparisonService {
       counts.refused += undecided.filter(([, bytes], at) => hasAcceptedLess(own[at], bytes)).length;
     }
     // A store that is being bootstrapped gets all rows from the streams.
-    const found = peer.isFilled ? await localStore.readAllBytes(toSend) : [];
+    const found = peer.isBootstrapped ? await localStore.readAllBytes(toSend) : [];
     const rows = toSend.flatMap((key, at) =>
       found[at] && mayBeNews(found[at], fetched.get(key)) ? { key, bytes: found[at] } : [],
     );
@@ -279,7 +279,7 @@ export async function compareInBootstrap(context: Dependencies, comparison: Stor
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_BOOTSTRAP_END_MS } as const;
   for (const [store] of peers.otherStores()) {
     const peer = peers.ofStore(store);
-    if (peer?.isFilled && peers.isLive(peer)) await comparison.compareEventualWith(store, options);
+    if (peer?.isBootstrapped && peers.isLive(peer)) await comparison.compareEventualWith(store, options);
   }
 }
 

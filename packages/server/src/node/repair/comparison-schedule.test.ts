@@ -15,7 +15,7 @@ const EU = ['eu' as StoreName];
 
 /** The comparisons of us, while eu is up and ap is down. */
 function started({ store, clock }: StoreAlone) {
-  const eu = { isFilled: true, applied: vector({ 'ap.a': 1 }) };
+  const eu = { isBootstrapped: true, applied: vector({ 'ap.a': 1 }) };
   const [compareWith, onCompared] = [vi.fn(), vi.fn()];
   const context = stub<NodeContext>({
     self: { store: 'us' },

@@ -101,17 +101,17 @@ describe('a damaged record', () => {
 
 describe('a damaged register', () => {
   const WHOLE = encodeRegister(state(ballot(1), proposal(1)));
-  const DUE = { row: WHOLE.subarray(0, -1), waitMs: 300_001, isFilled: true, replicas: ['us', 'eu'] };
+  const DUE = { row: WHOLE.subarray(0, -1), waitMs: 300_001, isBootstrapped: true, replicas: ['us', 'eu'] };
 
   it.each<[string, Partial<typeof DUE>, number]>([
     ['is replaced after five minutes', {}, 1],
     ['stays before that', { waitMs: 299_000 }, 0],
-    ['stays while another replica is being bootstrapped', { isFilled: false }, 0],
+    ['stays while another replica is being bootstrapped', { isBootstrapped: false }, 0],
     ['stays if it has no other replica', { replicas: ['us'] }, 0],
     ['stays if it was written again meanwhile', { row: WHOLE }, 0],
   ])('%s', (_name, given, recordsReplaced) =>
     onStore(async ({ store, clock, time }) => {
-      const { row, waitMs, isFilled, replicas } = { ...DUE, ...given };
+      const { row, waitMs, isBootstrapped, replicas } = { ...DUE, ...given };
       const [key, metrics] = [storedKey('a'), newMetrics()];
       const damaged = new DamagedRecords(
         stub({
@@ -122,7 +122,7 @@ describe('a damaged register', () => {
           log: SILENT_LOG,
           self: { store: 'us' },
           catalog: { mustHaveSeen: () => replicas.map((name) => ({ store: name })) },
-          peers: { ofStore: () => ({ isFilled }), isLive: () => true },
+          peers: { ofStore: () => ({ isBootstrapped }), isLive: () => true },
           calls: { call: async () => [[key, WHOLE]] },
         }),
       );

@@ -86,7 +86,7 @@ export class DamagedRecords {
     const rows: RowToMerge[] = [];
     for (const { store } of others) {
       const peer = peers.ofStore(store);
-      if (!peer?.isFilled || !peers.isLive(peer)) return undefined;
+      if (!peer?.isBootstrapped || !peers.isLive(peer)) return undefined;
       const found = await calls.call(peer.node, 'scrub', { timeoutMs: FETCH_TIMEOUT_MS }, [FETCH, [key]], fetchResult);
       rows.push(...found.map(([, bytes]) => ({ key, bytes })));
     }

@@ -56,7 +56,7 @@ async function noteOlderMajority(context: Dependencies, isEmptied: boolean): Pro
     return { stores, namespaces: stores.length > empty.length ? namespacesWhere(context, isLost) : [] };
   };
   const live = otherStores(context).filter((peer) => peers.isLive(peer));
-  const suspects = live.filter((peer) => !peer.isFilled || seemsOlder(peer, seen));
+  const suspects = live.filter((peer) => !peer.isBootstrapped || seemsOlder(peer, seen));
   if (lossWith(suspects).namespaces.length === 0) return;
   await untilReported(context, () => suspects);
   // A peer that has not noticed yet will do so when it hears from the store that has seen more. Each would then take itself for the only one.
@@ -71,7 +71,7 @@ function otherStores({ peers }: Dependencies): readonly Peer[] {
 }
 
 function emptyPeers(context: Dependencies): readonly Peer[] {
-  return otherStores(context).filter((peer) => peer.lacksFormerData && !peer.isFilled);
+  return otherStores(context).filter((peer) => peer.lacksFormerData && !peer.isBootstrapped);
 }
 
 function emptyStores(context: Dependencies): readonly StoreName[] {

@@ -29,14 +29,14 @@ export function olderStores({ bootstrap, peers, store }: Dependencies, seen: Ver
   const others = peers.otherStores().flatMap(([name]) => peers.ofStore(name) ?? []);
   return [
     ...ifOlder(store.id, bootstrap.rollback),
-    ...others.flatMap((peer) => (peer.isFilled ? [] : ifOlder(peer.storeId, peer.rollback))),
+    ...others.flatMap((peer) => (peer.isBootstrapped ? [] : ifOlder(peer.storeId, peer.rollback))),
   ];
 }
 
 /** Whether a peer lacks writes of its own, and has not noticed. That is sure only if its report is newer than `seen`. */
 export function seemsOlder(peer: Peer, seen: VersionVector): boolean {
   const report = claimsOf(peer);
-  return peer.isFilled && report !== undefined && lacksOwnWrites(report.id, report.claims, seen);
+  return peer.isBootstrapped && report !== undefined && lacksOwnWrites(report.id, report.claims, seen);
 }
 
 function lacksOwnWrites(ownId: StoreId, held: VersionVector, seen: VersionVector): boolean {

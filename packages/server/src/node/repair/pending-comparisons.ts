@@ -137,7 +137,7 @@ export class PendingComparisons {
   async #compareAll(): Promise<PassEnd> {
     const { peers } = this.#context;
     // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is bootstrapped.
-    const again = [...this.#again].filter((name) => peers.ofStore(name)?.isFilled);
+    const again = [...this.#again].filter((name) => peers.ofStore(name)?.isBootstrapped);
     const urgent = new Set([...this.pendingStores(), ...again, ...this.#uncompared(), ...this.#lostClaims.due()]);
     const due = new Set([...urgent, ...this.#regular.due()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
@@ -184,7 +184,7 @@ export class PendingComparisons {
     const { log, store } = this.#context;
     const isFirst = this.pendingStores().includes(other);
     const wasPending = this.#pending.delete(other);
-    const wasFilled = this.#context.peers.ofStore(other)?.isFilled;
+    const wasBootstrapped = this.#context.peers.ofStore(other)?.isBootstrapped;
     const { added } = pendingIn(store.note(PENDING_NOTE));
     const timeoutMs = this.#timeoutsMs.get(other) ?? COMPARE_TIMEOUT_MS;
     const held = this.#heldOfAbsent(other);
@@ -194,7 +194,7 @@ export class PendingComparisons {
       await this.#comparison.compareWith(other, options, isPatient);
       this.#timeoutsMs.delete(other);
       this.#regular.onCompared(other);
-      if (!wasFilled) this.#again.add(other);
+      if (!wasBootstrapped) this.#again.add(other);
       else if (!isFirst) this.#again.delete(other);
       for (const { pair, state } of held) this.#comparedStates.set(pair, state);
       if (!this.job.isStopped) await this.#settle(other, added);

@@ -85,15 +85,15 @@ describe('a regular comparison', () => {
     const clock = manualClock();
     const facts = () => ({
       isLive: true,
-      isFilled: true,
-      isOwnFilled: true,
+      isBootstrapped: true,
+      isOwnBootstrapped: true,
       isOwner: true,
       ...factsAt(clock.nowMs / 60_000),
     });
     const regular = new RegularComparisons(
       stub({
         clock,
-        bootstrap: { isBootstrapped: () => facts().isOwnFilled },
+        bootstrap: { isBootstrapped: () => facts().isOwnBootstrapped },
         peers: { otherStores: () => [['eu']], isStoreLive: () => facts().isLive, ofStore: facts },
       }),
       stub({ isDoneHere: () => facts().isOwner }),
@@ -115,7 +115,7 @@ describe('a regular comparison', () => {
     expect(minutesOf((minute) => ({ isLive: minute >= away }))).toEqual(minutes);
   });
 
-  it.each(['isLive', 'isFilled', 'isOwnFilled', 'isOwner'])('waits until %s holds', (fact) => {
+  it.each(['isLive', 'isBootstrapped', 'isOwnBootstrapped', 'isOwner'])('waits until %s holds', (fact) => {
     expect(minutesOf((minute) => ({ [fact]: minute >= 70 }))).toEqual([70]);
   });
 });

@@ -48,7 +48,7 @@ export class RegularComparisons {
       const awayMs = nowMs - (seen.awaySinceMs ?? nowMs);
       seen.awaySinceMs = undefined;
       if (awayMs >= AWAY_MS) seen.dueAtMs = Math.min(seen.dueAtMs, nowMs + COMPARE_AFTER_RETURN_MS);
-      const isCounted = bootstrap.isBootstrapped() && peers.ofStore(name)?.isFilled;
+      const isCounted = bootstrap.isBootstrapped() && peers.ofStore(name)?.isBootstrapped;
       if (nowMs >= seen.dueAtMs && isCounted && this.#linkOwner.isDoneHere('comparisons')) due.push(name);
     }
     return due;

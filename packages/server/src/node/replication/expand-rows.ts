@@ -188,7 +188,10 @@ export class RowExpander {
     const isTrusted = (this.#distrustedUntilMs.get(neighbour) ?? 0) <= this.#context.clock.monotonicMs();
     const isCutOff = neighbour.layout?.unreachable.includes(storeNameOf(storeId));
     return (
-      isTrusted && !isCutOff && !(isBootstrap && neighbour.isFilled) && sequenceIn(neighbour.applied, storeId) < upTo
+      isTrusted &&
+      !isCutOff &&
+      !(isBootstrap && neighbour.isBootstrapped) &&
+      sequenceIn(neighbour.applied, storeId) < upTo
     );
   }
 

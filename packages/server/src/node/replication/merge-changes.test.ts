@@ -15,7 +15,12 @@ interface Stored {
 }
 
 /** The positions that are stored once a batch without rows, which ends a complete view, has arrived in a bootstrap. */
-function positionsAfter(stored: Stored, mergedTo: number, [from, upTo]: readonly [number, number], isFilled: boolean) {
+function positionsAfter(
+  stored: Stored,
+  mergedTo: number,
+  [from, upTo]: readonly [number, number],
+  isBootstrapped: boolean,
+) {
   const batch: ReplicationBatch = [
     REPLICATION_BATCH,
     ORIGIN,
@@ -37,7 +42,7 @@ function positionsAfter(stored: Stored, mergedTo: number, [from, upTo]: readonly
   const { positions } = mergeChanges(view, [batch], {
     origin: ORIGIN,
     stream: { mergedTo: mergedTo as Sequence, isBootstrap: true },
-    isFilled,
+    isBootstrapped,
     isBootstrapEnding: false,
     isHeldHere: () => true,
     isArriving: () => false,

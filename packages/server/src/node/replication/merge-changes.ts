@@ -19,7 +19,7 @@ interface Receiver {
   readonly origin: StoreId;
   readonly stream: Stream;
   /** Whether this store has completed its bootstrap. */
-  readonly isFilled: boolean;
+  readonly isBootstrapped: boolean;
   /** Whether this store's bootstrap is in its last step, which removes the records that the peers have garbage-collected. */
   readonly isBootstrapEnding: boolean;
   readonly isHeldHere: (key: RecordKey) => boolean;
@@ -58,7 +58,7 @@ export function mergeChanges(
   let { mergedTo } = stream;
   let position: StreamPosition = view.position(origin) ?? START_POSITION;
   const before = position;
-  const isBootstrap = !before.isFilled && !receiver.isFilled;
+  const isBootstrap = !before.isFilled && !receiver.isBootstrapped;
   const joined: RowToMerge[] = [];
   const at: number[] = [];
   let offset = 0;

@@ -24,7 +24,7 @@ import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
 import { STREAM_STALL_MS, type StreamLimits } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
-import { noteSource, readAgain, wasReadUnfilled } from '../store/bootstrap/sources.ts';
+import { noteSource, readAgain, wasReadIncomplete } from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/merge-rows.ts';
 import { type ExpandDependencies, hasDeltas, RowExpander } from './expand-rows.ts';
@@ -221,7 +221,7 @@ export class StreamReceiver {
       const { epoch } = catalog.layout;
       this.#context.links.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
     };
-    const isSourceBootstrapped = peers.get(node)?.isFilled ?? false;
+    const isSourceBootstrapped = peers.get(node)?.isBootstrapped ?? false;
     const noted =
       isBootstrap && !bootstrap.isBootstrapped() ? noteSource(store, storeId, isSourceBootstrapped) : undefined;
     if (!noted) {
@@ -240,14 +240,14 @@ export class StreamReceiver {
    */
   #readAgainAfterBootstrap(origin: Origin, peer: Peer): void {
     if (this.#context.bootstrap.isBootstrapped() || this.#beingReset.has(origin.storeId)) return;
-    if (!peer.isFilled) {
+    if (!peer.isBootstrapped) {
       // Mark the peer as still bootstrapping, so that it is read again later. The check made when the stream was requested is not enough,
       // because the peer may have begun a new bootstrap since.
       const noted = noteSource(this.#context.store, origin.storeId, false);
       if (noted) inBackground(this.#context.log, 'filling', noted);
       return;
     }
-    if (!wasReadUnfilled(this.#context.store, origin.storeId)) return;
+    if (!wasReadIncomplete(this.#context.store, origin.storeId)) return;
     this.#beingReset.add(origin.storeId);
     const reset = readAgain(this.#context.store, origin.storeId)
       .then(() => {
@@ -358,7 +358,7 @@ export class StreamReceiver {
             decompress: this.#context.valueCompressor.atOnce.decompress,
             origin: origin.storeId,
             stream: { mergedTo, isBootstrap },
-            isFilled: this.#context.bootstrap.isBootstrapped(),
+            isBootstrapped: this.#context.bootstrap.isBootstrapped(),
             isBootstrapEnding: this.#context.bootstrap.isEnding,
             isHeldHere: (key) => this.#context.catalog.isHeldHere(key) && !this.#comesLater(origin, key),
             isArriving: (key) => this.#context.catalog.isArriving(key),
@@ -400,7 +400,7 @@ export class StreamReceiver {
    */
   #comesLater({ node }: Origin, key: RecordKey): boolean {
     const { catalog, peers, bootstrap } = this.#context;
-    return bootstrap.isBootstrapped() && catalog.isArriving(key) && peers.get(node)?.isFilled === false;
+    return bootstrap.isBootstrapped() && catalog.isArriving(key) && peers.get(node)?.isBootstrapped === false;
   }
 
   #afterMerge(origin: Origin, stream: number, { position, mergedTo, rows, missingOwnSequence }: MergedChanges): void {

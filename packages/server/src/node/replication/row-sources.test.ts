@@ -7,14 +7,23 @@ it.each([
   ['is the first by name', {}, 'a'],
   ['is none that is down', { down: 'a' }, 'b'],
   ['is none that is slow', { slow: 'a' }, 'b'],
-  ['is rather slow than not bootstrapped', { unfilled: 'a', slow: 'b' }, 'b'],
+  ['is rather slow than not bootstrapped', { bootstrapping: 'a', slow: 'b' }, 'b'],
   ['is none while the layout changes', { isChanging: true }, undefined],
 ])('the replica that gets whole rows for its region %s', (_name, given, expected) => {
-  const { down, slow, unfilled, isChanging } = { down: '', slow: '', unfilled: '', isChanging: false, ...given };
+  const { down, slow, bootstrapping, isChanging } = {
+    down: '',
+    slow: '',
+    bootstrapping: '',
+    isChanging: false,
+    ...given,
+  };
   const catalog = { layout: { isChanging }, replicasInRegion: () => [{ store: 'b' }, { store: 'a' }] };
   const peers = {
     isStoreServing: (name: string) => name !== down,
-    ofStore: (name: string) => ({ isFilled: name !== unfilled, told: { disk: Number(name === slow), links: 0 } }),
+    ofStore: (name: string) => ({
+      isBootstrapped: name !== bootstrapping,
+      told: { disk: Number(name === slow), links: 0 },
+    }),
   };
   expect(gatewayOf(stub({ catalog, peers, self: { store: 'far' } }), storedKey('a'), 'eu' as RegionName)).toBe(
     expected,

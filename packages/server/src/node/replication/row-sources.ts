@@ -36,8 +36,8 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
   const { catalog, peers, self, bootstrap } = context;
   const replicas = catalog.replicasInRegion(key, region);
   if (replicas.length < 2 || catalog.layout.isChanging) return undefined;
-  const isFilled = (store: StoreName): boolean =>
-    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isFilled === true;
+  const isBootstrapped = (store: StoreName): boolean =>
+    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
   // Only what a store says of itself is known at both ends.
   const gradeOf = (store: StoreName): number => {
     const { disk, links } = peers.ofStore(store)?.told ?? ALL_WELL;
@@ -48,6 +48,8 @@ export function gatewayOf(context: Dependencies, key: RecordKey, region: RegionN
     .filter((store) => store === self.store || peers.isStoreServing(store))
     .sort(
       (one, other) =>
-        Number(isFilled(other)) - Number(isFilled(one)) || gradeOf(one) - gradeOf(other) || compareKeys(one, other),
+        Number(isBootstrapped(other)) - Number(isBootstrapped(one)) ||
+        gradeOf(one) - gradeOf(other) ||
+        compareKeys(one, other),
     )[0];
 }

@@ -20,7 +20,7 @@ export function liveReplicas(context: Dependencies, key: RecordKey, borne: Grade
   const live = replicasByGrade(context, key, borne)
     .filter(({ store }) => store !== self.store && peers.isStoreLive(store))
     .map(({ store }) => peers.ofStore(store) as Peer);
-  return sortFew(live, (a, b) => Number(b.isFilled) - Number(a.isFilled));
+  return sortFew(live, (a, b) => Number(b.isBootstrapped) - Number(a.isBootstrapped));
 }
 
 export function hopTo(context: Dependencies, peer: Peer, startedAtMs: number): Hop {

@@ -48,12 +48,12 @@ export function readNearest(context: Dependencies, read: ReplicaRead): Promise<R
  * Reads from the nearest replica that has finished its bootstrap. Returns `undefined` if none answers within half of the remaining time.
  * @throws REPLICA_UNAVAILABLE instead, if this store may have lost the key with a damaged file
  */
-export async function readFilled(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome | undefined> {
+export async function readBootstrapped(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome | undefined> {
   // Check before the wait whether a damaged file may have held this key. The key may be recovered during the wait, but the caller's local
   // read would still have missed it.
   const isLost = context.lostKeys.has(read.key);
   const none = () => (isLost ? Promise.reject(lostWithDamage()) : undefined);
-  const bootstrapped = liveReplicas(context, read.key).filter(({ isFilled }) => isFilled);
+  const bootstrapped = liveReplicas(context, read.key).filter(({ isBootstrapped }) => isBootstrapped);
   if (bootstrapped.length === 0) return none();
   const attempts = bootstrapped.map((peer) => attemptAt(context, peer, read));
   return hedged(context, attempts, read.request.deadline.share(1 / 2), noneInTime).catch(none);
@@ -118,11 +118,11 @@ export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead):
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
   const before = context.bootstrap.isBootstrapped() ? undefined : claimsOf(peer);
-  const [bytes, store, isFilled, stalenessMs] = await readFromPeer(context, peer, key, token, request);
+  const [bytes, store, isCounted, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = hopTo(context, peer, startedAtMs);
   return {
     record: bytes ? decodeStored(bytes) : undefined,
-    mergedBefore: !bytes && isFilled && before?.id === store ? before.claims : undefined,
+    mergedBefore: !bytes && isCounted && before?.id === store ? before.claims : undefined,
     node: peer.node,
     region: peer.region,
     store,

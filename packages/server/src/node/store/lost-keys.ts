@@ -55,8 +55,8 @@ export class LostKeys {
   /** The keys that this store cannot answer for at the moment. */
   #lost(): readonly KeySpan[] {
     const { lost = [], stage } = this.salvage ?? {};
-    const isFilled = stage === 'filled' || (stage === 'filling' && this.#parts.isBootstrapped());
-    return isFilled ? this.withoutReplica() : lost;
+    const isBootstrapped = stage === 'filled' || (stage === 'filling' && this.#parts.isBootstrapped());
+    return isBootstrapped ? this.withoutReplica() : lost;
   }
 
   /** Whether any keys that were lost with damaged files are still missing, so that a backup of the store would be incomplete. */

@@ -4,7 +4,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { record, vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { REPAIRED_NOTE, type Store } from '../../ports/store.ts';
-import { noteSource, readAgain, wasReadUnfilled } from './bootstrap/sources.ts';
+import { noteSource, readAgain, wasReadIncomplete } from './bootstrap/sources.ts';
 import { forgetChunks, saveChunks, savedChunks } from './chunks/saved-chunks.ts';
 import { savedSizes, saveSizes } from './chunks/saved-sizes.ts';
 import { putRow, storedKey } from './context.testing.ts';
@@ -58,10 +58,10 @@ describe('a store remembers', () => {
       await noteSource(store, id, false);
       await changePositions(store, () => [[id, { cursor: sequence, applied: sequence, isFilled: false }]]);
       await noteSource(store, id, true);
-      expect([wasReadUnfilled(store, id), wasReadUnfilled(store, 'eu.b' as StoreId)]).toEqual([true, false]);
+      expect([wasReadIncomplete(store, id), wasReadIncomplete(store, 'eu.b' as StoreId)]).toEqual([true, false]);
       await readAgain(store, id);
       await noteSource(store, id, true);
-      expect([wasReadUnfilled(store, id), store.positions.get(id)]).toMatchObject([false, { cursor: 0, applied: 5 }]);
+      expect([wasReadIncomplete(store, id), store.positions.get(id)]).toMatchObject([false, { cursor: 0, applied: 5 }]);
     }));
 
   it.each([

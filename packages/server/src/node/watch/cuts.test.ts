@@ -11,14 +11,14 @@ const USUAL = {
   own: {},
   unstreamed: {},
   isUp: true,
-  isFilled: true,
   isBootstrapped: true,
+  isOwnBootstrapped: true,
   freshAtMs: 1,
 };
 
 /** A peer reports the sequence 5 at the time 0, and later 6. By then, this store has all writes up to `freshAtMs`. */
 function tracking(situation: Partial<typeof USUAL>) {
-  const { mode, own, isBootstrapped, ...given } = { ...USUAL, ...situation };
+  const { mode, own, isOwnBootstrapped, ...given } = { ...USUAL, ...situation };
   const peer = { ...given, storeId: 'eu.a', sequence: 5, registersFreshAtMs: given.freshAtMs };
   const [clock, store] = [manualClock(), { id: 'us.a' }];
   const cuts = new Cuts(
@@ -27,7 +27,7 @@ function tracking(situation: Partial<typeof USUAL>) {
       store,
       unstreamed: () => own,
       catalog: { all: () => [] },
-      status: statusWith(() => ({ isBootstrapped })),
+      status: statusWith(() => ({ isBootstrapped: isOwnBootstrapped })),
       placement: { layout: { regions: [{ name: 'eu' }] } },
       peers: { all: () => [peer], otherStores: () => [['eu', [peer]]], ofStore: () => peer },
     }),
@@ -55,8 +55,8 @@ describe('the point from which a watcher can go on at another store', () => {
     { ...strong, freshAtMs: UNFLAGGED_MS },
     { ...strong, own: { registers: true } },
     { unstreamed: { records: true } },
+    { isOwnBootstrapped: false },
     { isBootstrapped: false },
-    { isFilled: false },
   ])('does not move while writes may be missing: %j', (situation) => {
     expect(tracking(situation).sequences()).toEqual([]);
   });

@@ -107,7 +107,7 @@ export class Cuts {
     const sequences = new Map<StoreId, Sequence>();
     for (const [name] of peers.otherStores()) {
       const peer = peers.ofStore(name);
-      if (peer?.storeId && peer.isFilled && replicasPerRegion(namespace, peer.region) > 0)
+      if (peer?.storeId && peer.isBootstrapped && replicasPerRegion(namespace, peer.region) > 0)
         sequences.set(peer.storeId, peer.sequence);
     }
     return sequences;

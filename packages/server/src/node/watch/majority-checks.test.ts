@@ -11,7 +11,14 @@ import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 const ID = namespaceIdFor('locks', 1);
 const NOW_MS = 10_000;
 const UNKNOWN = Number.NEGATIVE_INFINITY;
-const USUAL = { serving: ['eu'], isFilled: true, upAtMs: 0, isChanging: false, isTaken: true, mayLackNotices: false };
+const USUAL = {
+  serving: ['eu'],
+  isBootstrapped: true,
+  upAtMs: 0,
+  isChanging: false,
+  isTaken: true,
+  mayLackNotices: false,
+};
 
 function watching(situation: Partial<typeof USUAL> = {}) {
   const { serving, isChanging, isTaken, ...peer } = { ...USUAL, ...situation };
@@ -61,7 +68,7 @@ describe('a watched strong namespace', () => {
   it.each<[string, Partial<typeof USUAL>]>([
     ['all stores stream', { serving: ['eu', 'ap'] }],
     ['no majority is up', { serving: [] }],
-    ['the other store is being bootstrapped', { isFilled: false }],
+    ['the other store is being bootstrapped', { isBootstrapped: false }],
     ['the other store has just started', { upAtMs: NOW_MS - GREETINGS_OF_COPY_MS }],
     ['the layout changes', { isChanging: true }],
     ['not all registers were taken', { isTaken: false }],

@@ -92,8 +92,8 @@ export class MajorityChecks {
   readonly #vouches = (peer: Peer): boolean =>
     this.#isServing(peer) && !(peer.mayLackNotices && peer.unstreamed.registers);
 
-  readonly #isServing = ({ isFilled, storeName }: Peer): boolean =>
-    isFilled && this.#context.peers.isStoreServing(storeName);
+  readonly #isServing = ({ isBootstrapped, storeName }: Peer): boolean =>
+    isBootstrapped && this.#context.peers.isStoreServing(storeName);
 
   /** One node of each other store in the namespace's regions. */
   #holders(namespace: Namespace): readonly Peer[] {

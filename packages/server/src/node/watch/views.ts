@@ -121,7 +121,7 @@ export class Views {
   #isUsable(name: StoreName): boolean {
     const { self, store, status, peers, clock } = this.#context;
     if ((this.#shunnedUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > clock.monotonicMs()) return false;
-    if (name !== self.store) return peers.isStoreServing(name) && peers.ofStore(name)?.isFilled === true;
+    if (name !== self.store) return peers.isStoreServing(name) && peers.ofStore(name)?.isBootstrapped === true;
     return status.mayVote && store.shared?.isAnswering !== false;
   }
 

@@ -250,7 +250,7 @@ export class Heartbeat {
       ...(lost.length === 0 ? [] : [[EXTRA.losses, lost] as const]),
       ...(marks.length === 0 ? [] : [[EXTRA.rollbackMarks, marks] as const]),
       ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
-      ...(isBackWithNewDisk ? [[EXTRA.neverFilled, true] as const] : []),
+      ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
     ];
     if (catalog.layout.epoch === 0) return always;
     const { epoch, isDone } = layoutProgress(store, catalog.layout.epoch);

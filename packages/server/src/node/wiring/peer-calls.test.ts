@@ -27,7 +27,7 @@ const LAYOUT = definitionKey(LAYOUT_NAME);
 const ROW = new Uint8Array(1);
 const USUAL = {
   isRetired: false,
-  isFilled: true,
+  isBootstrapped: true,
   placesOtherwise: false,
   epoch: 0,
   isStopping: false,
@@ -62,7 +62,7 @@ it.each([
   ['changes for watchers', [WATCH]],
 ])('lets a retired store read %s only once it knows that it must be bootstrapped', async (_what, call) => {
   expect(await outcomeOf(call, { isRetired: true })).toBe('REPLICA_UNAVAILABLE');
-  expect(await outcomeOf(call, { isRetired: true, isFilled: false })).toBe('no error');
+  expect(await outcomeOf(call, { isRetired: true, isBootstrapped: false })).toBe('no error');
 });
 
 it('lets a retired store read the layout', async () => {

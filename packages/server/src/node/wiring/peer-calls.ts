@@ -205,7 +205,7 @@ export class PeerCalls {
     const peer = peers.get(from);
     // Answer the reads of a retired store that is being bootstrapped again. It knows that it was retired, and trusts the other replicas over its
     // own data.
-    if (!peer?.isFilled || !peers.isRetired(peer)) return false;
+    if (!peer?.isBootstrapped || !peers.isRetired(peer)) return false;
     if (call[0] === asked.REGISTER || call[0] === asked.READ_MANY) return !call[1].every(isInCatalog);
     if (call[0] === asked.SCAN_BACK || call[0] === asked.READ_STEP || call[0] === asked.WATCH) return true;
     return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);

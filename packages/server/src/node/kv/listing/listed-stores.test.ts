@@ -28,7 +28,7 @@ function askedWith(level: Level, down: readonly string[], empty: readonly string
       rttMs: (region: string) => (region === 'us' ? 100 : 200),
       pastGradeOf: () => WELL,
       isStoreLive: (store: string) => !down.includes(store),
-      ofStore: (store: string) => ({ isServing: true, isFilled: !empty.includes(store) }),
+      ofStore: (store: string) => ({ isServing: true, isBootstrapped: !empty.includes(store) }),
     },
   };
   return storesToAsk(context as never, SHOP, optionsOf({ level }));

@@ -27,7 +27,7 @@ export function storesToAsk(
 ): readonly StoreName[] {
   const { placement, peers, self, bootstrap } = context;
   const isBootstrapped = (store: StoreName): boolean =>
-    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isFilled === true;
+    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
   /** Whether the store has finished its bootstrap and, if it uses a database, that database answers. */
   const isWell = (store: StoreName): boolean =>
     isBootstrapped(store) &&

@@ -156,7 +156,7 @@ export class ListingPages {
     const page = await (peer
       ? this.#scanThere(peer, request)
       : storeWithin(this.#context, this.#ownTimeoutMs(request), this.#scanOwn(request)));
-    if (level === 'quorum' && !page.isFilled)
+    if (level === 'quorum' && !page.isCounted)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
         'A store that is being filled does not count in a quorum. Try again later.',
@@ -204,14 +204,14 @@ export class ListingPages {
     const extras: Extras = isReverse ? [] : [[EXTRA.listing, isWithoutDeleted]];
     try {
       const answer = await calls.call(peer.node, requestId, deadline.leftMs, call, listedResult, extras);
-      const [, rows, isComplete, isFilled, behindMs, [covered, seen] = [null, []]] = answer;
+      const [, rows, isComplete, isCounted, behindMs, [covered, seen] = [null, []]] = answer;
       const last = rows.at(-1)?.[0];
       const until = isComplete ? undefined : (covered ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
       const ms = roundMs(clock.monotonicMs() - askedAtMs);
       const atMs = roundMs(askedAtMs - deadline.startedAtMs);
       hops.push({ node: peer.node, region: peer.region, round: request.round, atMs, ms });
       const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(ms);
-      return { rows, until, seen: vectorOf(seen), isFilled, stalenessMs };
+      return { rows, until, seen: vectorOf(seen), isCounted, stalenessMs };
     } catch (error) {
       if (error instanceof MeridianError) throw error;
       const { storeName: store } = peer;

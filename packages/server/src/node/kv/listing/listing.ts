@@ -368,8 +368,12 @@ export class Listing implements ListingService {
     return this.#resultOf(page, page.rows, true);
   }
 
-  #resultOf({ until, seen, isFilled, stalenessMs }: Page, rows: RowEntries, withCoverage: boolean): readonly unknown[] {
-    const result = [this.#context.store.id, rows, until === undefined, isFilled, stalenessMs];
+  #resultOf(
+    { until, seen, isCounted, stalenessMs }: Page,
+    rows: RowEntries,
+    withCoverage: boolean,
+  ): readonly unknown[] {
+    const result = [this.#context.store.id, rows, until === undefined, isCounted, stalenessMs];
     return withCoverage ? [...result, [until ?? null, vectorEntries(seen)]] : result;
   }
 }

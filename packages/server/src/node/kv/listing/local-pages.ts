@@ -51,7 +51,7 @@ export interface Page {
    */
   readonly seen: SessionToken;
   /** Whether the store that read this page may be counted toward a quorum. A store that is still being bootstrapped may not. */
-  readonly isFilled: boolean;
+  readonly isCounted: boolean;
   readonly stalenessMs: number | null;
 }
 
@@ -100,7 +100,7 @@ export class LocalPages {
     return {
       ...page,
       // The page counts toward a quorum only if this store was fit to count both before and after the scan.
-      isFilled: countedBefore && counts(),
+      isCounted: countedBefore && counts(),
       stalenessMs: behindMs,
     };
   }

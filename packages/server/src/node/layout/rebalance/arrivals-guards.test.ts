@@ -27,9 +27,9 @@ function gaining(
   const namespace = { id: namespaceIdOf(KEY), mode, partitionBy: 'key' };
   const eu = {
     storeName: 'eu',
-    isFilled: true,
+    isBootstrapped: true,
     sequence: 1,
-    unfilledReports: 0,
+    bootstrappingReports: 0,
     applied: vector({ 'ap.a': 4, 'ap.b': 20 }),
   };
   const layout = {
@@ -90,7 +90,7 @@ describe('a store that gains keys', () => {
   it('starts over if its source was bootstrapped meanwhile', () =>
     onStore(async (alone) => {
       const { copy, merge, eu } = gaining(alone);
-      merge.mockImplementationOnce(() => eu.unfilledReports++);
+      merge.mockImplementationOnce(() => eu.bootstrappingReports++);
       await expect(copy()).rejects.toThrow('filled again');
       await copy();
       expect(merge).toHaveBeenCalledTimes(2);

@@ -123,7 +123,8 @@ export class Arrivals {
     if (!change || change.isNew(self.store)) return true;
     const sources = reachable(this.#context, change.storesAtFirst());
     if (this.#isOpen()) {
-      const reports = () => sources.map(({ storeId, unfilledReports }) => `${storeId} ${unfilledReports}`).join();
+      const reports = () =>
+        sources.map(({ storeId, bootstrappingReports }) => `${storeId} ${bootstrappingReports}`).join();
       const before = reports();
       const { claimedBefore, cursors } = this.#progressOn(`${epoch} ${before}`, sources);
       // Copy the catalog first, because this node may not know all namespaces yet.

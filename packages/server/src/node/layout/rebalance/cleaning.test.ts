@@ -79,7 +79,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
   const record = Uint8Array.of(0, 1);
   const USUAL = {
     isLive: true,
-    isFilled: true,
+    isBootstrapped: true,
     isRetired: false,
     isFull: false,
     copy: record,
@@ -92,11 +92,11 @@ describe('a record that has moved from us-1 to eu-1', () => {
     ['is erased from the files if its namespace has left the region', { placement: { eu: 1 } }, ['erased', 'deleted']],
     ['stays if eu-1 cannot take it', { copy: Uint8Array.of(0, 2), isFull: true }, ['STORE_FULL']],
     ['stays if eu-1 is down', { isLive: false }, ['REPLICA_UNAVAILABLE']],
-    ['stays if eu-1 is being bootstrapped', { isFilled: false }, ['REPLICA_UNAVAILABLE']],
+    ['stays if eu-1 is being bootstrapped', { isBootstrapped: false }, ['REPLICA_UNAVAILABLE']],
     ['stays if eu-1 is retired', { isRetired: true }, ['REPLICA_UNAVAILABLE']],
   ])('%s', (_title, changes, expected) =>
     onStore(async ({ store, clock }) => {
-      const { isLive, isFilled, isRetired, isFull, copy, placement } = { ...USUAL, ...changes };
+      const { isLive, isBootstrapped, isRetired, isFull, copy, placement } = { ...USUAL, ...changes };
       const events: string[] = [];
       const call = async (_node: string, _id: string, _timeout: unknown, [kind]: readonly unknown[]) => {
         if (kind === SCAN) return ['eu-1.a', [[key, fingerprintOf(copy, xxh3Hashes)]], true];
@@ -113,7 +113,7 @@ describe('a record that has moved from us-1 to eu-1', () => {
           isHeldBy: () => true,
           layout: { isWithout: () => isRetired, latest: { running: { after: layoutOf({ us: 2, eu: 1 }).regions } } },
         },
-        peers: { ofStore: () => ({ storeName: 'eu-1', region: 'eu', isFilled }), isLive: () => isLive },
+        peers: { ofStore: () => ({ storeName: 'eu-1', region: 'eu', isBootstrapped }), isLive: () => isLive },
         store: Object.assign(store, { eraseRemoved: async () => events.push('erased') }),
         storeChunks: { onRemoved: () => {} },
         calls: { call },

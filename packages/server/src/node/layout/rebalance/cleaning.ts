@@ -83,7 +83,7 @@ async function confirm(context: Dependencies, rows: readonly Row[]): Promise<voi
     staysNear(row) && isReadable(row.record) ? decodeStored(row.record)?.vector : undefined,
   );
   const confirmed = peers.map((peer) => {
-    const claims = near.includes(peer) || !peer.isFilled ? undefined : claimsOf(peer)?.claims;
+    const claims = near.includes(peer) || !peer.isBootstrapped ? undefined : claimsOf(peer)?.claims;
     const isClaimed = (vector: VersionVector | undefined) =>
       claims !== undefined && vector !== undefined && descends(claims, vector);
     const wanted = rows.filter(({ key }, at) => catalog.isHeldBy(peer.storeName, key) && !isClaimed(vectors[at]));

@@ -13,7 +13,7 @@ export function reachable({ peers, self, catalog }: Dependencies, stores: Iterab
   const wanted = [...stores].filter((name) => name !== self.store && !catalog.layout.isWithout(name));
   return wanted.map((name) => {
     const peer = peers.ofStore(name);
-    if (!peer || !peers.isLive(peer) || !peer.isFilled)
+    if (!peer || !peers.isLive(peer) || !peer.isBootstrapped)
       throw new MeridianError('REPLICA_UNAVAILABLE', `The store ${name} cannot be reached, or is being filled.`);
     return peer;
   });

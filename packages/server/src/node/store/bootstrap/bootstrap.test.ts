@@ -365,12 +365,12 @@ describe('a bootstrap', () => {
     );
   }
 
-  function greetedPeers({ clock }: StoreAlone, areFilled: boolean): Peers {
+  function greetedPeers({ clock }: StoreAlone, areBootstrapped: boolean): Peers {
     const nodes = placement.layout.regions.flatMap((region) => region.nodes);
     const peers = new Peers(nodes, 'us-1' as NodeName, clock, () => false);
     for (const peer of peers.all()) {
       const id = peer.region === 'eu' ? eu : ap;
-      peers.greeted(peer, [GREETING, peer.storeName, id, 5 as Sequence, areFilled, []]);
+      peers.greeted(peer, [GREETING, peer.storeName, id, 5 as Sequence, areBootstrapped, []]);
     }
     return peers;
   }

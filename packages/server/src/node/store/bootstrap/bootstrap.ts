@@ -13,7 +13,7 @@ import { Job, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import type { Catalog } from '../catalog.ts';
 import { changePositions } from '../positions.ts';
 import { noteOwnWrites, ownWritesOf, type Rollback, surerOf } from './own-writes.ts';
-import { wasReadUnfilled } from './sources.ts';
+import { wasReadIncomplete } from './sources.ts';
 
 /**
  * The key in the store's metadata that holds the state of its bootstrap. The value is the fingerprint of the layout under which the
@@ -30,7 +30,7 @@ const FORGETTING = 'forgetting';
  * appended to this text, so that the end of one bootstrap cannot be mistaken for the end of a later one.
  */
 const BOOTSTRAPPING_AGAIN = 'filling-anew';
-const FILL_ID_LENGTH = 8;
+const BOOTSTRAP_ID_LENGTH = 8;
 /** The metadata key that is `yes` if the store's very first bootstrap was started over before it had ended. */
 const NEVER_BOOTSTRAPPED_NOTE = 'never-filled';
 /**
@@ -185,20 +185,20 @@ export class Bootstrap {
    * Resets the replication positions at the start of a bootstrap, so that every peer is read from the beginning, whatever an earlier
    * bootstrap has read. If the write fails, `check` retries.
    */
-  async #forget(fill: number): Promise<void> {
+  async #forget(count: number): Promise<void> {
     this.#isForgetting = true;
     try {
-      const neverFilled = this.isNeverBootstrapped ? 'yes' : '';
-      if ((this.#parts.store.note(NEVER_BOOTSTRAPPED_NOTE) ?? '') !== neverFilled)
-        await this.#parts.store.setNote(NEVER_BOOTSTRAPPED_NOTE, neverFilled);
+      const neverBootstrapped = this.isNeverBootstrapped ? 'yes' : '';
+      if ((this.#parts.store.note(NEVER_BOOTSTRAPPED_NOTE) ?? '') !== neverBootstrapped)
+        await this.#parts.store.setNote(NEVER_BOOTSTRAPPED_NOTE, neverBootstrapped);
       await noteOwnWrites(this.#parts.store, ownWritesOf(this.#parts.store, this.#rollback, this.#hasBegunAgain));
       await this.#parts.store.setNote(BOOTSTRAPPED_NOTE, FORGETTING);
       await this.#parts.store.forgetPositions();
       await this.#parts.store.setNote(
         BOOTSTRAPPED_NOTE,
-        `${BOOTSTRAPPING_AGAIN} ${this.#parts.random.id(FILL_ID_LENGTH)}`,
+        `${BOOTSTRAPPING_AGAIN} ${this.#parts.random.id(BOOTSTRAP_ID_LENGTH)}`,
       );
-      if (fill === this.count) this.#mustForget = false;
+      if (count === this.count) this.#mustForget = false;
     } finally {
       this.#isForgetting = false;
     }
@@ -208,12 +208,12 @@ export class Bootstrap {
    * Takes over the peers' claims about stores that no longer exist. Such stores send no stream that would raise this store's claims, but
    * the bootstrap has copied their writes from the peers.
    */
-  async #inheritClaims(fill: number): Promise<void> {
+  async #inheritClaims(count: number): Promise<void> {
     const living = new Set([this.#parts.store.id, ...[...this.#parts.peers.all()].map(({ storeId }) => storeId)]);
     const gone = [...this.#parts.inheritedClaims()].filter(([store]) => !living.has(store));
     if (gone.length === 0) return;
     await changePositions(this.#parts.store, (view) =>
-      (fill === this.count ? gone : []).map(([store, sequence]) => {
+      (count === this.count ? gone : []).map(([store, sequence]) => {
         const applied = Math.max(sequence, view.position(store)?.applied ?? 0) as Sequence;
         return [store, { cursor: applied, applied, isFilled: true }];
       }),
@@ -267,33 +267,33 @@ export class Bootstrap {
     const others = this.#parts.placement
       .allStores()
       .filter(({ name }) => name !== own && this.#parts.peers.ofStore(name) !== undefined);
-    const filledFrom = new Set<StoreName>();
+    const sources = new Set<StoreName>();
     /** Stores that were read before their own bootstrap was complete, so they may not have had all records. */
-    const unfilledFrom: StoreName[] = [];
+    const incompleteSources: StoreName[] = [];
     const missing: StoreName[] = [];
     for (const { name } of others) {
       const peer = this.#parts.peers.ofStore(name);
       const isLive = this.#parts.peers.isStoreLive(name);
       const id = peer?.storeId;
       const isRead = id !== undefined && this.#parts.store.positions.get(id)?.isFilled;
-      if (isRead && peer?.isFilled && !wasReadUnfilled(this.#parts.store, id)) filledFrom.add(name);
+      if (isRead && peer?.isBootstrapped && !wasReadIncomplete(this.#parts.store, id)) sources.add(name);
       // The condition leaves out a live peer that was read during its own bootstrap and has finished since. Such a peer is being read a
       // second time, so it falls through to the next branch, which waits.
-      else if (isRead && !(isLive && peer?.isFilled)) unfilledFrom.push(name);
+      else if (isRead && !(isLive && peer?.isBootstrapped)) incompleteSources.push(name);
       else if (isLive) return;
       else if (!this.#parts.peers.isBackWithNewDisk(name)) missing.push(name);
     }
     // A peer that was read during its own bootstrap may lack records that only an unreachable store has. So such peers count as read only
     // if every store can be reached.
-    if (missing.length === 0) for (const name of unfilledFrom) filledFrom.add(name);
-    const unread = others.filter(({ name }) => !filledFrom.has(name)).map(({ name }) => name);
+    if (missing.length === 0) for (const name of incompleteSources) sources.add(name);
+    const unread = others.filter(({ name }) => !sources.has(name)).map(({ name }) => name);
     if (!this.#mayLack(unread) || !this.#hasReadOlder()) {
       this.#reportMissing(missing);
       return;
     }
     this.isEnding = true;
     try {
-      await this.#end(this.count, note, filledFrom.size);
+      await this.#end(this.count, note, sources.size);
     } finally {
       this.isEnding = false;
     }
@@ -331,14 +331,14 @@ export class Bootstrap {
   }
 
   /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
-  async #end(fill: number, note: string | undefined, filledFrom: number): Promise<void> {
+  async #end(count: number, note: string | undefined, sources: number): Promise<void> {
     await this.#parts.noteLosses();
-    await this.#inheritClaims(fill);
+    await this.#inheritClaims(count);
     await this.#parts.removeAbsent(note !== undefined, (stores) => this.#mayLack(stores));
-    if (fill !== this.count) return;
-    const filled = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
-    if (!(await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, note, filled))) return;
-    this.#parts.log.info({ origins: filledFrom, sequence: this.#parts.store.sequence }, 'this store is filled');
+    if (count !== this.count) return;
+    const layout = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
+    if (!(await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, note, layout))) return;
+    this.#parts.log.info({ origins: sources, sequence: this.#parts.store.sequence }, 'this store is filled');
   }
 
   /**

@@ -10,18 +10,18 @@ import { changePositions } from '../positions.ts';
  * Prefix of the metadata keys that mark a peer as read too early: this store bootstrapped from it while the peer itself was still
  * bootstrapping. There is one key per peer, and its value is the peer's store id.
  */
-const READ_UNFILLED_PREFIX = 'taken-in-unfilled/';
+const READ_INCOMPLETE_PREFIX = 'taken-in-unfilled/';
 
-function readUnfilledNote(id: StoreId): string {
-  return READ_UNFILLED_PREFIX + storeNameOf(id);
+function readIncompleteNote(id: StoreId): string {
+  return READ_INCOMPLETE_PREFIX + storeNameOf(id);
 }
 
 /**
  * Whether this store began to bootstrap from the peer `id` while that peer itself was still bootstrapping. If so, the peer may have more
  * records by now.
  */
-export function wasReadUnfilled(store: Store, id: StoreId): boolean {
-  return store.note(readUnfilledNote(id)) === id;
+export function wasReadIncomplete(store: Store, id: StoreId): boolean {
+  return store.note(readIncompleteNote(id)) === id;
 }
 
 /**
@@ -32,10 +32,11 @@ export function wasReadUnfilled(store: Store, id: StoreId): boolean {
  * The promise resolves when the change is durable. Returns `undefined` if nothing has to change.
  */
 export function noteSource(store: Store, id: StoreId, isSourceBootstrapped: boolean): Promise<void> | undefined {
-  if (!isSourceBootstrapped) return wasReadUnfilled(store, id) ? undefined : store.setNote(readUnfilledNote(id), id);
+  if (!isSourceBootstrapped)
+    return wasReadIncomplete(store, id) ? undefined : store.setNote(readIncompleteNote(id), id);
   const { cursor, isFilled: isRead } = store.positions.get(id) ?? START_POSITION;
-  if (cursor > 0 || isRead || !wasReadUnfilled(store, id)) return undefined;
-  return store.setNote(readUnfilledNote(id), '');
+  if (cursor > 0 || isRead || !wasReadIncomplete(store, id)) return undefined;
+  return store.setNote(readIncompleteNote(id), '');
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Proposal, RegisterValue } from '@meridian/core/consensus/paxos/reg
 import { unlessBlank } from '@meridian/core/consensus/transactions/traces';
 import { isFreshEnough } from '../../routing/freshness.ts';
 import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
-import { hereFirst, readFilled, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
+import { hereFirst, readBootstrapped, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { stalenessMs } from '../../store/staleness.ts';
@@ -55,7 +55,7 @@ export class RelaxedReads {
       ? await readNearest(this.#context, read)
       : bootstrap.isBootstrapped()
         ? undefined
-        : await readFilled(this.#context, read);
+        : await readBootstrapped(this.#context, read);
     if (elsewhere) return answerOf(elsewhere);
     const before = { flag: this.#flags.of(key), behindMs: stalenessMs(this.#context, namespaceIdOf(key)) };
     try {

@@ -141,7 +141,7 @@ export class ReplicaSet {
       if (!isReachable(this.#context, name, required)) return false;
       if (name === self.store) return localStore.failure === undefined && !localStore.isStalled;
       const peer = peers.ofStore(name);
-      return peer?.isFilled === true && peers.gradeOf(peer) !== AWAY;
+      return peer?.isBootstrapped === true && peers.gradeOf(peer) !== AWAY;
     };
     const working = members.filter(isWorking);
     const own = working.filter(({ name }) => name === self.store);
