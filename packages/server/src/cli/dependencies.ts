@@ -63,6 +63,7 @@ export interface Dependencies {
 export interface SignalSource {
   on(event: 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'disconnect', listener: () => void): unknown;
   off(event: 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'disconnect', listener: () => void): unknown;
+  removeAllListeners(event: 'SIGINT' | 'SIGTERM' | 'SIGHUP'): unknown;
   /** The IPC channel to the parent process, if it opened one. */
   readonly connected?: boolean;
   readonly channel?: { unref(): void } | null | undefined;

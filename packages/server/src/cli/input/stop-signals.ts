@@ -1,3 +1,4 @@
+import { constants } from 'node:os';
 import type { SignalSource } from '../dependencies.ts';
 
 /** make and npm pass on a Ctrl-C that the process received already, so signals within this time count as one. */
@@ -40,24 +41,39 @@ export function onParentGone(signals: SignalSource, stop: () => void): void {
   signals.channel?.unref();
 }
 
+/** The calls of `beforeSignalEnds` that have neither run nor been released. */
+const pendingOf = new WeakMap<SignalSource, Set<() => void>>();
+
 /**
- * Runs `work` at the first signal, then sends the signal again, so that the process ends as it would have without this
- * listener. Returns a function that removes the listeners.
+ * Runs `work` at the first signal. Once the work of all callers is done, the signal ends the process. Returns a function that removes the
+ * listeners.
  */
 export function beforeSignalEnds(signals: SignalSource, work: () => void): () => void {
+  const pending = pendingOf.get(signals) ?? new Set();
   const listeners = SIGNALS.map((signal) => [signal, () => end(signal)] as const);
   const release = () => {
+    pending.delete(release);
     for (const [signal, listener] of listeners) signals.off(signal, listener);
   };
-  const end = (signal: NodeJS.Signals) => {
-    release();
+  const end = (signal: StopSignal) => {
     try {
+      // The listeners stay meanwhile, so that a repeated Ctrl-C does not cut the work short.
       work();
     } finally {
-      // If there are other listeners, the process ends when the last of them has removed itself.
-      process.kill(process.pid, signal);
+      release();
+      if (pending.size === 0) endProcess(signals, signal);
     }
   };
+  pendingOf.set(signals, pending.add(release));
   for (const [signal, listener] of listeners) signals.on(signal, listener);
   return release;
+}
+
+/** The command must not go on, because its files may be gone. */
+function endProcess(signals: SignalSource, signal: StopSignal): void {
+  // Another listener would catch the signal, such as that of a drill's node while it starts.
+  signals.removeAllListeners(signal);
+  process.kill(process.pid, signal);
+  // The first process of a container gets no signal that it does not handle. A shell would report this exit code.
+  if (process.pid === 1) process.exit(128 + constants.signals[signal]);
 }
