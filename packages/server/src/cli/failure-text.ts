@@ -1,14 +1,15 @@
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import { escapeControls } from '@meridian/core/base/control-characters';
+import { isLoopback } from '../config/loopback.ts';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 
 /** What a failed command writes to stderr: one line of text, or one of JSON. Empty if the error has no message. */
-export function failureText(error: unknown, isJson: boolean): string {
+export function failureText(error: unknown, isJson: boolean, hasClusterFile = false): string {
   const line = errorLine(error);
   if (line === '') return '';
   const text = isJson
     ? JSON.stringify({ error: line, ...jsonFields(error), exitCode: exitCodeOf(error) })
-    : `meridian: ${line}${adviceFor(error)}`;
+    : `meridian: ${line}${adviceFor(error, hasClusterFile)}`;
   return `${escapeControls(text)}\n`;
 }
 
@@ -23,13 +24,17 @@ export function errorLine(error: unknown): string {
   return message.split('\n')[0] ?? '';
 }
 
-function adviceFor(error: unknown): string {
+function adviceFor(error: unknown, hasClusterFile: boolean): string {
   if (error instanceof MeridianRequestError && error.code === 'UNAUTHENTICATED')
     return ' Name the file of a valid token with --token-file.';
   if (error instanceof MeridianRequestError && ['NO_SUCH_PATH', 'METHOD_NOT_ALLOWED'].includes(error.code))
     return ' The node runs an earlier version, without this command: see "meridian status --nodes".';
   const isRefused = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;
-  return isRefused ? '. Start nodes with "meridian demo", or name a running one with --endpoint.' : '';
+  if (!isRefused) return '';
+  const mayBeDemo = !hasClusterFile && URL.canParse(error.endpoint) && isLoopback(new URL(error.endpoint).hostname);
+  return mayBeDemo
+    ? '. Start nodes with "meridian demo", or name a running one with --endpoint.'
+    : '. Check that node, or name another with --endpoint.';
 }
 
 function jsonFields(error: unknown): object {

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { Command, CommanderError } from 'commander';
 import { addRoleCommands, addTokenCommands } from './access/access-commands.ts';
@@ -18,6 +20,7 @@ import { failureOf, watchOutput } from './output/broken-outputs.ts';
 import { styleFor } from './output/style.ts';
 import { addRedisCheckCommand } from './redis-check/redis-check-command.ts';
 import { addServeCommand } from './serve/serve-command.ts';
+import { NAMES } from './setup/new-files.ts';
 import { addSetupCommands } from './setup/setup-commands.ts';
 import { addTransferCommands } from './transfer/transfer-commands.ts';
 
@@ -59,6 +62,10 @@ export function program(dependencies: Dependencies, isJson = false): Command {
       styleSubcommandText: (text) => styleFor(dependencies.stdout, dependencies.env)('cyan', text),
       styleOptionText: (text) => styleFor(dependencies.stdout, dependencies.env)('cyan', text),
     });
+  root.hook('preAction', async (_root, command) => {
+    if (command.options.some(({ long }) => long === '--endpoint') && hasClusterFile(dependencies))
+      await (await import('./connection/choose-node.ts')).chooseNode(command, dependencies);
+  });
   addDemoCommand(root, dependencies);
   addServeCommand(root, dependencies);
   addSetupCommands(root, dependencies);
@@ -96,7 +103,7 @@ export async function run(argv: readonly string[], dependencies: Dependencies): 
     return EXIT.done;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.done : EXIT.usage;
-    stderr.write(failureText(error, isJson));
+    stderr.write(failureText(error, isJson, hasClusterFile(dependencies)));
     if (isTracing(dependencies) && error instanceof Error) stderr.write(escapeControls(`${error.stack}\n`));
     return exitCodeOf(error);
   }
@@ -115,6 +122,10 @@ function usageLine(text: string, root: Command): string {
     .replace(/^error: /, '')
     .replaceAll(/\s*\n\s*/g, ' ');
   return line + flagHint(root, line);
+}
+
+function hasClusterFile({ folder }: Dependencies): boolean {
+  return existsSync(join(folder, NAMES.cluster));
 }
 
 function isTracing({ env }: Dependencies): boolean {

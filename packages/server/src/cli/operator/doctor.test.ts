@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parseClusterFile } from '../../config/cluster-file.ts';
 import { digestOfSecrets } from '../../config/file-digests.ts';
-import { runCommand } from '../command-line.testing.ts';
 import { clusterFileOf, folderWith, listening } from '../fixtures.testing.ts';
 import { type Reply, ServedNode } from '../served-node.testing.ts';
 
@@ -63,17 +62,3 @@ describe('meridian doctor', () => {
 });
 
 const silentNode = () => listening(createServer((socket) => socket.on('data', () => socket.destroy())));
-
-it('status turns to another node of the cluster file, unless the user has named one', async () => {
-  const silent = await silentNode();
-  const status = async (second: string, ...flags: readonly string[]) => {
-    const folder = folderWith({
-      'cluster.yaml': clusterFileOf(silent, second),
-      'meridian.yaml': `endpoint: ${silent}`,
-    });
-    return runCommand(['status', ...flags], { folder });
-  };
-  expect(await status(node.address)).toMatchObject({ code: 0, out: expect.stringContaining(node.endpoint) });
-  expect((await status(node.address, '--endpoint', silent)).code).toBe(5);
-  expect(await status(await silentNode())).toMatchObject({ code: 5, err: expect.stringContaining('No node answers') });
-});

@@ -9,14 +9,14 @@ import { digestOfSecrets } from '../../config/file-digests.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
-import { type ClientFlags, clientAt } from '../connection/client.ts';
+import { type ClientFlags, clientAt, clientOf } from '../connection/client.ts';
+import { clusterFileHere } from '../connection/cluster-folder.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { isSameLayout } from '../layout/apply-layout.ts';
 import { printLine, printNote, styles } from '../output/print.ts';
 import type { Style } from '../output/style.ts';
-import { answeringEndpoint, clusterFileHere } from './cluster-folder.ts';
 import { type Examination, type Examined, type Finding, findingsIn } from './findings.ts';
 
 interface DoctorFlags extends ClientFlags {
@@ -32,7 +32,7 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
   const { stdout, stderr, folder, version } = dependencies;
   const file = clusterFileHere(flags, dependencies);
   const clientFor = (endpoint: string): MeridianClient => clientAt(endpoint, flags, dependencies);
-  const client = clientFor(await answeringEndpoint(file, flags, dependencies));
+  const client = clientOf(flags, dependencies);
   const seen = await examine(client, clientFor, typeof file === 'string' ? undefined : file);
   const findings = findingsIn(seen).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
   if (typeof file === 'string')

@@ -8,7 +8,6 @@ import { errorLine } from '../failure-text.ts';
 import { onStopSignals } from '../input/stop-signals.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { printLine, styles } from '../output/print.ts';
-import { answeringEndpoint, clusterFileHere } from './cluster-folder.ts';
 import { ringLines, statusLines } from './status-lines.ts';
 
 interface StatusFlags extends ClientFlags {
@@ -19,8 +18,7 @@ interface StatusFlags extends ClientFlags {
 }
 
 export async function status(flags: StatusFlags, dependencies: Dependencies): Promise<void> {
-  const endpoint = await answeringEndpoint(clusterFileHere(flags, dependencies), flags, dependencies);
-  await withClient({ ...flags, endpoint }, dependencies, async (client) => {
+  await withClient(flags, dependencies, async (client) => {
     if (flags.ring !== undefined) return showRing(client, flags.ring, flags, dependencies);
     if (flags.watch !== undefined) return watch(client, flags, dependencies);
     const seen = await readStatus(client);

@@ -1,0 +1,78 @@
+import { createServer as createHttpServer } from 'node:http';
+import { createServer } from 'node:net';
+import { MeridianUnreachableError } from '@meridian/client/errors';
+import { describe, expect, it } from 'vitest';
+import { runCommand } from '../command-line.testing.ts';
+import { failureText } from '../failure-text.ts';
+import { clusterFileOf, folderWith, listening } from '../fixtures.testing.ts';
+import { ServedNode } from '../served-node.testing.ts';
+
+const node = ServedNode.forEachTest();
+const silentNode = () => listening(createServer((socket) => socket.on('data', () => socket.destroy())));
+
+/** Runs a command in the folder of a cluster of these nodes, whose settings name the first. */
+function runAmong(addresses: readonly string[], line: string, { env = {}, settings = '' } = {}) {
+  const folder = folderWith({
+    'cluster.yaml': clusterFileOf(...addresses),
+    'meridian.yaml': `endpoint: ${addresses[0]}\n${settings}`,
+  });
+  return runCommand(line.split(' '), { folder, env });
+}
+
+describe('in the folder of a cluster whose first node is down', () => {
+  it.each(['namespace list', 'layout show', 'put k 1', 'export'])('%s goes to another, and says so', async (line) => {
+    expect(await runAmong([await silentNode(), node.address], line)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('us-east-1 does not answer, so this command goes to us-east-2.\n'),
+    });
+  });
+
+  it('status names the node that answers, or all that do not', async () => {
+    const silent = await silentNode();
+    const out = expect.stringContaining(node.endpoint);
+    expect(await runAmong([silent, node.address], 'status')).toEqual({ code: 0, out, err: '' });
+    const err = expect.stringMatching(/No node answers. us-east-1: .*; us-east-2: /);
+    expect(await runAmong([silent, await silentNode()], 'status')).toMatchObject({ code: 5, err });
+  });
+
+  it('a node that is ready is preferred', async () => {
+    const joining = await listening(createHttpServer((_request, response) => response.writeHead(503).end()));
+    const { code, err } = await runAmong([await silentNode(), joining, node.address], 'list --json');
+    expect([code, JSON.parse(err)]).toEqual([0, { note: expect.stringContaining('goes to us-east-3') }]);
+  });
+
+  it.each(['status --jobs', 'status --links', 'bench', 'import redis://SILENT', 'put k 1 --endpoint SILENT'])(
+    '%s goes to no other',
+    async (line) => {
+      const silent = await silentNode();
+      const { code } = await runAmong([silent, node.address], line.replace('SILENT', silent));
+      expect([code, node.requests]).toEqual([5, []]);
+    },
+  );
+
+  it('a node that a variable names, or whose own folder this is, has no substitute', async () => {
+    const silent = await silentNode();
+    for (const named of [
+      { env: { MERIDIAN_ENDPOINT: silent } },
+      { env: { MERIDIAN_CONFIG: 'meridian.yaml' } },
+      { settings: 'node: us-east-1' },
+    ])
+      expect((await runAmong([silent, node.address], 'status --check', named)).code).toBe(5);
+    expect(node.requests).toEqual([]);
+  });
+});
+
+it('sends a write whose answer was lost to no other node', async () => {
+  const dying = createHttpServer(({ method }, response) => (method === 'GET' ? response.end() : response.destroy()));
+  const { code } = await runAmong([await listening(dying), node.address], 'increment k');
+  expect([code, node.requests]).toEqual([5, []]);
+});
+
+it.each([
+  ['http://127.0.0.1:8001', false, true],
+  ['http://127.0.0.1:8001', true, false],
+  ['https://eu.example:8001', false, false],
+])('for %s, with a cluster file: %s, the demo is suggested: %s', (endpoint, hasClusterFile, isSuggested) => {
+  const error = new MeridianUnreachableError(endpoint, 'nothing listens there', { isTimeout: false, wasSent: false });
+  expect(failureText(error, false, hasClusterFile).includes('meridian demo')).toBe(isSuggested);
+});

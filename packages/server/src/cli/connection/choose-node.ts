@@ -1,0 +1,89 @@
+import { MeridianUnreachableError } from '@meridian/client/errors';
+import type { Command } from 'commander';
+import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { errorLine } from '../failure-text.ts';
+import { printNote } from '../output/print.ts';
+import { type ClientFlags, clientAt, endpointOf, settingsFor } from './client.ts';
+import { clusterFileHere } from './cluster-folder.ts';
+
+/** A node that has just answered needs no longer to say whether it is ready. */
+const READY_MS_MAX = 1_000;
+
+/**
+ * Points a command to another node of the folder's cluster file, if the usual one does not answer. The choice is made once, before the
+ * command sends anything. To fail over after a request has failed could apply a write twice.
+ * @throws CommandFailure for `status` and `doctor`, if no node answers. Others go on, because some can do without a cluster.
+ */
+export async function chooseNode(command: Command, dependencies: Dependencies): Promise<void> {
+  const flags = command.opts<ClientFlags>();
+  if (!takesAnyNode(command) || isNodeNamed(flags, dependencies)) return;
+  const file = clusterFileHere(flags, dependencies);
+  if (typeof file !== 'object') return;
+  const [usual, ...others] = inOrder(file, endpointOf(flags, dependencies));
+  if (!usual || others.length === 0) return;
+  const first = await ask(usual, flags, dependencies);
+  if (first.silence === undefined) return;
+  const asked = await Promise.all(others.map((node) => ask(node, flags, dependencies)));
+  const answering = asked.filter(({ silence }) => silence === undefined);
+  const areReady = await Promise.all(answering.map(({ client }) => client.isReady(READY_MS_MAX)));
+  const chosen = answering[areReady.indexOf(true)] ?? answering[0];
+  const reportsNodes = ['meridian status', 'meridian doctor'].includes(nameOf(command));
+  if (chosen) {
+    command.setOptionValue('endpoint', chosen.client.endpoint);
+    const note = `${usual.name} does not answer, so this command goes to ${chosen.name}.`;
+    if (!reportsNodes) await printNote(dependencies.stderr, note, flags);
+  } else if (reportsNodes) {
+    const reasons = [first, ...asked].map(({ name, silence }) => `${name}: ${silence}`);
+    throw new CommandFailure(EXIT.unreachable, `No node answers. ${reasons.join('; ')}`);
+  }
+}
+
+function nameOf(command: Command): string {
+  return command.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
+}
+
+/** Whether the command asks the endpoint, and means the same at every node. */
+function takesAnyNode(command: Command): boolean {
+  const { jobs, links, compare, cluster } = command.opts();
+  if (command.parent?.name() === 'wan') return cluster === undefined;
+  switch (nameOf(command)) {
+    case 'meridian bench':
+      return false;
+    case 'meridian status':
+      return !jobs && !links;
+    case 'meridian backup drill':
+      return compare === true;
+    case 'meridian import':
+      // The copy of a server resumes only at the node where it began. At another, it would start over.
+      return !command.args[0]?.includes('://');
+    default:
+      return true;
+  }
+}
+
+/** The setting `node` marks the folder of a node, where a check must fail if that node is down. */
+function isNodeNamed(flags: ClientFlags, dependencies: Dependencies): boolean {
+  const { MERIDIAN_ENDPOINT, MERIDIAN_CONFIG } = dependencies.env;
+  if (flags.endpoint !== undefined || MERIDIAN_ENDPOINT || MERIDIAN_CONFIG) return true;
+  return settingsFor(['node'], {}, dependencies).node !== undefined;
+}
+
+/** The node at `endpoint`, then the others of its region, which get its writes first, and then the rest. */
+function inOrder({ regions }: ClusterFile, endpoint: string): ClusterNode[] {
+  const isUsual = ({ http }: ClusterNode): boolean => http === endpoint.split('/')[2];
+  const near = regions.find(({ nodes }) => nodes.some(isUsual))?.nodes ?? [];
+  return [...new Set([...near.filter(isUsual), ...near, ...regions.flatMap(({ nodes }) => nodes)])];
+}
+
+/** `silence` says why the node does not answer. A refusal is an answer. */
+async function ask({ name, http }: ClusterNode, flags: ClientFlags, dependencies: Dependencies) {
+  const { protocol } = new URL(endpointOf(flags, dependencies));
+  const client = clientAt(`${protocol}//${http}`, flags, dependencies);
+  const silence = await client.health().then(
+    () => undefined,
+    (error: unknown) => (error instanceof MeridianUnreachableError ? errorLine(error) : undefined),
+  );
+  return { name, client, silence };
+}

@@ -1,0 +1,20 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { type ClusterFile, readClusterFile } from '../../config/cluster-file.ts';
+import { SettingError } from '../../config/setting-error.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { NAMES } from '../setup/new-files.ts';
+import { type ClientFlags, endpointOf } from './client.ts';
+
+/** The cluster file in the working folder, if commands go to one of its nodes. If it cannot be read, the reason. */
+export function clusterFileHere(flags: ClientFlags, dependencies: Dependencies): ClusterFile | string | undefined {
+  const path = join(dependencies.folder, NAMES.cluster);
+  if (!existsSync(path)) return undefined;
+  try {
+    const [file, address] = [readClusterFile(path), endpointOf(flags, dependencies).split('/')[2]];
+    return file.regions.some(({ nodes }) => nodes.some(({ http }) => http === address)) ? file : undefined;
+  } catch (error) {
+    if (!(error instanceof SettingError)) throw error;
+    return error.message;
+  }
+}
