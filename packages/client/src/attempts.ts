@@ -1,4 +1,10 @@
-import type { HttpAnswer, HttpConnection, HttpRequest, RepeatedEffect } from './connection.ts';
+import {
+  type HttpAnswer,
+  type HttpConnection,
+  type HttpRequest,
+  type RepeatedEffect,
+  timerDelayMs,
+} from './connection.ts';
 import { allFailed } from './errors.ts';
 import { type Outcome, outcomeOfAnswer, outcomeOfError, repeatedEffectOf } from './retries.ts';
 
@@ -41,7 +47,7 @@ export class Attempts {
   constructor(nodes: readonly HttpConnection[], request: HttpRequest, { timeoutMs, patienceMs }: Pace) {
     this.#nodesLeft = nodes;
     this.#request = request;
-    this.#patienceMs = patienceMs;
+    this.#patienceMs = timerDelayMs(patienceMs);
     this.#deadlineMs = performance.now() + timeoutMs;
     this.#repeated = repeatedEffectOf(request);
   }

@@ -61,7 +61,12 @@ export const TRAVEL_MS = 2_000;
 const BODY_BYTES_PER_MS = 125;
 
 /** The longest timeout that timers support. */
-export const TIMER_MS_MAX = 2 ** 31 - 1;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** The nearest delay that timers support. Node prints a warning for any other, such as the time until a deadline that has passed. */
+export function timerDelayMs(ms: number): number {
+  return Math.min(Math.max(0, ms), TIMER_MS_MAX);
+}
 
 /** Sends requests to one node, or to the best of several. */
 export interface Sender {
@@ -127,13 +132,10 @@ export class HttpConnection implements Sender {
     const end = new AbortController();
     let isLate = false;
     const giveUpAfter = (ms: number) =>
-      setTimeout(
-        () => {
-          isLate = true;
-          end.abort();
-        },
-        Math.min(ms, TIMER_MS_MAX),
-      );
+      setTimeout(() => {
+        isLate = true;
+        end.abort();
+      }, timerDelayMs(ms));
     let timer = giveUpAfter(waitedMs);
     const abort = () => end.abort();
     request.signal?.addEventListener('abort', abort);

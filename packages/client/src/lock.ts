@@ -1,4 +1,4 @@
-import { TIMER_MS_MAX, TRAVEL_MS } from './connection.ts';
+import { TRAVEL_MS, timerDelayMs } from './connection.ts';
 import { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
 import { refusal } from './given-options.ts';
 import type { RequestOptions, WriteOptions } from './options.ts';
@@ -215,14 +215,14 @@ class Lock {
 
   #watchTtl(): void {
     clearTimeout(this.#lossTimer);
-    this.#lossTimer = setTimeout(() => this.#loseByTime(), Math.min(this.#leftMs(), TIMER_MS_MAX));
+    this.#lossTimer = setTimeout(() => this.#loseByTime(), timerDelayMs(this.#leftMs()));
   }
 
   async #keepRenewing(): Promise<void> {
     const signal = AbortSignal.any([this.#released.signal, this.lost]);
     while (!signal.aborted) {
       try {
-        await pause(Math.min(Math.max(RETRY_MS / 5, this.#leftMs() - (this.#safeMs * 2) / 3), TIMER_MS_MAX), signal);
+        await pause(timerDelayMs(Math.max(RETRY_MS / 5, this.#leftMs() - (this.#safeMs * 2) / 3)), signal);
         if (this.#leftMs() <= 0) this.#loseByTime();
         // A renewal that is under way is not aborted by the release, which needs its tag.
         else if (!(await this.#renew(this.lost))) this.#lose('Its key has expired, or somebody else has changed it.');

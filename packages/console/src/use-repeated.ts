@@ -102,6 +102,6 @@ class Repetition<Value> {
     clearTimeout(this.#timer);
     if (this.#pausedAtMs === undefined || document.hidden) return;
     const dueAtMs = this.#pausedAtMs + Math.min(this.#everyMs, this.#pauseMsMax);
-    this.#timer = setTimeout(() => void this.run(), dueAtMs - performance.now());
+    this.#timer = setTimeout(() => void this.run(), Math.max(0, dueAtMs - performance.now()));
   }
 }

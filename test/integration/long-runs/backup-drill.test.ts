@@ -3,6 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Sequence } from '@meridian/core/base/ids';
 import { BACKUP_MARKER } from '@meridian/core/protocol/backup-names';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
@@ -71,7 +72,7 @@ it('compares what it has restored, though nodes go on copying to the backup', as
 it('takes no value that has expired since for a lost one', async () => {
   const expiresAtMs = Date.now() + 2_000;
   await copy(expiresAtMs);
-  const { code, out, err } = await drill(() => new Promise((resolve) => setTimeout(resolve, expiresAtMs - Date.now())));
+  const { code, out, err } = await drill(() => sleep(Math.max(0, expiresAtMs - Date.now())));
   expect([code, err]).toEqual([0, expect.anything()]);
   expect(JSON.parse(out)).toMatchObject({ keys: KEYS.length - 1 });
 });

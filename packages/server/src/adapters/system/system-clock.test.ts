@@ -65,3 +65,10 @@ it('a timer of a month sleeps as long as Node allows, and then for the rest', ()
   vi.advanceTimersToNextTimer();
   expect(fire).toHaveBeenCalledOnce();
 });
+
+it('gives Node no negative delay, for which it would print a warning', async () => {
+  const started = vi.spyOn(globalThis, 'setTimeout');
+  onTestFinished(() => started.mockRestore());
+  await new Promise<void>((done) => systemClock.timer(-5, done));
+  expect(started.mock.calls[0]?.[1]).toBe(0);
+});

@@ -25,6 +25,7 @@ function startTimer(delayMs: number, fire: () => void): CancelTimer {
   return () => clearTimeout(handle);
 }
 
+/** A deadline may have passed already, and Node prints a warning for a negative delay. */
 function waitFor(delayMs: number): number {
-  return Math.min(Math.ceil(delayMs), DELAY_MS_MAX);
+  return Math.min(Math.max(0, Math.ceil(delayMs)), DELAY_MS_MAX);
 }
