@@ -12,7 +12,7 @@ import { ROOT, runProgram } from '../../support/installed-packages.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 
 let cluster: Cluster;
-/** Stands in front of the node in Virginia. It passes everything on, but loses the answers to transactions. */
+/** Stands in front of the node in Washington. It passes everything on, but loses the answers to transactions. */
 let proxy: Server;
 let lostAnswers = 0;
 
@@ -57,7 +57,7 @@ it.each([
   const env = { ...process.env, GOCACHE: cacheFolder('go-build') };
   expect(await runProgram(cluster.folder, program, args, env)).toBe(comments.join(''));
 
-  // The transaction was applied in Virginia and sent again to Tokyo, yet took only one of the three lamps.
+  // The transaction was applied in Washington and sent again to Tokyo, yet took only one of the three lamps.
   expect(lostAnswers).toBeGreaterThan(0);
   expect(await cluster.client('tokyo-1', { namespace: 'exact' }).get('stock')).toMatchObject({ value: 2 });
 });
