@@ -324,7 +324,7 @@ export interface Store {
   renewId(): Promise<void>;
   /** Forgets all replication positions, so that other stores send their changes from the beginning. Durable when it resolves. */
   forgetPositions(): Promise<void>;
-  /** The store metadata: small durable texts by name, such as the layout under which it was bootstrapped. */
+  /** Reads a named entry of the store's metadata: a small durable text, such as the layout under which it was bootstrapped. */
   note(name: string): string | undefined;
   setNote(name: string, text: string): Promise<void>;
   /** Sets the note only if it is `expected` (`undefined`: there is none). Resolves with whether it did. */

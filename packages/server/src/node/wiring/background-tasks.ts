@@ -20,8 +20,31 @@ export interface BackgroundTask {
 /**
  * All that a node does in the background, in the order in which it starts and ticks. It stops in the opposite order.
  *
- * Work that takes time and can fail is a `Job`, which operators see by its name. The other entries only look at the clock, send
- * messages, or have something to set up or close.
+ * Work that takes time and can fail is a `Job`, which operators see by its name. Most other entries only look at the clock, send
+ * messages, or have something to set up or close. Four kinds of work do more, and still are not jobs:
+ *
+ * - Replication streams (`sender`, `receiver`) move with each commit and acknowledgement, and never finish. Each peer has its own window
+ *   and lag, so one backoff for all would let a broken link delay the others.
+ * - `identity` follows the handshakes of peers and its own timeouts, while writes wait for it. It must start before the links open, and
+ *   stop before all tasks, so `MeridianNode` does both.
+ * - `upgrade` must have loaded the store's version before the links open. Then it follows the versions that peers report, for as long as
+ *   the operator takes, so it is never behind.
+ * - Read leases (`heldLeases`, `grants`) last only a few ticks, so a backoff would let them expire. A failed renewal leaves no work
+ *   undone, because reads then ask a majority.
+ *
+ * Work that a single request, message or start leaves behind has no entry. Examples are read repair, the notices of a transaction, and
+ * the writes of store metadata that go through `inBackground`.
+ *
+ * The rest of the process has its own timers, because the node sees it only through ports, or not at all. `serve/assemble-node.ts` builds it:
+ *
+ * - `adapters/leveldb/` flushes memtables, compacts, builds its filter of keys, and verifies the checksums of its files.
+ * - `adapters/shared-store/` polls for the commits of other nodes, and `adapters/postgres/` completes its table of dead rows.
+ * - `adapters/redis/` and `adapters/cache/` reconnect to the cache, probe it, and update its entries.
+ * - `adapters/tcp/` dials peers, notices stalled connections, and tries relays.
+ * - `adapters/tls/` rereads certificates, and `adapters/jwt/` fetches the keys of issuers.
+ * - `adapters/otlp/` sends spans, and `adapters/lua/` ends idle threads.
+ * - `observability/` keeps the last hour's history, checks and sends alerts, and retries writes of the log.
+ * - `admission/` notices pauses of the process, and `http/` and `redis/` watch their connections.
  */
 export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
   const { context, purge, identity, backups } = parts;
@@ -31,7 +54,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
   };
   return [
     // The disk.
-    { start: purgeDropped },
+    { start: purgeDropped }, // Resumes the purges that a stop has interrupted.
     purge.job, // Deletes the rows of dropped namespaces.
     parts.leftoverBytes.job, // Erases data that has left the region from the files.
 
@@ -45,13 +68,12 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.writeProbe.job, // Makes test writes to a store that fails or is slow.
     parts.damagedStore.job, // Recovers from damaged files.
     parts.clockWatch, // Reports a wrong clock.
-    // `MeridianNode.start` starts `upgrade` and `identity` itself, before the transport.
     { onTick: () => upgrade.onTick() }, // Follows a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Keeps the books of the rate limits.
 
     // What the nodes agree on.
     parts.service.drops.job, // Ends the retention of dropped namespaces.
-    parts.defaultNamespace,
+    parts.defaultNamespace, // Withholds the namespace `default` while its placement is open.
     parts.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
     parts.layoutAgreement.job, // Proposes the layout of the cluster file.
     parts.returnedStore.job, // Brings this store back after it was retired.
@@ -61,23 +83,23 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.layoutChanges.job, // Begins the next phase of a layout change.
 
     // Replication.
-    { onTick: () => identity.onTick() }, // Notes what a later start needs to detect an older copy of the disk.
+    { onTick: () => identity.onTick() }, // Detects an older copy of the disk, and gives the store a new id.
     parts.heartbeat, // Pings the peers.
     parts.claimReports, // Notes how far the other stores have merged.
     parts.expiryPromises.job, // Promises not to prolong expired values.
-    parts.sender, // Keeps the streams to other stores going.
-    parts.receiver, // Asks again for streams that have stopped.
+    parts.sender, // Streams this store's changes to the others.
+    parts.receiver, // Merges their streams, and asks again for those that have stopped.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
     context.calls, // Forgets answers that have been sent.
-    context.coverage,
+    context.coverage, // At the stop, ends the waits for the writes of a session.
 
     // Strong namespaces.
     parts.chosenFlags.job, // Writes to the disk which values are chosen.
-    parts.notices,
+    parts.notices, // Tells the other replicas which values are chosen.
     parts.unfinished.job, // Finishes the proposals of proposers that have died.
     parts.unfinished.scanJob, // Searches the store for such proposals.
     parts.traceSweep.job, // Cleans up after transactions whose coordinator has died.
-    parts.access,
+    parts.access, // At the stop, ends the fetching of issuers' keys, and flushes the log of refusals.
     parts.grants, // Ends the read leases that this store has granted.
 
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
@@ -85,19 +107,19 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     { stop: () => flush(parts) },
 
     // Clients.
-    parts.localRequests,
-    parts.watches, // Tells watchers of progress.
+    parts.localRequests, // At the stop, ends the waits for locks and for turns on busy keys.
+    parts.watches, // Feeds watchers, tells them of progress, and compares watched strong namespaces with a majority.
     parts.channels, // Ends subscriptions that this node can no longer serve.
     parts.heldLeases, // Renews this node's read leases.
 
     // Upkeep of the store.
     parts.pendingComparisons.job, // Repairs: compares this store with the others.
     parts.damagedRecords.job, // Replaces damaged records from other replicas.
-    { stop: () => parts.backgroundScan.saveSizes() },
+    { stop: () => parts.backgroundScan.saveSizes() }, // Saves the scanned sizes for the next start.
     parts.backgroundScan.job, // Scans changed chunks for their digests and sizes.
     parts.removal.job, // Removes deleted and expired keys.
     parts.erasure.job, // Carries out `meridian erase`.
-    { start: () => backups.onStart(), stop: () => backups.stop() },
+    { start: () => backups.onStart(), stop: () => backups.stop() }, // At the stop, copies the last writes.
     ...backups.jobs, // For each target: copies new writes, renews the full copy, and prunes.
   ];
 }
