@@ -25,6 +25,8 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
       (is.isVerified || is.isNewIdOnDemand) &&
       (is.isBootstrapped || is.isBootstrapLate) &&
       !(is.hasStandIn && (is.store === 'stalled' || is.store === 'unreachable'))),
+  'a store that has its data is read even if it cannot write': ({ isStoreReadable }, is) =>
+    isStoreReadable === (is.isBootstrapped && is.store !== 'unreachable'),
   'a stalled store that nobody can replace still gets work': ({ isStoreOffered }, is) =>
     isStoreOffered === (is.store === 'stalled' ? !is.hasStandIn : is.store !== 'unreachable'),
   'a node is serving just if all is well, and its state explains a refusal': (status, is) => {

@@ -1,4 +1,5 @@
 // Decides what a node may do. docs/operations/node-states.md has the same table for operators.
+// The server's `node/store/live-facts.ts` supplies the facts.
 
 /** What a node knows about itself. Reading a fact must change nothing. */
 export interface NodeFacts {
@@ -249,16 +250,30 @@ class NodeStatus {
    * Whether others may rely on what its store has and lacks: for a vote in Paxos, a read lease, a watcher, or the removal of a dead key.
    * The store must be bootstrapped and verified, and not shut out.
    *
-   * Even then it votes only on keys that it holds, and not on those of `majority-lost` and `keys-lost`. Nor does it answer a proposer that
-   * has not greeted it, follows another layout, or still counts a retired store.
+   * Even then the node gives no vote in these cases, which depend on the question:
+   * - It does not hold the key, or the key is one of `majority-lost` or `keys-lost`.
+   * - The proposer has not greeted it, follows an incompatible layout, or knows another id for one of the replicas.
+   * - The proposer's store is retired and does not know that yet, or the proposer counts a retired store. Keys of the catalog are exempt.
+   * - The value defines a namespace that the running layout change would leave without replicas.
+   * - Another node asks after this one has begun to shut its parts down, which is the last step of `stopping`.
+   *
+   * `node/wiring/peer-calls.ts` and `node/strong/registers/durable-acceptor.ts` apply them.
    */
   get mayVote(): boolean {
     return this.#isInNone(NO_VOTES);
   }
 
-  /** Whether its store counts in a quorum read. A new id that it has taken alone does not show that its disk is up to date. */
+  /**
+   * Whether its store counts in a quorum read. A new id that it has taken alone does not show that its disk is up to date.
+   * A key's only replica need only be bootstrapped, and so does the node's own store in a listing.
+   */
   get isCounted(): boolean {
     return this.mayVote && this.#facts.hasMetPeer;
+  }
+
+  /** Whether its store has its data, and can be reached. The node plans with that whom to ask. It does not make an answer count. */
+  get isStoreReadable(): boolean {
+    return this.#facts.isBootstrapped && this.#facts.store !== 'unreachable';
   }
 
   /** Whether other nodes should send it work for its store. */

@@ -81,6 +81,7 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };
 }
 
+/** Unlike `status.isStoreWorking`, this leaves out a database that does not answer, because `routeOf` counts that in the grade. */
 function isFitHere({ bootstrap, localStore }: DeciderContext): boolean {
   return bootstrap.isBootstrapped() && localStore.failure === undefined && !localStore.isStalled;
 }

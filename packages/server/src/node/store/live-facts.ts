@@ -24,7 +24,7 @@ type Sources = Pick<
 /** If the store's bootstrap is still running this long after the start, the node reports that it is ready all the same. */
 const BOOTSTRAP_WAIT_MS_MAX = 5_000;
 
-/** Reads each fact from the part of the node that keeps it. `cluster/node-status.ts` says what follows from them. */
+/** Reads each fact from the part of the node that keeps it. `packages/core/src/cluster/node-status.ts` says what follows from them. */
 export class LiveFacts implements NodeFacts {
   readonly #from: Sources;
   readonly #startedAtMs: number;

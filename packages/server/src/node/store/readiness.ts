@@ -1,3 +1,5 @@
+// Checks and waits for requests. Whether a node may read, write, vote or be ready is decided in `packages/core/src/cluster/node-status.ts`.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreName } from '@meridian/core/base/ids';
 import type { Deadline } from '../runtime/deadline.ts';
@@ -25,12 +27,12 @@ export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
  * that database.
  */
 export function isReachable(
-  { self, bootstrap, store, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'store' | 'peers'>,
+  { self, bootstrap, status, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'status' | 'peers'>,
   name: StoreName,
   required: number,
 ): boolean {
   if (name !== self.store) return peers.isStoreServing(name, required === 1);
-  return bootstrap.isBootstrapped() && (required === 1 || store.shared?.isAnswering !== false);
+  return required === 1 ? bootstrap.isBootstrapped() : status.isStoreReadable;
 }
 
 /**

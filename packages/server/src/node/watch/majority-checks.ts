@@ -8,7 +8,7 @@ import { inBackground } from '../runtime/timing.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 
-export type MajorityContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'placement'>;
+export type MajorityContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'placement' | 'status'>;
 
 /** The shortest pause between two checks of a namespace. After a long check, the pause is twice as long as the check. */
 const PAUSE_MS = 2_000;

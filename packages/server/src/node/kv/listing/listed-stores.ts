@@ -10,7 +10,7 @@ import type { RequestOptions } from '../../service/request.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'status'>;
 
 /** Chooses the stores that a listing has to read from. */
 
@@ -30,8 +30,9 @@ export function storesToAsk(
     store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
   /** Whether the store has finished its bootstrap and, if it uses a database, that database answers. */
   const isWell = (store: StoreName): boolean =>
-    isBootstrapped(store) &&
-    (store === self.store ? context.store.shared?.isAnswering !== false : peers.ofStore(store)?.isServing === true);
+    store === self.store
+      ? context.status.isStoreReadable
+      : isBootstrapped(store) && peers.ofStore(store)?.isServing === true;
   const isLive = (store: StoreName): boolean =>
     !failed?.has(store) && (store === self.store || peers.isStoreLive(store));
   const hasGrade = (gradeMax: Grade) => (store: StoreName) =>

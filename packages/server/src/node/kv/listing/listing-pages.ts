@@ -20,7 +20,8 @@ import { edgeBeyond, isBeforeEdge } from './direction.ts';
 import { quorumProblem, storesToAsk } from './listed-stores.ts';
 import type { LocalPages, Page, PageRange } from './local-pages.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'placement'>;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'placement' | 'status'>;
 
 export interface PageRequest extends PageRange {
   readonly namespace: Namespace;

@@ -55,7 +55,7 @@ const nothing = (): void => undefined;
  *
  * Invariants:
  * 1. A promise or an acceptance is on disk before the reply is sent.
- * 2. Nothing is decided, and no reply leaves, unless the node may vote (`cluster/node-status.ts`).
+ * 2. Nothing is decided, and no reply leaves, unless the node may vote (`packages/core/src/cluster/node-status.ts`).
  * 3. A reply names every store that held a read lease from this one when the accepted value became visible.
  * 4. No question is answered about a key whose loss waits for an operator (`Losses`).
  */

@@ -47,7 +47,7 @@ type Dependencies = ClusterView &
   Clocks &
   Pick<
     NodeContext,
-    'cacheLimits' | 'calls' | 'bootstrap' | 'hashes' | 'links' | 'localStore' | 'losses' | 'valueCompressor'
+    'cacheLimits' | 'calls' | 'bootstrap' | 'hashes' | 'links' | 'localStore' | 'losses' | 'status' | 'valueCompressor'
   >;
 
 /**

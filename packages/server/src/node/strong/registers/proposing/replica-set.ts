@@ -13,7 +13,7 @@ import { isReachable } from '../../../store/readiness.ts';
 import type { Distances } from './distances.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
 
-type Dependencies = ClusterView & Clocks & Pick<NodeContext, 'localStore' | 'bootstrap' | 'valueCompressor'>;
+type Dependencies = ClusterView & Clocks & Pick<NodeContext, 'localStore' | 'bootstrap' | 'status' | 'valueCompressor'>;
 
 /** How long a proposer waits for the replies to a round of Paxos messages, in addition to the time allowed for network round trips. */
 const PATIENCE_MS = 400;

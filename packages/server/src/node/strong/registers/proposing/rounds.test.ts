@@ -1,4 +1,5 @@
 import type { NodeName, RecordKey, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { majorityOf } from '@meridian/core/cluster/placement/quorum';
 import { proposerIdFor, Rounds as RoundNumbers, ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
 import type { Accept, Held, Member, Question, Reply } from '@meridian/core/consensus/paxos/messages';
@@ -98,6 +99,7 @@ class Bench {
       self: { store: HERE.name },
       clock,
       clusterClock: { wallMs: () => 0 },
+      status: statusWith(() => ({})),
       bootstrap: { isBootstrapped: () => true },
       valueCompressor: {},
       store: {},
