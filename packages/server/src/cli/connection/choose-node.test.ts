@@ -41,7 +41,7 @@ describe('in the folder of a cluster whose first node is down', () => {
     expect([code, JSON.parse(err)]).toEqual([0, { note: expect.stringContaining('goes to us-east-3') }]);
   });
 
-  it.each(['status --jobs', 'status --links', 'bench', 'import redis://SILENT', 'put k 1 --endpoint SILENT'])(
+  it.each(['status --jobs', 'bench', 'import redis://SILENT', 'put k 1 --endpoint SILENT'])(
     '%s goes to no other',
     async (line) => {
       const silent = await silentNode();
@@ -57,8 +57,13 @@ describe('in the folder of a cluster whose first node is down', () => {
       { env: { MERIDIAN_CONFIG: 'meridian.yaml' } },
       { settings: 'node: us-east-1' },
     ])
-      expect((await runAmong([silent, node.address], 'status --check', named)).code).toBe(5);
+      expect((await runAmong([silent, node.address], 'put k 1', named)).code).toBe(5);
     expect(node.requests).toEqual([]);
+  });
+
+  it.each(['status', 'status --links'])('%s goes to another from the folder of a node too', async (line) => {
+    const named = { env: { MERIDIAN_CONFIG: 'meridian.yaml' }, settings: 'node: us-east-1' };
+    expect((await runAmong([await silentNode(), node.address], line, named)).code).toBe(0);
   });
 });
 

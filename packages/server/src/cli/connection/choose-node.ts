@@ -18,7 +18,9 @@ const READY_MS_MAX = 1_000;
  */
 export async function chooseNode(command: Command, dependencies: Dependencies): Promise<void> {
   const flags = command.opts<ClientFlags>();
-  if (!takesAnyNode(command) || isNodeNamed(flags, dependencies)) return;
+  const reportsNodes = ['meridian status', 'meridian doctor'].includes(nameOf(command));
+  if (!takesAnyNode(command) || flags.endpoint !== undefined || dependencies.env.MERIDIAN_ENDPOINT) return;
+  if (!reportsNodes && hasSettingsOfOneNode(dependencies)) return;
   const file = clusterFileHere(flags, dependencies);
   if (typeof file !== 'object') return;
   const [usual, ...others] = inOrder(file, endpointOf(flags, dependencies));
@@ -29,7 +31,6 @@ export async function chooseNode(command: Command, dependencies: Dependencies): 
   const answering = asked.filter(({ silence }) => silence === undefined);
   const areReady = await Promise.all(answering.map(({ client }) => client.isReady(READY_MS_MAX)));
   const chosen = answering[areReady.indexOf(true)] ?? answering[0];
-  const reportsNodes = ['meridian status', 'meridian doctor'].includes(nameOf(command));
   if (chosen) {
     command.setOptionValue('endpoint', chosen.client.endpoint);
     const note = `${usual.name} does not answer, so this command goes to ${chosen.name}.`;
@@ -46,13 +47,13 @@ function nameOf(command: Command): string {
 
 /** Whether the command asks the endpoint, and means the same at every node. */
 function takesAnyNode(command: Command): boolean {
-  const { jobs, links, compare, cluster } = command.opts();
+  const { jobs, compare, cluster } = command.opts();
   if (command.parent?.name() === 'wan') return cluster === undefined;
   switch (nameOf(command)) {
     case 'meridian bench':
       return false;
     case 'meridian status':
-      return !jobs && !links;
+      return !jobs;
     case 'meridian backup drill':
       return compare === true;
     case 'meridian import':
@@ -63,11 +64,9 @@ function takesAnyNode(command: Command): boolean {
   }
 }
 
-/** The setting `node` marks the folder of a node, where a check must fail if that node is down. */
-function isNodeNamed(flags: ClientFlags, dependencies: Dependencies): boolean {
-  const { MERIDIAN_ENDPOINT, MERIDIAN_CONFIG } = dependencies.env;
-  if (flags.endpoint !== undefined || MERIDIAN_ENDPOINT || MERIDIAN_CONFIG) return true;
-  return settingsFor(['node'], {}, dependencies).node !== undefined;
+/** A script that tries one node with a read or a write must fail if that node is down. */
+function hasSettingsOfOneNode(dependencies: Dependencies): boolean {
+  return Boolean(dependencies.env.MERIDIAN_CONFIG) || settingsFor(['node'], {}, dependencies).node !== undefined;
 }
 
 /** The node at `endpoint`, then the others of its region, which get its writes first, and then the rest. */
