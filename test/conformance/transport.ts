@@ -57,7 +57,8 @@ export function idOf(message: Message): number {
 }
 
 function filled(length: number, seed: number): Uint8Array {
-  return Uint8Array.from({ length }, (_, at) => (at * 31 + seed * 17) & 0xff);
+  const pattern = Uint8Array.from({ length: 256 }, (_, at) => at * 31 + seed * 17);
+  return new Uint8Array(Buffer.alloc(length, pattern));
 }
 
 /** Tests the contract of the Transport port (ports/transport.ts). */
