@@ -4,7 +4,7 @@ import { knownSeeds } from './known-seeds.ts';
 import { MUTATIONS } from './table.ts';
 
 /** `make test` has the runs that find at least this many bugs, and CI has the others. */
-const QUICK_FROM_BUGS = 4;
+const QUICK_FROM_BUGS = 5;
 
 const seeds = knownSeeds();
 const finds = Object.entries(MUTATIONS).flatMap(([bug, { foundBy }]) =>

@@ -269,4 +269,5 @@ export const FOR_CI = [
   transactionsReadInOppositeOrders,
   transactionsOnlyReadACommonKey,
   watcherMovesBesideBusyKeys,
+  turnWithoutAWriteHoldsUpOthersOnce,
 ];

@@ -147,4 +147,8 @@ export function badlyLinkedNodePutsOffUnfinishedProposal(): Promise<void> {
   });
 }
 
-export const FOR_CI = [busyKeysMeetAwayFromBadLink];
+export const FOR_CI = [
+  busyKeysMeetAwayFromBadLink,
+  badlyLinkedNodePutsOffUnfinishedProposal,
+  badlyLinkedNodeWaitsForMeetingNode,
+];

@@ -29,3 +29,5 @@ export function incrementShowsUntilItsSiblingArrives(): Promise<void> {
   };
   return playExample({ regions: THREE_REGIONS, steps });
 }
+
+export const FOR_CI = [incrementShowsUntilItsSiblingArrives];

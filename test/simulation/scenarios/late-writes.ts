@@ -197,3 +197,5 @@ export function aLateWriteLeavesItsBatch(): Promise<void> {
     WAYS.filter(({ mode }) => mode === 'strong'),
   );
 }
+
+export const FOR_CI = [aSlowWriteIsTakenWhileItsSenderWaits, aWriteArrivesAfterASilence, aWriteArrivesAfterItsTimeout];

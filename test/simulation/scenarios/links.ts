@@ -346,4 +346,12 @@ export function unusedNamespacesCostNoTraffic(): Promise<void> {
   });
 }
 
-export const FOR_CI = [unusedNamespacesCostNoTraffic];
+export const FOR_CI = [
+  unusedNamespacesCostNoTraffic,
+  newDiskGetsDataOnceFromEachRegion,
+  missedLargeValueCrossesOnce,
+  abandonedValueLeavesLinksAlone,
+  largeValueReachesSharedStoreOnce,
+  largeStrongValueCrossesOnce,
+  oneWayCutFailsNoStrongWrite,
+];

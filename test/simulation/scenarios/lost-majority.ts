@@ -181,3 +181,5 @@ export function lostDisksTurnUpInTime(): Promise<void> {
     await expectHealth(cluster, 'ok');
   });
 }
+
+export const FOR_CI = [largerRegionComesBackEmpty, lostDisksTurnUpInTime, halfOfTheReplicasComeBackEmpty];

@@ -163,4 +163,4 @@ export function allDisksComeBackOlder(): Promise<void> {
   });
 }
 
-export const FOR_CI = [idsHaveChangedSinceTheCopies, survivorComesLate];
+export const FOR_CI = [idsHaveChangedSinceTheCopies, survivorComesLate, oneIsOlderAndOneEmpty];

@@ -409,4 +409,5 @@ export const FOR_CI = [
   aRestartLosesNoUpdate,
   aZoneIsLost,
   everyNodeRestartsInTurn,
+  aNewDiskNeedsOnlyTheStoresWithItsKeys,
 ];

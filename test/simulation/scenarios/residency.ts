@@ -54,3 +54,5 @@ export function namespaceMovesAwayFromItsMeetingNode(): Promise<void> {
   };
   return inBank(play, { placement: REGIONS }, withCentreOutside, REGIONS);
 }
+
+export const FOR_CI = [clientOutsideTakesPartInBusyKey];

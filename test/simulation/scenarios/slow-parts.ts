@@ -231,4 +231,8 @@ export const FOR_CI = [
   busyTransactionsRecoverFromHiccup,
   countsStayExactBesideSlowDecider,
   transactionsOfTwoRegionsRecoverFromHiccup,
+  busyKeysCoolDownWithoutConflict,
+  refusedTransactionWaitsForNoSlowReplica,
+  refusedWriteWaitsForNoSlowReplica,
+  busyKeyRecoversFromHiccup,
 ];

@@ -111,4 +111,6 @@ export const FOR_CI = [
   changesOfSeveralReplicasCostLittle,
   smallWritesPassBetweenSharedStores,
   smallWritesPassToASecondReplica,
+  changesOfThreeRegionsCostLittle,
+  firstConcurrentChangesCostLittle,
 ];

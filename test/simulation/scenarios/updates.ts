@@ -46,4 +46,4 @@ export function updatedKeyStaysSmallWhereLastWriterWins(): Promise<void> {
   return staysSmall('lww');
 }
 
-export const FOR_CI = [updatedKeyStaysSmallWhereLastWriterWins];
+export const FOR_CI = [updatedKeyStaysSmallWhereLastWriterWins, updatedKeyStaysSmall];

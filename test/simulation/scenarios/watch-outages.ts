@@ -56,3 +56,5 @@ export function replicaCannotWrite(): Promise<void> {
     }
   });
 }
+
+export const FOR_CI = [replicaCannotWrite];

@@ -88,17 +88,21 @@ class SimulatedNode {
 }
 
 describe('a node that gets three times the requests that it can answer', () => {
-  it.each([500, 1_000, 4_000])('answers those that it accepts in little time: %i connections', (connections) => {
-    const node = new SimulatedNode(connections);
-    node.run(2_000, CAPACITY * 3);
-    const { accepted, refused, p99Ms, longestTurnMs } = node.run(5_000, CAPACITY * 3);
-    expect(longestTurnMs).toBeLessThan(5);
-    expect(p99Ms).toBeLessThan(30);
-    expect(accepted).toBeGreaterThan(5 * CAPACITY * 0.6);
-    expect(refused).toBeGreaterThan(0);
-    const withoutLimit = new SimulatedNode(connections, HANDLE_MS, Number.POSITIVE_INFINITY);
-    expect(withoutLimit.run(5_000, CAPACITY * 3).p99Ms).toBeGreaterThan(connections * HANDLE_MS);
-  });
+  it.each([500, 1_000, 4_000])(
+    'answers those that it accepts in little time: %i connections',
+    { tags: 'ci' },
+    (connections) => {
+      const node = new SimulatedNode(connections);
+      node.run(2_000, CAPACITY * 3);
+      const { accepted, refused, p99Ms, longestTurnMs } = node.run(5_000, CAPACITY * 3);
+      expect(longestTurnMs).toBeLessThan(5);
+      expect(p99Ms).toBeLessThan(30);
+      expect(accepted).toBeGreaterThan(5 * CAPACITY * 0.6);
+      expect(refused).toBeGreaterThan(0);
+      const withoutLimit = new SimulatedNode(connections, HANDLE_MS, Number.POSITIVE_INFINITY);
+      expect(withoutLimit.run(5_000, CAPACITY * 3).p99Ms).toBeGreaterThan(connections * HANDLE_MS);
+    },
+  );
 
   it('refuses the excess of long requests too, and is soon done after it', () => {
     const node = new SimulatedNode(1_000, 100);
@@ -185,7 +189,7 @@ describe('a node refuses nothing', () => {
     expect(new SimulatedNode(1_000).run(10_000, CAPACITY * 0.95).refused).toBe(0);
   });
 
-  it('for a short burst', () => {
+  it('for a short burst', { tags: 'ci' }, () => {
     const node = new SimulatedNode(4_000);
     const results = Array.from({ length: 20 }, () => [
       // 4,000 requests at once, beside the usual ones.

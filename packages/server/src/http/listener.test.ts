@@ -289,7 +289,7 @@ describe('a client that leaves', () => {
   it.each([
     ['closes the connection', (wire: RawClient) => wire.socket.destroy()],
     ['ends', (wire: RawClient) => wire.socket.end()],
-  ])('%s: its deletion by prefix stops after the page that is under way', async (_how, leave) => {
+  ])('%s: its deletion by prefix stops after the page that is under way', { tags: 'ci' }, async (_how, leave) => {
     await listen();
     const keys = Array.from({ length: 1_001 }, (_none, at) => `cart:${at}`);
     const value = { body: Buffer.from('1'), contentType: 'application/json' };
@@ -341,7 +341,7 @@ describe('connections', () => {
     return wires;
   }
 
-  it('are closed when they have been idle for too long, a little later than announced', async () => {
+  it('are closed when they have been idle for too long, a little later than announced', { tags: 'ci' }, async () => {
     await listen({ idleTimeoutMs: 1_000 });
     for (const [, put] of READERS) {
       const wire = await client()
@@ -359,7 +359,7 @@ describe('connections', () => {
     await client().closed();
   });
 
-  it('are closed for new ones if they are idle', async () => {
+  it('are closed for new ones if they are idle', { tags: 'ci' }, async () => {
     await listen({ connectionsMax: 2 });
     const idle = [];
     for (const [, put] of READERS)

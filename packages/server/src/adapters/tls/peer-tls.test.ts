@@ -156,7 +156,7 @@ it.each([
   gateway.close();
 });
 
-it('the authority can be replaced in steps, while nodes connect at any time', async () => {
+it('the authority can be replaced in steps, while nodes connect at any time', { tags: 'ci' }, async () => {
   const next = new Authority(folder, 'next');
   const both = Buffer.concat([authority, next].map(({ rootCertificate }) => readFileSync(rootCertificate)));
   const paths = { a: filesOf(), b: filesOf() };

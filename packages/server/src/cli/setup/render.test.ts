@@ -78,7 +78,7 @@ describe('meridian render', () => {
     expect([read('cluster.yaml'), read('nodes/us-1/cluster.yaml')]).toEqual([before, before]);
   });
 
-  it('leaves no trace of a node that was added by mistake', async () => {
+  it('leaves no trace of a node that was added by mistake', { tags: 'ci' }, async () => {
     const before = read('cluster.yaml');
     await run('add-node', 'us=us3.example');
     expect(read('nodes/us-1/cluster.yaml')).toContain('us3.example');

@@ -51,7 +51,7 @@ describe('an HTTP port with TLS', () => {
     expect(opened.node.calls).toHaveLength(3);
   });
 
-  it('serves values of several megabytes, in both directions', async () => {
+  it('serves values of several megabytes, in both directions', { tags: 'ci' }, async () => {
     await listen();
     const bytes = 7_000_000;
     const wire = client().send(

@@ -85,7 +85,7 @@ describe('a token that was created while the cluster runs', () => {
       expect(accepting(cluster, later.secret)).toEqual(NODES);
     }));
 
-  it('stops at a node that was down, before the node has all other changes', () =>
+  it('stops at a node that was down, before the node has all other changes', { tags: 'ci' }, () =>
     onClosed(async (cluster) => {
       const { token, secret } = await admin(cluster).access.createToken('shop', ['writer'], null, optionsOf());
       cluster.crash('ap-1');
@@ -96,7 +96,8 @@ describe('a token that was created while the cluster runs', () => {
       await cluster.time.sleep(REVOKED_MS_MAX);
       expect(await cluster.get('ap-1', 'k1999'), 'the test needs more changes').toEqual([]);
       expect(accepting(cluster, secret)).toEqual([]);
-    }));
+    }),
+  );
 
   it('stops at a node that was suspended', () =>
     onClosed(async (cluster) => {

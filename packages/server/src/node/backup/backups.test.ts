@@ -10,7 +10,7 @@ import { Backups } from './backups.ts';
 import { listBackup } from './listing.ts';
 import { segmentRows } from './segment.ts';
 
-it('resumes a copy that was cut off, and gets further with each attempt', () =>
+it('resumes a copy that was cut off, and gets further with each attempt', { tags: 'ci' }, () =>
   onCluster({ us: 1 }, async (cluster) => {
     // The last keys have the first sequences.
     const keys = Array.from({ length: 60 }, (_none, at) => `key-${99 - at}`);
@@ -36,7 +36,8 @@ it('resumes a copy that was cut off, and gets further with each attempt', () =>
       ...segmentRows(target.objects.get(object.name) as Uint8Array),
     ]);
     expect(rows?.map(({ key }) => plainKeyOf(key))).toEqual(expect.arrayContaining(keys));
-  }));
+  }),
+);
 
 it('begins again if the target is emptied during a copy', () =>
   onCluster({ us: 1 }, async (cluster) => {

@@ -37,7 +37,7 @@ describe('an upgrade from the previous release', () => {
   const former = PROTOCOL_VERSION_MIN;
   const onFormer = (play: (cluster: TestCluster) => Promise<void>) => onReleased(THREE_REGIONS, play, former);
 
-  it('keeps all nodes together, and lets each go back until it is finished', async () => {
+  it('keeps all nodes together, and lets each go back until it is finished', { tags: 'ci' }, async () => {
     await onFormer(async (cluster) => {
       await cluster.put('us-1', 'k', 'written by the release');
       for (const [step, protocol] of [PROTOCOL_VERSION, former].entries()) {
@@ -132,7 +132,7 @@ describe('the features of 0.6.0', () => {
     }
   }
 
-  it('stay on while each node gets this version and a new disk', () =>
+  it('stay on while each node gets this version and a new disk', { tags: 'ci' }, () =>
     onReleased(THREE_REGIONS, async (cluster) => {
       for (const node of NODES) {
         cluster.wipe(node);
@@ -140,7 +140,8 @@ describe('the features of 0.6.0', () => {
         await cluster.settle();
         await expectOnlyThose(cluster);
       }
-    }));
+    }),
+  );
 });
 
 describe('a new cluster', () => {
@@ -204,7 +205,7 @@ describe('a cluster with disks of the previous release', () => {
     }
   }
 
-  it('does not finish the upgrade by itself while each disk is replaced', () =>
+  it('does not finish the upgrade by itself while each disk is replaced', { tags: 'ci' }, () =>
     onReleased(THREE_REGIONS, async (cluster) => {
       for (const node of NODES) {
         cluster.wipe(node);
@@ -214,7 +215,8 @@ describe('a cluster with disks of the previous release', () => {
         await expectUnfinishedWithEdits(cluster);
       }
       expect(cluster.node('ap-1').service.upgrade.status()).toMatchObject({ isFinished: false, waitingFor: [] });
-    }));
+    }),
+  );
 
   it('has the features of that release if both versions have made it', () =>
     onCluster(THREE_REGIONS, expectUnfinishedWithEdits, madeWith(['eu-1'])));

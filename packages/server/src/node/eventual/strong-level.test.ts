@@ -37,7 +37,7 @@ describe('the level strong in an eventual namespace', () => {
       expect(await cluster.get('ap-1', 'key', strong)).toEqual(['new']);
     }));
 
-  it.each(['create', 'delete'] as const)('a refused %s writes back what it has read', (refused) =>
+  it.each(['create', 'delete'] as const)('a refused %s writes back what it has read', { tags: 'ci' }, (refused) =>
     onStrongCluster({ ...THREE_REGIONS, sa: 1, af: 1 }, {}, async (_clients, cluster) => {
       if (refused === 'delete') await cluster.put('us-1', 'key', 'old', strong);
       await cluster.settle();

@@ -61,7 +61,7 @@ async function restartAloneWithSlowClock(cluster: TestCluster, node: string) {
 }
 
 describe('a value that a cut-off region prolongs while it expires elsewhere', () => {
-  it('is alive everywhere after the split, and a delete in any region ends it', () =>
+  it('is alive everywhere after the split, and a delete in any region ends it', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await put(cluster, 'us-1', 'session', 5);
       await cluster.time.sleep(2_000);
@@ -76,7 +76,8 @@ describe('a value that a cut-off region prolongs while it expires elsewhere', ()
       await cluster.node('us-1').service.keyValues.delete('default', 'session', undefined, optionsOf());
       await cluster.settle();
       expect(await shown(cluster, 'session')).toEqual([[], [], []]);
-    }));
+    }),
+  );
 
   it('stays deleted if another region deleted it after it had expired there', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -93,7 +94,7 @@ describe('a value that a cut-off region prolongs while it expires elsewhere', ()
 });
 
 describe('the promise not to prolong expired values', () => {
-  it('binds a store after a restart with a clock that was set back', () =>
+  it('binds a store after a restart with a clock that was set back', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await stopRemovingAt(cluster, 'ap-1');
       await put(cluster, 'us-1', 'session', 5);
@@ -101,7 +102,8 @@ describe('the promise not to prolong expired values', () => {
       expect(holding(cluster, 'session')).toEqual(['ap-1']);
       await restartAloneWithSlowClock(cluster, 'ap-1');
       expect(await touch(cluster, 'ap-1', 'session', 2 * HOUR_MS)).toBe(false);
-    }));
+    }),
+  );
 
   it('refuses an update of a value that shows again after the clock was set back, instead of repeating it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -115,7 +117,7 @@ describe('the promise not to prolong expired values', () => {
       expect(decide).toHaveBeenCalledOnce();
     }));
 
-  it('is taken over by a new disk', () =>
+  it('is taken over by a new disk', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await stopRemovingAt(cluster, 'ap-1');
       await stopRemovingAt(cluster, 'eu-1');
@@ -130,7 +132,8 @@ describe('the promise not to prolong expired values', () => {
       await restartAloneWithSlowClock(cluster, 'ap-1');
       expect(holding(cluster, 'session')).toContain('ap-1');
       expect(await touch(cluster, 'ap-1', 'session', 2 * HOUR_MS)).toBe(false);
-    }));
+    }),
+  );
 
   it('does not end new values after all clocks were ahead', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -151,7 +154,7 @@ describe('the promise not to prolong expired values', () => {
       expect(holding(cluster, 'new')).toEqual(['ap-1']);
     }));
 
-  it('is not assumed of a node that gives none', () =>
+  it('is not assumed of a node that gives none', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await stopRemovingAt(cluster, 'ap-1');
       cluster.passes = (from, _to, message) => {
@@ -163,9 +166,10 @@ describe('the promise not to prolong expired values', () => {
       await put(cluster, 'us-1', 'session', 5);
       await cluster.time.sleep(2 * MINUTE_MS);
       expect(holding(cluster, 'session')).toEqual(NODES);
-    }));
+    }),
+  );
 
-  it('costs an idle cluster no writes', () =>
+  it('costs an idle cluster no writes', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await put(cluster, 'us-1', 'session', 5);
       await cluster.time.sleep(MINUTE_MS);
@@ -174,9 +178,10 @@ describe('the promise not to prolong expired values', () => {
       expect(before).not.toContain(undefined);
       await cluster.time.sleep(MINUTE_MS);
       expect(notes()).toEqual(before);
-    }));
+    }),
+  );
 
-  it('lets full disks remove expired values, but not one whose touch they could not merge', () =>
+  it('lets full disks remove expired values, but not one whose touch they could not merge', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const key of ['idle', 'used']) await put(cluster, 'us-1', key, 20);
       await cluster.settle();
@@ -193,7 +198,8 @@ describe('the promise not to prolong expired values', () => {
       for (const node of NODES) cluster.disk(node).isFull = false;
       await cluster.settle();
       expect(await shown(cluster, 'used')).toEqual([['1'], ['1'], ['1']]);
-    }));
+    }),
+  );
 });
 
 describe('a store whose peer has promised more', () => {

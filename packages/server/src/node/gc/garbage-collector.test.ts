@@ -186,7 +186,7 @@ describe('deleted and expired records', () => {
     }),
   );
 
-  it('do not come back with a disk that is restored from a copy', () =>
+  it('do not come back with a disk that is restored from a copy', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const key of keys.slice(0, 20)) await cluster.put('us-1', key, 'x');
       await cluster.settle();
@@ -205,7 +205,8 @@ describe('deleted and expired records', () => {
       }
       await cluster.time.sleep(MINUTE_MS);
       expect(held(cluster)).toEqual([['key-19'], ['key-19'], ['key-19']]);
-    }));
+    }),
+  );
 
   it('are removed by one of the nodes that share a store', () =>
     onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {

@@ -53,7 +53,7 @@ describe('deleted and expired registers', () => {
     }),
   );
 
-  it('can be written again at the first attempt, after a busier key has raised the floor', () =>
+  it('can be written again at the first attempt, after a busier key has raised the floor', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       for (const key of ['lock', 'kept']) await clients.put('us-1', key, 'x');
       for (let times = 0; times < 10; times++) await clients.put('us-1', 'busy', 'x');
@@ -65,9 +65,10 @@ describe('deleted and expired registers', () => {
       expect((await clients.delete('us-1', 'lock')).head.receipt.rounds).toBe(1);
       expect((await clients.create('us-1', 'lock', 'mine again')).head.receipt.rounds).toBe(1);
       expect((await clients.put('us-1', 'kept', 'y')).head.receipt.rounds).toBe(1);
-    }));
+    }),
+  );
 
-  it('can be written again by a node that was not told of the delete', () =>
+  it('can be written again by a node that was not told of the delete', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'lock', 'x');
       cluster.passes = (_from, to, message) => to !== 'us-1' || !isChosenNotice(message);
@@ -77,7 +78,8 @@ describe('deleted and expired registers', () => {
       cluster.passes = () => true;
       expect(held(cluster)).toEqual([[], [], []]);
       expect(await codeOf(clients.put('us-1', 'lock', 'mine'))).toBe('no error');
-    }));
+    }),
+  );
 
   it('are gone from every replica, and their versions are not used again', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -97,7 +99,7 @@ describe('deleted and expired registers', () => {
       for (const node of NODES) expect(await clients.get(node, 'key-0')).toBe('new');
     }));
 
-  it('stay while a replica is away', () =>
+  it('stay while a replica is away', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'x');
       await cluster.settle();
@@ -109,9 +111,10 @@ describe('deleted and expired registers', () => {
       await cluster.start('ap-1');
       await cluster.time.sleep(REMOVED_MS);
       expect(held(cluster)).toEqual([[], [], []]);
-    }));
+    }),
+  );
 
-  it('are gone too if a replica has them only under an earlier ballot', () =>
+  it('are gone too if a replica has them only under an earlier ballot', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'x');
       await clients.delete('us-1', 'key');
@@ -120,7 +123,8 @@ describe('deleted and expired registers', () => {
       for (const node of ['eu-1', 'ap-1']) await proposedAgain(cluster, node, 'ap-1.lost/1' as ProposerId);
       await cluster.time.sleep(REMOVED_MS);
       expect(held(cluster)).toEqual([[], [], []]);
-    }));
+    }),
+  );
 
   it('stay while they remember an idempotency key', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -135,7 +139,7 @@ describe('deleted and expired registers', () => {
     }),
   );
 
-  it('do not come back with a disk that is restored from a copy', () =>
+  it('do not come back with a disk that is restored from a copy', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       for (const key of keys) await clients.put('us-1', key, 'x');
       await cluster.time.sleep(MINUTE_MS);
@@ -149,7 +153,8 @@ describe('deleted and expired registers', () => {
       await cluster.time.sleep(MINUTE_MS);
       expect(held(cluster)).toEqual([['key-0'], ['key-0'], ['key-0']]);
       for (const node of NODES) expect(await clients.get(node, 'key-3')).toBeUndefined();
-    }));
+    }),
+  );
 });
 
 describe('a tombstone of a strong key', () => {

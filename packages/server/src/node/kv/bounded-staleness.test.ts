@@ -135,21 +135,25 @@ it('sees a strong write from the time of a broken link, if its proposer cannot w
     expect(await read(cluster, 'ap-1')).toMatchObject({ values: ['1'], rounds: 0 });
   }));
 
-it('sees a strong write of a node that is out of reach, while another node of the same store reports', () =>
-  onNamespace(
-    'strong',
-    async (cluster) => {
-      cluster.split('us-1', 'ap-1');
-      await cluster.settle();
-      await cluster.put('us-1', 'key', '1', { in: 'prices' });
-      await cluster.time.sleep(BOUND_MS + 100);
-      expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
-      await cluster.time.sleep(2 * UNFLAGGED_MS);
-      const longer = { maxStalenessMs: UNFLAGGED_MS + BOUND_MS };
-      expect(await read(cluster, 'ap-1', longer)).toMatchObject({ values: ['1'], rounds: 0 });
-    },
-    { ...THREE_REGIONS, us: { sharing: 2 } },
-  ));
+it(
+  'sees a strong write of a node that is out of reach, while another node of the same store reports',
+  { tags: 'ci' },
+  () =>
+    onNamespace(
+      'strong',
+      async (cluster) => {
+        cluster.split('us-1', 'ap-1');
+        await cluster.settle();
+        await cluster.put('us-1', 'key', '1', { in: 'prices' });
+        await cluster.time.sleep(BOUND_MS + 100);
+        expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
+        await cluster.time.sleep(2 * UNFLAGGED_MS);
+        const longer = { maxStalenessMs: UNFLAGGED_MS + BOUND_MS };
+        expect(await read(cluster, 'ap-1', longer)).toMatchObject({ values: ['1'], rounds: 0 });
+      },
+      { ...THREE_REGIONS, us: { sharing: 2 } },
+    ),
+);
 
 it('refuses a bound with a majority in an eventual namespace, which may lack writes of any age', () =>
   onNamespace('eventual', async (cluster) => {

@@ -123,7 +123,7 @@ describe('a counter in an eventual namespace', () => {
       expect(await cluster.get('us-1', 'key')).toEqual(['text']);
     }));
 
-  it('lives as long as it was asked for when it began', () =>
+  it('lives as long as it was asked for when it began', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await edit(cluster, 'us-1', { kind: 'increment', by: 1, ttlMs: 60_000 });
       await cluster.settle();
@@ -134,7 +134,8 @@ describe('a counter in an eventual namespace', () => {
       expect(await add(cluster, 'us-1')).toBe('1');
       await cluster.settle();
       expect(await everywhere(cluster)).toEqual([['1'], ['1'], ['1']]);
-    }));
+    }),
+  );
 });
 
 describe.each(['siblings', 'lww'] as const)('a new TTL in a namespace with %s', (conflict) => {
@@ -164,7 +165,7 @@ describe.each(['siblings', 'lww'] as const)('a new TTL in a namespace with %s', 
     }),
   );
 
-  it('brings no old value back if another region writes a new one meanwhile', () =>
+  it('brings no old value back if another region writes a new one meanwhile', { tags: 'ci' }, () =>
     onSessions(async (cluster) => {
       await cluster.put('us-1', 'key', 'old cart', { in: name });
       await cluster.settle();
@@ -178,7 +179,8 @@ describe.each(['siblings', 'lww'] as const)('a new TTL in a namespace with %s', 
       // The longer TTL counts for the whole key.
       await cluster.time.sleep(60_000);
       expect(await everywhere(cluster, name)).toEqual([['new cart'], ['new cart'], ['new cart']]);
-    }));
+    }),
+  );
 });
 
 describe('merged fields', () => {

@@ -33,7 +33,7 @@ describe('a value with a time to live in a strong namespace', () => {
   it.each([
     ['slow', -3_600_000],
     ['fast', 3_600_000],
-  ])('lives as long as requested, though the clock of one node is an hour %s', (_how, offsetMs) =>
+  ])('lives as long as requested, though the clock of one node is an hour %s', { tags: 'ci' }, (_how, offsetMs) =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       cluster.simulated.jumpClock(cluster.member('us-1'), offsetMs);
       await cluster.time.sleep(2_000);

@@ -50,7 +50,7 @@ describe('the agreed layout', () => {
     });
   });
 
-  it('stays while nodes have different files, and all name those that differ', async () => {
+  it('stays while nodes have different files, and all name those that differ', { tags: 'ci' }, async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       weigh(cluster, 'eu', 2);
       for (const node of ['us-1', 'eu-1']) {

@@ -23,7 +23,7 @@ const grown = [
 ];
 
 describe('the plan of a layout', () => {
-  it('says what a further store gets, from what this node holds', async () => {
+  it('says what a further store gets, from what this node holds', { tags: 'ci' }, async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       for (let at = 0; at < KEYS; at++) await cluster.put('us-1', `key-${at}`, 'value');
       await cluster.settle();

@@ -51,7 +51,7 @@ describe('a store', () => {
     });
   });
 
-  it('comes back with a new id, and the others get what only it has', async () => {
+  it('comes back with a new id, and the others get what only it has', { tags: 'ci' }, async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'old', 'value');
       await cluster.settle();
@@ -157,6 +157,7 @@ describe('a cluster of three that loses a disk while another store is retired', 
 
   it.each(Object.entries(losses))(
     'loses nothing if the retired store comes back as it was, and the disk %s',
+    { tags: 'ci' },
     (_name, lose) =>
       onCluster(THREE_REGIONS, async (cluster) => {
         await retireAndLose(cluster, lose);
@@ -216,7 +217,7 @@ describe('deletions', () => {
     return head.session;
   }
 
-  it('are removed without a retired store, and it brings nothing back', async () => {
+  it('are removed without a retired store, and it brings nothing back', { tags: 'ci' }, async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       await removeWithoutAp(cluster);
       cluster.heal();

@@ -44,14 +44,15 @@ describe('an acknowledged change of a namespace', () => {
       for (const node of ['us-1', 'ap-1']) expect(cluster.node(node).service.namespaces.all()).toHaveLength(1);
     }));
 
-  it('applies to the next write at every node that shares a store', () =>
+  it('applies to the next write at every node that shares a store', { tags: 'ci' }, () =>
     onCluster({ us: 1, eu: { sharing: 3 }, ap: 1 }, async (cluster) => {
       await createKnown(cluster);
       for (const mode of MODES) {
         await setTtl(cluster, 'eu-1', mode);
         for (const node of ['eu-2', 'eu-3', 'us-1']) expect(await expires(cluster, node, mode)).toBe(true);
       }
-    }));
+    }),
+  );
 
   it('waits for a region whose connection has just broken', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -105,7 +105,7 @@ describe('a comparison of stores', () => {
       ).toMatchObject({ partitionsCompared: 1024 });
     }));
 
-  it('exchanges the keys of a few chunks only', () =>
+  it('exchanges the keys of a few chunks only', { tags: 'ci' }, () =>
     onCluster({ us: 2, eu: 2 }, async (cluster) => {
       const all = Array.from({ length: 400 }, (_none, at) => `key-${at}`);
       for (const key of all) await cluster.put('us-1', key, 'x');
@@ -129,5 +129,6 @@ describe('a comparison of stores', () => {
       expect(await cluster.get('us-1', 'lost')).toEqual(['x']);
       expect(seen).toContain('lost');
       expect(seen.size).toBeLessThan(40);
-    }));
+    }),
+  );
 });

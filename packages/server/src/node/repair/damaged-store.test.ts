@@ -68,7 +68,7 @@ describe('a salvaged store', () => {
       }
     }));
 
-  it('forms no majority with a store that has missed what it has forgotten', () =>
+  it('forms no majority with a store that has missed what it has forgotten', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'lost', 'one');
       await cluster.settle();
@@ -85,7 +85,8 @@ describe('a salvaged store', () => {
       cluster.crash('eu-1');
       await cluster.settle();
       for (const node of ['us-1', 'ap-1']) expect(await clients.get(node, 'lost')).toBe('two');
-    }));
+    }),
+  );
 
   it.each([
     ['eventual', lostIn('near')],

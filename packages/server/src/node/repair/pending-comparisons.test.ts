@@ -25,23 +25,25 @@ function countComparisons(cluster: TestCluster): () => number {
 }
 
 describe('what only one region has of a region that stays down', () => {
-  it('reaches the others: records', () =>
+  it('reaches the others: records', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await leaveWithEuOnly(cluster, () => cluster.put('us-1', 'key', 'value'));
       await cluster.time.sleep(10_000);
       expect(await cluster.get('ap-1', 'key')).toEqual([]);
       await cluster.time.sleep(2 * MINUTES_MS);
       expect(await cluster.get('ap-1', 'key')).toEqual(['value']);
-    }));
+    }),
+  );
 
-  it('reaches the others: chosen values of registers', () =>
+  it('reaches the others: chosen values of registers', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'old');
       await cluster.settle();
       await leaveWithEuOnly(cluster, () => clients.put('us-1', 'key', 'new'));
       await cluster.time.sleep(2 * MINUTES_MS);
       expect(await clients.relaxed('ap-1', 'key')).toBe('new');
-    }));
+    }),
+  );
 
   it('reaches the others: a write at level quorum that was never streamed', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

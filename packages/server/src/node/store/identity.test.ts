@@ -140,7 +140,7 @@ describe('a store that was restored from an older disk', () => {
       expect(cluster.storeId('us-1')).toBe(renewed);
     }));
 
-  it('takes a new id if it does not reach the one peer that has the lost write', () =>
+  it('takes a new id if it does not reach the one peer that has the lost write', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await crashOntoOlderDisk(cluster);
@@ -168,7 +168,8 @@ describe('a store that was restored from an older disk', () => {
       await cluster.start('us-1');
       await cluster.settle();
       expect(cluster.storeId('us-1')).toBe(renewed);
-    }));
+    }),
+  );
 
   it('keeps its id on another disk if all peers say, however late, that it is up to date', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -206,7 +207,7 @@ describe('a store that was restored from an older disk', () => {
       }
     }));
 
-  it('refuses writes in time while its disk cannot store the new id', () =>
+  it('refuses writes in time while its disk cannot store the new id', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreOlderDisk(cluster, 'us-1');
@@ -226,7 +227,8 @@ describe('a store that was restored from an older disk', () => {
         expect(await cluster.get(node, 'key')).toEqual(['in time']);
         expect(await cluster.get(node, 'young')).toEqual(['two']);
       }
-    }));
+    }),
+  );
 
   it.each([
     ['keeps its id once its peers confirm it', false, 'disk-full'],
@@ -253,7 +255,7 @@ describe('a store that was restored from an older disk', () => {
     }),
   );
 
-  it('takes a new id as soon as its disk has room, even if nobody writes', () =>
+  it('takes a new id as soon as its disk has room, even if nobody writes', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
@@ -267,7 +269,8 @@ describe('a store that was restored from an older disk', () => {
       disk.isFull = false;
       await cluster.settle();
       expect(cluster.storeId('us-1')).not.toBe(former);
-    }));
+    }),
+  );
 
   it('refuses waiting writes when the node stops', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -288,7 +291,7 @@ describe('a store that was restored from an older disk', () => {
       expect(await cluster.get('us-1', 'key')).toEqual([]);
     }));
 
-  it('never counts as bootstrapped under its new id before it has the lost writes', () =>
+  it('never counts as bootstrapped under its new id before it has the lost writes', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreOlderDisk(cluster, 'us-1');
@@ -304,5 +307,6 @@ describe('a store that was restored from an older disk', () => {
         }
       }
       expect(cluster.storeId('us-1')).not.toBe(former);
-    }));
+    }),
+  );
 });

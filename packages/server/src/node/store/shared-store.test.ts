@@ -28,7 +28,7 @@ function followerOf(cluster: TestCluster, origin: string): () => string {
 }
 
 describe('two nodes on one store', () => {
-  it('are one replica: each shows at once what was written through the other', () =>
+  it('are one replica: each shows at once what was written through the other', { tags: 'ci' }, () =>
     onCluster(ONE_SHARED, async (cluster) => {
       const written = await cluster.put('eu-1', 'key', 'one');
       expect(await cluster.get('eu-2', 'key')).toEqual(['one']);
@@ -36,7 +36,8 @@ describe('two nodes on one store', () => {
       const read = await cluster.node('eu-2').service.keyValues.get('default', 'key', options);
       expect(read.head.receipt.node).toBe('eu-2');
       expect(read.head.receipt.store).toBe(written.head.receipt.store);
-    }));
+    }),
+  );
 
   it(
     'know that they have missed no commit while the database is away, as long as they reach each other',
@@ -372,7 +373,7 @@ describe('two nodes on one store', () => {
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
     }));
 
-  it('notice a lost transaction of a node that the one which writes next cannot reach', () =>
+  it('notice a lost transaction of a node that the one which writes next cannot reach', { tags: 'ci' }, () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'old', 'kept');
       for (const node of ['eu-1', 'us-1', 'ap-1']) cluster.split('eu-2', node);
@@ -386,7 +387,8 @@ describe('two nodes on one store', () => {
       await cluster.settle();
       for (const node of ['eu-1', 'us-1', 'ap-1'])
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
-    }));
+    }),
+  );
 
   it('go on writing if the other does not answer which transactions it knows', () =>
     onCluster(ONE_SHARED, async (cluster) => {

@@ -230,7 +230,7 @@ describe('a compressed value that is damaged', () => {
       expect([merged.damaged, keys.map((key) => valuesOf(key as never))]).toEqual([1, [[SMALL]]]);
     }));
 
-  it('in a row that was not sent yet holds up no other key', () =>
+  it('in a row that was not sent yet holds up no other key', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const other of ['eu-1', 'ap-1']) cluster.split('us-1', other);
       await cluster.put('us-1', 'key', SMALL);
@@ -239,7 +239,8 @@ describe('a compressed value that is damaged', () => {
       cluster.heal();
       await cluster.time.sleep(60_000);
       expect(await cluster.get('eu-1', 'other')).toEqual(['value']);
-    }));
+    }),
+  );
 
   it('in a forwarded write is refused before it reaches the store', () => {
     const { body, contentType } = compressedValue({

@@ -32,27 +32,30 @@ describe('a store that takes no writes', () => {
       }
     }));
 
-  it.each(['eventual', 'strong'] as const)('is noticed where it is others who bring %s writes', (mode) =>
-    onCluster(THREE_REGIONS, async (cluster) => {
-      await cluster.node('us-1').service.namespaces.put('written', { mode }, optionsOf());
-      await cluster.settle();
-      cluster.disk('eu-1').isFull = true;
-      // Strong ones are asked for before the stream brings them: that has to do.
-      if (mode === 'strong')
-        cluster.passes = (_from, to, message) => !(to === 'eu-1' && message[0] === REPLICATION_BATCH);
-      await cluster.put('us-1', 'key', 'value', { in: 'written' });
-      await cluster.time.sleep(5_000);
-      // Of what comes behind a gap nothing is written: that it does not fail says nothing.
-      for (let at = 0; at < 20; at++) {
-        await cluster.put('us-1', `key-${at}`, 'value', { in: 'written' });
-        await cluster.time.sleep(100);
-        expect([isWritable(cluster, 'eu-1'), isWritable(cluster, 'us-1')]).toEqual([false, true]);
-      }
-      cluster.disk('eu-1').isFull = false;
-      cluster.passes = () => true;
-      await cluster.settle();
-      expect(isWritable(cluster, 'eu-1')).toBe(true);
-    }),
+  it.each(['eventual', 'strong'] as const)(
+    'is noticed where it is others who bring %s writes',
+    { tags: 'ci' },
+    (mode) =>
+      onCluster(THREE_REGIONS, async (cluster) => {
+        await cluster.node('us-1').service.namespaces.put('written', { mode }, optionsOf());
+        await cluster.settle();
+        cluster.disk('eu-1').isFull = true;
+        // Strong ones are asked for before the stream brings them: that has to do.
+        if (mode === 'strong')
+          cluster.passes = (_from, to, message) => !(to === 'eu-1' && message[0] === REPLICATION_BATCH);
+        await cluster.put('us-1', 'key', 'value', { in: 'written' });
+        await cluster.time.sleep(5_000);
+        // Of what comes behind a gap nothing is written: that it does not fail says nothing.
+        for (let at = 0; at < 20; at++) {
+          await cluster.put('us-1', `key-${at}`, 'value', { in: 'written' });
+          await cluster.time.sleep(100);
+          expect([isWritable(cluster, 'eu-1'), isWritable(cluster, 'us-1')]).toEqual([false, true]);
+        }
+        cluster.disk('eu-1').isFull = false;
+        cluster.passes = () => true;
+        await cluster.settle();
+        expect(isWritable(cluster, 'eu-1')).toBe(true);
+      }),
   );
 
   it('is named in the error of a strong write that lacks a majority', () =>

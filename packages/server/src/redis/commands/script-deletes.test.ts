@@ -45,7 +45,7 @@ describe('a script that deletes more than a step can hold', () => {
     expect(await client.pipeline(evaluate(script), 'KEYS *')).toEqual([[120, 0, 0, ['page:1']], ['page:1']]);
   });
 
-  it('ends although its tag gains a member before each attempt', async () => {
+  it('ends although its tag gains a member before each attempt', { tags: 'ci' }, async () => {
     const { client, other, service } = await openTagged('strong', 120);
     const update = service.severalKeys.update.bind(service.severalKeys);
     let added = 0;
@@ -75,7 +75,7 @@ describe('a script that deletes more than a step can hold', () => {
     expect(publish.mock.invocationCallOrder[0]).toBeGreaterThan(Math.max(...deletes.mock.invocationCallOrder));
   });
 
-  it('writes nothing if it is refused, or is part of a transaction that must be one step', async () => {
+  it('writes nothing if it is refused, or is part of a transaction that must be one step', { tags: 'ci' }, async () => {
     const rules: AccessRules = {
       mode: 'enforce',
       tokens: [
@@ -106,7 +106,7 @@ describe('a script that deletes more than a step can hold', () => {
 });
 
 describe('a script whose deletes fit into a step', () => {
-  it('finds them all in one attempt', async () => {
+  it('finds them all in one attempt', { tags: 'ci' }, async () => {
     const { client, service } = await openTagged('eventual', 500);
     const update = service.severalKeys.update.bind(service.severalKeys);
     const keysRead: number[] = [];

@@ -189,7 +189,7 @@ describe('a store that was damaged while it was closed', () => {
     expect(store.sequence).toBe(crashed.sequence);
   });
 
-  it('keeps the commits around a damaged one, and notes that any key may be lost', async () => {
+  it('keeps the commits around a damaged one, and notes that any key may be lost', { tags: 'ci' }, async () => {
     const store = await open();
     for (const key of KEYS.slice(0, 3)) await write(store, [key], () => 'later');
     await cp(path, `${path}-crashed`, { recursive: true });

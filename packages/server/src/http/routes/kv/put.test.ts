@@ -158,7 +158,9 @@ describe('PUT /kv/{key}', () => {
     expect((await call('GET', '/kv/a')).statusCode).toBe(404);
   });
 
-  it('lets other requests be answered while it reads a large value, and while that is sent', async () => {
+  it('lets other requests be answered while it reads a large value, and while that is sent', {
+    tags: 'ci',
+  }, async () => {
     const answered: string[] = [];
     const note = (name: string) => () => answered.push(name);
     const text = '"'.repeat(4 * 1024 * 1024);

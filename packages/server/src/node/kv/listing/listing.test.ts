@@ -57,7 +57,7 @@ function keepDeleted({ simulated }: TestCluster): void {
 }
 
 describe('a listing', () => {
-  it('returns page by page what a naive scan of all writes returns, with two stores in a region', () =>
+  it('returns page by page what a naive scan of all writes returns, with two stores in a region', { tags: 'ci' }, () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       const expected = new Map<string, string>();
       await fc.assert(
@@ -88,7 +88,8 @@ describe('a listing', () => {
         }),
         { numRuns: 20 },
       );
-    }));
+    }),
+  );
 
   it('lets other requests run while it reads past many deleted keys', () =>
     onCluster({ us: 1 }, async (cluster) => {
@@ -112,7 +113,7 @@ describe('a listing', () => {
       expect(turns).toBeGreaterThanOrEqual(3);
     }));
 
-  it('takes one request past many deleted keys if one store has them all', () =>
+  it('takes one request past many deleted keys if one store has them all', { tags: 'ci' }, () =>
     onCluster({ us: 1, eu: 1 }, async (cluster) => {
       await cluster.node('eu-1').service.namespaces.put('far', { placement: { eu: 1 } }, optionsOf());
       const keys = Array.from({ length: 900 }, (_none, at) => `key-${1_000 + at}`);
@@ -132,7 +133,8 @@ describe('a listing', () => {
         undefined,
       ]);
       expect(scans).toBe(1);
-    }));
+    }),
+  );
 
   it('returns no cursor on the last page', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -76,7 +76,7 @@ async function timed(
 }
 
 describe('a listing of a strong namespace', () => {
-  it('shows writes and deletes of all regions before their notices have arrived', () =>
+  it('shows writes and deletes of all regions before their notices have arrived', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       cluster.passes = (_from, _to, message) => !isChosenNotice(message);
       for (let at = 0; at < 9; at++) await clients.put(NODES[at % 3] as string, `key-${at}`, `${at}`);
@@ -90,7 +90,8 @@ describe('a listing of a strong namespace', () => {
         expect(await listed(clients, node, {}, { limit: 3 })).toEqual(expected);
       }
       expect(await listed(clients, 'ap-1', {}, { start: 'key-2', end: 'key-6' })).toEqual(expected.slice(2, 5));
-    }));
+    }),
+  );
 
   it('at level eventual shows values that are known to be chosen, and none that are only accepted', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -126,7 +127,7 @@ describe('a listing of a strong namespace', () => {
       for (const node of NODES) expect(await listed(clients, node)).toEqual(['other=kept']);
     }));
 
-  it('works in a region without a replica', () =>
+  it('works in a region without a replica', { tags: 'ci' }, () =>
     onStrongCluster(
       { us: 1, eu: 1, ap: 1, sa: 1 },
       { placement: { us: 1, eu: 1, ap: 1 } },
@@ -136,7 +137,8 @@ describe('a listing of a strong namespace', () => {
         await cluster.settle();
         expect(await listed(clients, 'sa-1', RELAXED)).toEqual(['key=one']);
       },
-    ));
+    ),
+  );
 
   it('reads past thousands of deleted keys in one round, without reading any on its own', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -159,7 +161,7 @@ describe('a listing of a strong namespace', () => {
     }),
   );
 
-  it('takes one round for keys on which a majority agrees', () =>
+  it('takes one round for keys on which a majority agrees', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await forEach(300, (at) => clients.put('eu-1', nameOf(at), `${at}`));
       await cluster.settle();
@@ -173,7 +175,8 @@ describe('a listing of a strong namespace', () => {
       expect(page.items[7]?.context).toBe((await clients.read('us-1', nameOf(7))).head.context);
       expect(counted.scans).toBe(2);
       expect(page.receipt.rounds).toBe(1);
-    }));
+    }),
+  );
 
   it('reads the keys that pages do not prove, many in one message', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -260,7 +263,7 @@ describe('a listing of a strong namespace', () => {
       expect(rest.items.map(({ key }) => key)).toEqual(Array.from({ length: 10 }, (_none, at) => nameOf(40 + at)));
     }));
 
-  it('shows a key that was created again, though some replicas still have the delete', () =>
+  it('shows a key that was created again, though some replicas still have the delete', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       for (const [writer, lister, behind] of [
         ['eu-1', 'us-1', 'us-1'],
@@ -277,7 +280,8 @@ describe('a listing of a strong namespace', () => {
         await clients.put(writer, key, 'two');
         expect(await listed(clients, lister, {}, { prefix: key })).toEqual([`${key}=two`]);
       }
-    }));
+    }),
+  );
 
   it('reads all rows where many keys were left out by one replica, and are still open in another', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {

@@ -42,7 +42,7 @@ function holdBack(cluster: TestCluster, isHeld: (from: string, to: string, messa
 }
 
 describe('a store that gains keys', () => {
-  it('goes on where it was after a call has failed', () =>
+  it('goes on where it was after a call has failed', { tags: 'ci' }, () =>
     onCluster({ us: 2 }, async (cluster) => {
       const keys = Array.from({ length: 5_000 }, (_none, at) => `key-${at}`);
       await Promise.all(keys.map((key) => cluster.put('us-2', key, 'x')));
@@ -57,9 +57,10 @@ describe('a store that gains keys', () => {
       expect(starts.filter((start) => start === starts[0])).toHaveLength(1);
       expect(starts[2]).toBe(starts[1]);
       expect(heldAt(cluster, 'us-1')).toBe(keys.length);
-    }));
+    }),
+  );
 
-  it('does not take them for deleted if the change is cancelled while it copies', () =>
+  it('does not take them for deleted if the change is cancelled while it copies', { tags: 'ci' }, () =>
     onCluster(REGIONS, async (cluster) => {
       await putAll(cluster, 'eu-1', ' one');
       await cluster.settle();
@@ -74,7 +75,8 @@ describe('a store that gains keys', () => {
         .node('eu-1')
         .service.storeComparison.compareRegions(undefined, undefined, optionsOf({ timeoutMs: 5_000 }));
       await expectAll(cluster, ['us-1', 'us-2', 'eu-1', 'ap-1'], ' one');
-    }));
+    }),
+  );
 
   it('copies again what another store has written while that was bootstrapped again', () =>
     onCluster(REGIONS, async (cluster) => {
@@ -132,7 +134,7 @@ describe('a store that gains keys', () => {
     }),
   );
 
-  it('reads many of them from its database at a time', () =>
+  it('reads many of them from its database at a time', { tags: 'ci' }, () =>
     onCluster({ us: { sharing: 2 }, eu: 1 }, async (cluster) => {
       const options = optionsOf({ timeoutMs: 5_000 });
       const moved = { in: 'moved' };
@@ -146,5 +148,6 @@ describe('a store that gains keys', () => {
       expect(askedAtMs.size).toBeGreaterThan(0);
       expect(askedAtMs.size).toBeLessThan(KEYS.length / 2);
       await expectAll(cluster, ['us-1'], ' one', moved);
-    }));
+    }),
+  );
 });

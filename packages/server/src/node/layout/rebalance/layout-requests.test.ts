@@ -47,7 +47,7 @@ describe('a request for another layout', () => {
       expect(await cluster.node('eu-1').service.layout.steer('cancel', OPTIONS)).toMatchObject({ isCancelled: true });
     }));
 
-  it('counts what the stores get', () =>
+  it('counts what the stores get', { tags: 'ci' }, () =>
     onCluster({ us: 3 }, async (cluster) => {
       for (let at = 0; at < 300; at++) await cluster.put('us-1', `key-${at}`, 'value');
       await cluster.settle();
@@ -58,7 +58,8 @@ describe('a request for another layout', () => {
       const moved = [...cluster.disk('us-3').durableKeys()].filter((key) => key.startsWith('default.1\0')).length;
       expect([copied.keys, copied.bytes > moved]).toEqual([moved, true]);
       expect(Math.abs((planned?.keys ?? 0) - moved)).toBeLessThan(moved / 2);
-    }));
+    }),
+  );
 
   it('counts what a new store gets', () =>
     onCluster(THREE, async (cluster) => {

@@ -56,28 +56,32 @@ describe('a namespace that is only in a region that leaves', () => {
       expect(await cluster.get('af-1', 'key', { in: 'local' })).toEqual(['value']);
     }));
 
-  it('cannot be created while the layout changes', () =>
+  it('cannot be created while the layout changes', { tags: 'ci' }, () =>
     onCluster(FOUR, async (cluster) => {
       await beginChange(cluster, layoutOf(THREE).regions);
       expect(await create(cluster, 'ap-1', 'local', { placement: { af: 1 } })).toBe('NAMESPACE_CONFLICT');
       expect(await create(cluster, 'ap-1', 'both', { placement: { us: 1, af: 1 } })).toBe('NAMESPACE_CONFLICT');
       await untilStable(cluster);
-    }));
+    }),
+  );
 });
 
 describe('a namespace that is only in a region that joins', () => {
-  it.each(['announced', 'copying', 'both'])('can be created once the change is complete, not while it is %s', (phase) =>
-    onCluster(THREE, async (cluster) => {
-      await beginChange(cluster, layoutOf(FOUR).regions);
-      await untilPhase(cluster, phase);
-      expect(await create(cluster, 'us-1', 'local', { placement: { af: 1 } })).toBe('NAMESPACE_CONFLICT');
-      // With another region it can be used at once.
-      expect(await create(cluster, 'us-1', 'both', { placement: { us: 1, af: 1 } })).toBe('no error');
-      await cluster.put('us-1', 'key', 'value', { in: 'both', timeoutMs: 5_000 });
-      await untilStable(cluster);
-      expect(await create(cluster, 'us-1', 'local', { placement: { af: 1 } })).toBe('no error');
-      cluster.crash('us-1');
-      expect(await cluster.get('af-1', 'key', { in: 'both' })).toEqual(['value']);
-    }),
+  it.each(['announced', 'copying', 'both'])(
+    'can be created once the change is complete, not while it is %s',
+    { tags: 'ci' },
+    (phase) =>
+      onCluster(THREE, async (cluster) => {
+        await beginChange(cluster, layoutOf(FOUR).regions);
+        await untilPhase(cluster, phase);
+        expect(await create(cluster, 'us-1', 'local', { placement: { af: 1 } })).toBe('NAMESPACE_CONFLICT');
+        // With another region it can be used at once.
+        expect(await create(cluster, 'us-1', 'both', { placement: { us: 1, af: 1 } })).toBe('no error');
+        await cluster.put('us-1', 'key', 'value', { in: 'both', timeoutMs: 5_000 });
+        await untilStable(cluster);
+        expect(await create(cluster, 'us-1', 'local', { placement: { af: 1 } })).toBe('no error');
+        cluster.crash('us-1');
+        expect(await cluster.get('af-1', 'key', { in: 'both' })).toEqual(['value']);
+      }),
   );
 });

@@ -59,7 +59,7 @@ async function stopWithWriteUnseenBy(cluster: TestCluster, away: string): Promis
 }
 
 describe('a store that must hold more keys after a change of the cluster file', () => {
-  it('counts in no quorum until it has them', () =>
+  it('counts in no quorum until it has them', { tags: 'ci' }, () =>
     onCluster(FOUR_STORES, async (cluster) => {
       await stopWithWriteUnseenBy(cluster, 'ap-1');
       cluster.changeClusterFile(growSecondStore);
@@ -79,9 +79,10 @@ describe('a store that must hold more keys after a change of the cluster file', 
       expect(isBootstrapped(cluster, 'us-2')).toBe(true);
       expect(await cluster.get('us-2', MOVED, { level: 'quorum' })).toEqual(['acknowledged']);
       expect(await cluster.get('us-2', MOVED)).toEqual(['acknowledged']);
-    }));
+    }),
+  );
 
-  it('gets them from the only store that has them', () =>
+  it('gets them from the only store that has them', { tags: 'ci' }, () =>
     onCluster(FOUR_STORES, async (cluster) => {
       for (const node of ['eu-1', 'ap-1']) cluster.split('us-1', node);
       await cluster.put('us-1', MOVED, 'of one store only');
@@ -96,7 +97,8 @@ describe('a store that must hold more keys after a change of the cluster file', 
       expect(preferenceList.map(({ store }) => store)).toEqual(['us-2', 'eu-1', 'ap-1']);
       for (const node of ['us-2', 'eu-1', 'ap-1'])
         expect(await cluster.get(node, MOVED)).toEqual(['of one store only']);
-    }));
+    }),
+  );
 
   it('never counts as bootstrapped before it has them, wherever it is stopped', { tags: 'ci' }, () =>
     onCluster(FOUR_STORES, async (cluster) => {

@@ -12,7 +12,7 @@ import { onStrongCluster } from './strong-cluster.testing.ts';
 const NODES = ['us-1', 'eu-1', 'ap-1'] as const;
 
 describe('a wiped store that comes back in a strong namespace', () => {
-  it('answers no question until it knows all that it may have accepted', () =>
+  it('answers no question until it knows all that it may have accepted', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -36,7 +36,8 @@ describe('a wiped store that comes back in a strong namespace', () => {
       cluster.crash('eu-1');
       await cluster.settle();
       for (const node of ['us-1', 'ap-1']) expect(await clients.get(node, 'key')).toBe('two');
-    }));
+    }),
+  );
 
   it('learns what it had accepted, even if another replica has promised a higher ballot since', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {

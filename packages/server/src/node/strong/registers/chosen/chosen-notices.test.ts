@@ -88,7 +88,7 @@ describe('notices of what was chosen', () => {
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(cluster.node(node).metrics().unsettled).toBe(0);
     }));
 
-  it('that come late or twice do not bring back older values', () =>
+  it('that come late or twice do not bring back older values', { tags: 'ci' }, () =>
     onStrongCluster(FOUR, PLACEMENT, async (clients, cluster) => {
       cluster.simulated.network.weather = { loss: 0, duplication: 0.5, reordering: 0.5, jitterMs: 20 };
       cluster.passes = (_from, _to, message) => !isChosenNotice(message) || message[0] === CHOSEN;
@@ -100,5 +100,6 @@ describe('notices of what was chosen', () => {
         shown = value;
       }
       expect(shown).toBeGreaterThan(0);
-    }));
+    }),
+  );
 });

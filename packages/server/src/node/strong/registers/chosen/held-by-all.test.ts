@@ -43,7 +43,7 @@ describe('a value that all replicas have accepted', () => {
       expect(seen).toContain('forgotten: us-1 to ap-1');
     }));
 
-  it('is sent to a replica that is added just afterwards', () =>
+  it('is sent to a replica that is added just afterwards', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, { placement: { us: 1, eu: 1 } }, async (clients, cluster) => {
       const seen = watchStream(cluster);
       await clients.put('us-1', 'early', 'value');
@@ -51,7 +51,8 @@ describe('a value that all replicas have accepted', () => {
       await cluster.node('us-1').service.namespaces.put(EXACT, { placement: { us: 1, eu: 1, ap: 1 } }, optionsOf());
       await cluster.time.sleep(20_000);
       expect(seen).toContain('early: us-1 to ap-1');
-    }));
+    }),
+  );
 
   it('is sent if a replica has missed it', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {

@@ -66,7 +66,7 @@ async function change(cluster: TestCluster, node: string, key: string, state: Re
 }
 
 describe('the last proposal of a dead proposer', () => {
-  it('is finished without a request, with the same result everywhere', () =>
+  it('is finished without a request, with the same result everywhere', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -83,7 +83,8 @@ describe('the last proposal of a dead proposer', () => {
       await cluster.settle();
       const committed = NODES.map((node) => heldBy(cluster, node, 'key')?.committed?.value?.version);
       expect(committed).toEqual([2, 2, 2]);
-    }));
+    }),
+  );
 
   it('is finished when the proposer comes back and is the only one that has it', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -206,7 +207,7 @@ describe('a value that a reader reported as chosen, and its proposer does not ha
 });
 
 describe('a store that alone accepted a repeated proposal', () => {
-  it('learns what was chosen, even if it had proposed it itself', () =>
+  it('learns what was chosen, even if it had proposed it itself', { tags: 'ci' }, () =>
     onStrongCluster(WIDE, { placement: WIDE }, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -228,11 +229,12 @@ describe('a store that alone accepted a repeated proposal', () => {
       await cluster.settle();
       for (const node of [...NODES, 'ap-2', 'ap-3']) expect(await clients.relaxed(node, 'key')).toBe('two');
       expect(heldBy(cluster, 'us-1', 'key')?.committed?.value?.version).toBe(2);
-    }));
+    }),
+  );
 });
 
 describe('a proposal that only its living proposer has accepted', () => {
-  it('is chosen or given up, even if a majority agrees on the value before', () =>
+  it('is chosen or given up, even if a majority agrees on the value before', { tags: 'ci' }, () =>
     onStrongCluster(WIDE, { placement: WIDE }, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -247,7 +249,8 @@ describe('a proposal that only its living proposer has accepted', () => {
       expect(accepted).toBe(committed);
       for (const node of [...NODES, 'ap-2', 'ap-3'])
         expect(heldBy(cluster, node, 'key')?.committed?.ballot).toEqual(accepted?.ballot);
-    }));
+    }),
+  );
 });
 
 describe('a register whose proposer lives', () => {
