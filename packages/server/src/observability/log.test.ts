@@ -7,12 +7,21 @@ const KEY = 'a\u001b]0;title\u0007\u009b2J\nb';
 it('writes each event on one line without control characters, whatever a key contains', () => {
   const program = `
     import { openLog } from ${JSON.stringify(new URL('./log.ts', import.meta.url).href)};
-    for (const format of ['json', 'pretty'])
-      openLog({ level: 'info', format, node: 'us-1', region: 'us' }).warn({ key: ${JSON.stringify(KEY)} }, 'refused');`;
+    for (const format of ['json', 'pretty']) {
+      const log = openLog({ level: 'warn', format, node: 'us-1', region: 'us' });
+      log.info({}, 'below the level');
+      log.warn({ key: ${JSON.stringify(KEY)} }, 'refused');
+    }`;
   const lines = execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })
     .trimEnd()
     .split('\n');
   expect(lines).toEqual([expect.stringContaining('title'), expect.stringContaining('title')]);
   expect(lines.join('')).not.toMatch(/\p{Cc}/u);
-  expect(JSON.parse(lines.find((line) => line.startsWith('{')) ?? '')).toMatchObject({ key: KEY });
+  expect(JSON.parse(lines.find((line) => line.startsWith('{')) ?? '')).toMatchObject({
+    key: KEY,
+    level: 'warn',
+    node: 'us-1',
+    region: 'us',
+  });
+  expect(lines).toContainEqual(expect.stringMatching(/^[\d:.]{12} warn +us-1 refused +key=a/));
 });

@@ -27,6 +27,10 @@ describe('the compressor', () => {
     expect(large.equals(zstdDecompressSync(frames[0]?.frame as Uint8Array))).toBe(true);
   });
 
+  it.each([1_000, 100_000])('expands nothing beyond a limit of %i bytes', async (bytesMax) => {
+    expect(await compressor.expand(gzipSync(Buffer.alloc(bytesMax + 1)), 'gzip', bytesMax)).toBe('too-large');
+  });
+
   it('compresses nothing more while its threads have enough to do', async () => {
     const results = Array.from({ length: 200 }, () => compressor.compress(LARGE, 'zstd'));
     expect(results[0]).toBeInstanceOf(Promise);
