@@ -1,0 +1,29 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import { GREETING, type Message } from '@meridian/core/protocol/messages';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { expect, it, vi } from 'vitest';
+import type { TransportHandler } from '../../ports/transport.ts';
+import { SILENT_LOG, stub } from '../store/context.testing.ts';
+import { VersionGate } from './version-gate.ts';
+
+const OLD = 'old' as NodeName;
+
+it('hides a node of the last release until it is admitted, and forgets it when it leaves', async () => {
+  const [start, heard] = [vi.fn(), vi.fn()];
+  const gate = new VersionGate(
+    stub({ start, newestVersion: PROTOCOL_VERSION_MIN + 1, isUp: () => true, send: () => true }),
+    SILENT_LOG,
+  );
+  await gate.start(stub({ onUp: heard, onDown: heard, onMessage: heard, onPartialMessage: heard }));
+  const wire: TransportHandler = start.mock.lastCall?.[0];
+  const greeting = [GREETING] as unknown as Message;
+  wire.onUp(OLD, PROTOCOL_VERSION_MIN);
+  wire.onPartialMessage?.(OLD);
+  wire.onMessage(OLD, greeting);
+  expect([gate.isUp(OLD), gate.send(OLD, greeting)]).toEqual([false, false]);
+  wire.onDown(OLD, 'closed');
+  expect(heard).not.toHaveBeenCalled();
+  wire.onUp(OLD, PROTOCOL_VERSION_MIN + 1);
+  wire.onPartialMessage?.(OLD);
+  expect([gate.isUp(OLD), heard.mock.calls]).toEqual([true, [[OLD, PROTOCOL_VERSION_MIN + 1], [OLD]]]);
+});

@@ -1,0 +1,42 @@
+import { expect, it, vi } from 'vitest';
+import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
+import { storedKey, stub } from '../../store/context.testing.ts';
+import { LocalPages, type PageKind } from './local-pages.ts';
+
+const RANGE = { from: storedKey('a'), to: storedKey('z'), rowsMax: 1e9, bytesMax: 1e9 };
+
+/** Answers a peer from a store that has the keys a and b, of which b has moved away. */
+function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, countsAfter = true } = {}) {
+  const status = { isCounted: countsBefore };
+  const scan = vi.fn().mockImplementation(async () => {
+    status.isCounted = countsAfter;
+    return { rows: [{ key: storedKey('a') }, { key: storedKey('b') }], isComplete: true };
+  });
+  const pages = new LocalPages(
+    stub({
+      status,
+      store: { scan },
+      lostKeys: { refuse: vi.fn() },
+      peers: { otherStores: () => [] },
+      catalog: {
+        byId: () => (isDropped ? 'dropped' : { mode: 'eventual' }),
+        layout: { epoch: 6 },
+        isReplicaHere: (key) => key === storedKey('a'),
+      },
+    }),
+    stub({ ofBytes: vi.fn() }),
+  );
+  return pages.pageFor(RANGE, null, kind, stub({})).then((page) => ({ ...page, limits: scan.mock.lastCall?.[2] }));
+}
+
+it('shows moved keys and dropped namespaces only to a comparison', async () => {
+  expect((await pageOf('all')).rows).toHaveLength(1);
+  await expect(pageOf('all', { isDropped: true })).rejects.toThrow('was dropped');
+  expect((await pageOf('for comparison', { isDropped: true })).rows).toHaveLength(2);
+});
+
+it('bounds a page, and lets it count only if the store has counted throughout', async () => {
+  expect(await pageOf('all')).toMatchObject({ isCounted: true, limits: { rowsMax: 10_000, bytesMax: LIST_BYTES_MAX } });
+  for (const changes of [{ countsBefore: false }, { countsAfter: false }])
+    expect((await pageOf('all', changes)).isCounted).toBe(false);
+});

@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { stub } from '../store/context.testing.ts';
+import { requiredBeyond, whyMissing } from './errors.ts';
+
+it('never reports that a failed request has reached as many replicas as it needs', () => {
+  expect([0, 2].map((reached) => requiredBeyond(stub({ required: 2 }), reached))).toEqual([2, 3]);
+});
+
+it.each([
+  [true, true, /^Nothing/],
+  [false, true, /^The store of this node does not count.* Nothing/],
+  [true, false, /^The database of this node does not answer. Nothing/],
+])('says if its own store is the missing one (bootstrapped: %s, answering: %s)', (isDone, isAnswering, text) => {
+  const bootstrap = { isBootstrapped: () => isDone };
+  expect(whyMissing({ bootstrap, store: stub({ shared: { isAnswering } }) }, 'Nothing was read.')).toMatch(text);
+});

@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { stub } from '../../../store/context.testing.ts';
+import { leaseHolders } from './lease-holders.ts';
+
+it('names each region with a lease once, for the namespaces with local reads', () => {
+  const namespaces = [
+    { id: 'a', name: 'a', localReads: 'all' },
+    { id: 'b', name: 'b', localReads: 'all' },
+    { id: 'c', name: 'c' },
+  ];
+  const holders = leaseHolders(
+    stub({
+      self: { region: 'us' },
+      catalog: { all: () => namespaces },
+      peers: { ofStore: () => ({ region: 'eu' }) },
+    }),
+    stub({ readersIn: () => ['eu-1.a', 'eu-2.a'] }),
+    stub({ in: (id) => (id === 'a' ? [{}] : []) }),
+  );
+  expect(holders).toEqual([
+    { name: 'a', regions: ['us', 'eu'] },
+    { name: 'b', regions: ['eu'] },
+  ]);
+});
