@@ -1,8 +1,9 @@
 import { tmpdir } from 'node:os';
+import { Readable } from 'node:stream';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
-import { type AnsweredValue, compareReads } from './compare-reads.ts';
+import { type AnsweredValue, areSame, batchesOf, compareReads } from './compare-reads.ts';
 import { planRestore } from './plan-restore.ts';
 import { writeSegment } from './segments.testing.ts';
 import type { Observer } from './surroundings.ts';
@@ -33,4 +34,28 @@ it.each<[string, readonly AnsweredValue[], boolean]>([
   const found = await compareReads(plan, { read: async () => [answered], nowMs: () => AT_MS }, observer);
   await plan.rows.close();
   expect(found).toMatchObject({ isEqual });
+});
+
+it('compares bytes exactly, and takes no text for them', () => {
+  const contentType = 'text/plain';
+  const bytes = sibling(dot('us.a', 1), 1, { body: Uint8Array.of(255), contentType });
+  const answers = [
+    { value: '/w==', encoding: 'base64' },
+    { value: '/g==', encoding: 'base64' },
+    { value: '\ufffd' },
+  ] as const;
+  expect(answers.map((one) => areSame([{ ...one, contentType, expiresAtMs: null }], [bytes]))).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+it.each([
+  [501, 1, [500, 1]],
+  [4, 512 * 1024, [2, 2]],
+  [1, 2_000_000, [1]],
+])('reads %i values of %i bytes in batches of %j', async (length, bytes, sizes) => {
+  const batches = await Readable.from(batchesOf(Array.from({ length }), () => bytes)).toArray();
+  expect(batches.map((batch: readonly unknown[]) => batch.length)).toEqual(sizes);
 });

@@ -1,8 +1,10 @@
+import { Readable } from 'node:stream';
 import type { StoreId } from '@meridian/core/base/ids';
 import { definitionOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { segmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it, vi } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
+import type { Segment } from '../node/backup/listing.ts';
 import { listBackup } from '../node/backup/listing.ts';
 import { blocksOf, packOf } from '../node/backup/pack-file.ts';
 import { layoutOf } from '../node/cluster.testing.ts';
@@ -60,4 +62,30 @@ describe('the search for the latest cut', () => {
   ])('%s', async (_name, history, found, opened) => {
     expect(await search(history)).toEqual({ found, opened });
   });
+});
+
+it.each([
+  [60_000, true, []],
+  [60_001, true, ['cut-behind']],
+  [0, false, ['no-cut']],
+])('a cut that is %i ms older is used if it is whole (%s), with the warnings %j', async (ageMs, isWhole, kinds) => {
+  const [takeFrom, close] = [vi.fn(), vi.fn()];
+  const rowsAt = (atMs: number) =>
+    stub<MergedRows>({
+      layout: async () => definitionOf(layoutOf({ us: 1, eu: 1 }), undefined),
+      namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
+      needsCut: () => true,
+      hasEveryKey: async () => isWhole,
+      doubts: { add: () => {} },
+      table: { pages: vi.fn().mockImplementation(() => Readable.from([])) },
+      takeFrom,
+      close,
+      atMs,
+    });
+  const segments = [stub<Segment>({ store: 'us-1.a', cut: 'a', ...range(0, 1) })];
+  const warnings = await takeFromCuts(rowsAt(AT_MS), new SimulatedTarget(), segments, async () =>
+    rowsAt(AT_MS - ageMs),
+  );
+  expect(warnings.map(({ kind }) => kind)).toEqual(kinds);
+  expect([takeFrom.mock.calls.length, close.mock.calls.length]).toEqual(isWhole ? [1, 0] : [0, 1]);
 });

@@ -197,3 +197,14 @@ it('warns once of each region that is away, also if it has gone during the resto
   await scene.run(WHOLE);
   expect(scene.warnings).toMatchObject([{ away: ['eu'] }, { away: ['ap'] }]);
 });
+
+it('is done, with a warning, if the cluster can neither tell its condition nor resume a backup afterwards', async () => {
+  const scene = new Scene();
+  scene.cluster.hasKeys = async () => false;
+  scene.cluster.continueBackups = async () => ['It is full.'];
+  scene.before = () => {
+    scene.cluster.condition = () => Promise.reject(away());
+  };
+  await scene.run({ kind: 'all' });
+  expect(scene.warnings).toEqual([{ kind: 'not-continued', problem: 'It is full.' }]);
+});

@@ -1,4 +1,6 @@
 import { Readable } from 'node:stream';
+import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
+import { applied, value } from '@meridian/core/consensus/paxos/register.testing';
 import { dot, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import type { BackupKey } from './merged-rows.ts';
@@ -30,4 +32,10 @@ it('sends a value with its type, its expiry and the writes that it includes', as
   expect(chunks).toEqual([
     [{ key: 'a', values: [{ body: 'AQ==', contentType: 'text/plain', expiresAtMs: 9 }], includes: { 'us.a': 3 } }],
   ]);
+});
+
+it('sends the idempotency keys of a deleted strong key', async () => {
+  const past = value(9, { requests: [applied('order', 1)] });
+  const { chunks } = await send([{ key: 'a', values: [], past }]);
+  expect(chunks).toEqual([[{ key: 'a', values: [], past: Buffer.from(encodeRegisterValue(past)).toString('base64') }]]);
 });

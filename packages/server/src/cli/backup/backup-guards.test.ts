@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import type { StoreId } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
@@ -6,11 +7,14 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { backupOfCluster } from '../../node/backup/cluster-folders.ts';
 import { noteSettings } from '../../node/backup/copy-notes.ts';
+import { NO_TOKENS } from '../../node/simulated-node.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
 import { catalogRow, keyRow, namespaceRow, range, textRecord, writeSegment } from '../../restore/segments.testing.ts';
 import { runCommand } from '../command-line.testing.ts';
+import { listening } from '../fixtures.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
+import { splitAddress } from '../setup/hosts.ts';
 
 const DAY_MS = 86_400_000;
 const AT_MS = Date.UTC(2026, 0, 2);
@@ -237,4 +241,75 @@ it('a drill runs on a cluster that needs a token, and leaves nothing of it if it
   });
   expect(outcome).toMatchObject(said(3, 'There is no backup.'));
   expect([cluster.mode, cluster.isStopped, existsSync(cluster.path)]).toEqual(['enforce', true, false]);
+});
+
+describe('meridian backup drill', () => {
+  /** The node of this file stands for the drill's own, and for the running cluster. */
+  async function drill(flags = '') {
+    await writeSegment(target, { atMs: AT_MS }, { a: textRecord('old') });
+    const relay = createServer((socket) => {
+      const onward = connect(splitAddress(node.address)).on('error', () => socket.destroy());
+      socket
+        .on('close', () => onward.destroy())
+        .pipe(onward)
+        .pipe(socket);
+    });
+    return node.run(`backup drill file:///backups ${flags}`, {
+      openBackup: async () => target,
+      serve: async ({ clusterFile }) => {
+        await listening(relay, splitAddress(clusterFile.regions[0]?.nodes[0]?.http ?? '').port);
+        return stub({ stop: async () => {} });
+      },
+    });
+  }
+
+  it('restores and reads every key', async () => {
+    expect(await drill()).toMatchObject({
+      ...said(0, 'default: 1 key'),
+      out: expect.stringMatching(/1 key in .*equal\.\n$/),
+    });
+  });
+
+  it('fails if a key is lost on the way', async () => {
+    const written = { status: 200, body: { written: 1, kept: 0, expired: 0 } };
+    node.intercept = (_method, { pathname }) => (pathname === '/admin/restore' ? written : undefined);
+    expect(await drill()).toMatchObject(said(1, 'The key a of default was not restored'));
+  });
+
+  it.each([{ name: 'StoreFullError' }, { code: 'STORE_FULL' }])(
+    'asks for more scratch space after %j',
+    async (full) => {
+      const serve = () => Promise.reject(new Error('no start', { cause: Object.assign(new Error('full'), full) }));
+      expect(await node.run('backup drill file:///backups', { serve })).toMatchObject(said(1, 'Set TMPDIR'));
+    },
+  );
+
+  it('fails with --compare if the running cluster differs', async () => {
+    expect(await drill('--compare')).toMatchObject(said(1, 'whether the backup is right about 1 key'));
+  });
+});
+
+it('meridian backup get --json has the bytes, the type and the times of a value', async () => {
+  await writeSegment(target, { atMs: AT_MS }, { a: textRecord('old') });
+  const values = [{ body: btoa('old'), contentType: 'text/plain', timeMs: 1, expiresAtMs: null }];
+  expect(JSON.parse((await backup('get a --json')).out)).toEqual({ key: 'a', values });
+});
+
+it('meridian backup restore --access names the roles and tokens in its plan, and sends them', async () => {
+  const access = {
+    roles: [{ name: 'shop', grants: [] }],
+    tokens: [{ name: 'app', roles: ['shop'], expiresAtMs: null }],
+  };
+  await writeSegment(target, { atMs: AT_MS }, {}, [catalogRow(ACCESS_NAME, access)]);
+  await node.reset({ accessRules: NO_TOKENS });
+  node.intercept = (method, { pathname }) => {
+    if (pathname === '/health')
+      return { status: 200, body: { status: 'ok', node: 'us-1', access: 'enforce', store: {} } };
+    return method === 'GET' ? undefined : { status: 200, body: { roles: 1, tokens: 0 } };
+  };
+  expect(await backup('restore --access --yes')).toMatchObject({
+    ...said(0, 'The tokens are app.'),
+    out: 'Restored 1 role and 0 tokens.\n',
+  });
+  expect(JSON.parse(node.requests.at(-1)?.body ?? '')).toMatchObject(access);
 });

@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { temporaryFolder } from '../../adapters/temporary-folder.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { openForReading, targetText } from './backup-target.ts';
+import { openForReading, openSource, targetText } from './backup-target.ts';
 
 const CLUSTER = `
 cluster: shop
@@ -40,4 +40,10 @@ describe('the target of a backup', () => {
   ])('%s is sent to the nodes as %s', (given, sent) => {
     expect(targetText(given, stub<Dependencies>({ folder: '/srv' }))).toBe(sent);
   });
+});
+
+it('a backup is read with the stores and at the time that flags name', async () => {
+  const flags = { withRetired: true, withoutStore: ['eu'], at: '2026-01-02T03:00:00+01:00' };
+  const source = await openSource('file:///a', '', flags, stub<Dependencies>({ openBackup: async () => ({}) }));
+  expect(source).toMatchObject({ withRetired: true, withoutStores: ['eu'], atMs: Date.UTC(2026, 0, 2, 2) });
 });

@@ -1,4 +1,5 @@
 import { tmpdir } from 'node:os';
+import { Readable } from 'node:stream';
 import { MeridianClient } from '@meridian/client/client';
 import { plainKeyOf } from '@meridian/core/base/ids';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -108,4 +109,25 @@ it('names a namespace that was created anew, and fails if that leaves no key to 
   expect((await compare()).problem).toContain('Nothing was compared');
   await new MeridianClient({ endpoint: node.endpoint }).put('other', 1);
   expect(await compare()).toEqual({ text: expect.stringMatching(/Not compared.*: shop\.$/) });
+});
+
+it('lists every page at a quorum, with all values of a key and the time of the last', async () => {
+  const [early, late] = [1, 2].map((ms) => new Date(ms).toISOString());
+  const bytes = { value: 'AA==', encoding: 'base64', contentType: 'image/png' };
+  const siblings = [
+    { ...bytes, time: early, expiresAt: late },
+    { value: 1, time: late },
+  ];
+  const pages = [{ items: [], cursor: 'next' }, { items: [{ key: 'a', siblings }] }];
+  node.intercept = () => ({ status: 200, body: pages.shift() });
+  const cluster = runningClusterOf(
+    { endpoint: node.endpoint },
+    stub<Dependencies>({ env: {}, folder: '/nonexistent' }),
+  );
+  const values = [
+    { ...bytes, expiresAtMs: 2 },
+    { value: 1, expiresAtMs: null },
+  ];
+  expect(await Readable.from(cluster.list('shop')).toArray()).toEqual([{ key: 'a', values, writtenMs: 2 }]);
+  expect(node.requests[1]?.path).toContain('consistency=quorum');
 });

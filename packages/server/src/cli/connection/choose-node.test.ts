@@ -81,3 +81,20 @@ it.each([
   const error = new MeridianUnreachableError(endpoint, 'nothing listens there', { isTimeout: false, wasSent: false });
   expect(failureText(error, false, hasClusterFile).includes('meridian demo')).toBe(isSuggested);
 });
+
+it('stays with the usual node if that answers, also with a refusal', async () => {
+  const refusal = JSON.stringify({ code: 'FORBIDDEN', detail: 'No.' });
+  const headers = { 'content-type': 'application/problem+json', 'meridian-region': 'us-east' };
+  const usual = await listening(
+    createHttpServer((_request, response) => response.writeHead(403, headers).end(refusal)),
+  );
+  expect([(await runAmong([usual, node.address], 'put k 1')).code, node.requests]).toEqual([1, []]);
+});
+
+it('never turns from the node of another cluster to one of this folder', async () => {
+  const folder = folderWith({
+    'cluster.yaml': clusterFileOf(await silentNode(), node.address),
+    'meridian.yaml': `endpoint: ${await silentNode()}`,
+  });
+  expect([(await runCommand(['increment', 'k'], { folder })).code, node.requests]).toEqual([5, []]);
+});

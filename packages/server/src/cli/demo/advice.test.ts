@@ -26,3 +26,7 @@ it('says how make takes any other flag that a message names', () => {
   expect(withAdviceOnFlags('Choose another --data-dir.', MAKE)).toContain('make run FLAGS="..."');
   expect(withAdviceOnFlags('A node has ended.', MAKE)).toBe('A node has ended.');
 });
+
+it('advises no base port above the limit of the setting', async () => {
+  expect(await adviceOnPorts([], 63_000, {})).toContain('--base-port 62900');
+});

@@ -61,3 +61,27 @@ it('export reads every page', async () => {
   listing.list = (namespace, range, options) => list(namespace, { ...range, limit: 1 }, options);
   expect((await node.run('export')).out).toMatch(/^{"key":"a".*\n{"key":"b".*\n$/);
 });
+
+it('list describes bytes, and keeps each key on one line of a terminal', async () => {
+  await node.put('a\nb', 'x', 'image/png');
+  expect((await node.run('list --values', { isTerminal: true })).out).toBe('"a\\nb"\t<image/png>\n');
+});
+
+it('put says on a terminal whether it has replaced a value, and names a missing file', async () => {
+  const put = async () => (await node.run('put k 1', { isTerminal: true })).out;
+  expect([await put(), await put()]).toEqual(['created\n', 'replaced\n']);
+  expect(await node.run('put k --file gone')).toMatchObject({
+    code: 2,
+    err: 'meridian: gone: there is no such file\n',
+  });
+});
+
+it('export gives a script its summary, and names a file that it cannot write', async () => {
+  await node.put('k', '1');
+  const folder = folderWith();
+  expect(JSON.parse((await node.run('export rows --json', { folder })).out)).toMatchObject({ rows: 1, conflicts: 0 });
+  expect(await node.run('export no/rows', { folder })).toMatchObject({
+    code: 2,
+    err: 'meridian: no/rows: cannot be written (ENOENT)\n',
+  });
+});

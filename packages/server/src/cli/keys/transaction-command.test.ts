@@ -99,3 +99,23 @@ it('a transaction passes on forUpdate', async () => {
   await transaction(`{"forUpdate":true,"operations":[${GET}]}`);
   expect(node.requests[0]?.body).toContain('"forUpdate":true');
 });
+
+it('a transaction shows checks, bytes and values that were not kept', async () => {
+  const bytes = { status: 200, value: 'AA==', encoding: 'base64', contentType: 'image/png' };
+  answerWith(200, { results: [{ status: 200 }, bytes, { status: 410 }] });
+  expect((await transaction(`{"op":"check","key":"a"}${GET}${GET}`)).out).toMatch(
+    /holds\n.*<1 B of image\/png>\n.*too large/,
+  );
+});
+
+it.each([
+  [GET, 504, 'OUTCOME_UNKNOWN'],
+  [PUT, 403, 'FORBIDDEN'],
+  [PUT, 409, 'UPGRADE_NOT_READY'],
+])('the transaction %s is neither in doubt nor a conflict after %i %s', async (input, status, code) => {
+  answerWith(status, { code, detail: 'No.' });
+  expect(await transaction(input, '--idempotency-key', 'a')).toMatchObject({
+    code: 1,
+    err: `meridian: No. (${code})\n`,
+  });
+});

@@ -24,3 +24,8 @@ describe('layout apply', () => {
     expect(changes()).toMatchObject([{ version: 1, layout: { regions: [region] } }]);
   });
 });
+
+it('layout accept-loss names what was lost', async () => {
+  node.intercept = () => ({ status: 200, body: { stores: ['us-1'], namespaces: ['shop'] } });
+  expect((await node.run('layout accept-loss --yes')).out).toContain('loss of us-1. Writes may be missing in shop.');
+});

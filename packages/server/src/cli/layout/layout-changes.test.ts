@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Writable } from 'node:stream';
+import { PassThrough, Writable } from 'node:stream';
 import type { LayoutChange, LayoutPlan } from '@meridian/client/types';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { layoutOf, optionsOf, type TestCluster } from '../../node/cluster.testing.ts';
@@ -14,6 +14,7 @@ import {
   untilStable,
 } from '../../node/layout/rebalance/changing-cluster.testing.ts';
 import { runCommand } from '../command-line.testing.ts';
+import { stopTime } from '../fixtures.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
@@ -228,4 +229,19 @@ it('a plan for a running cluster says what is copied, and which copies are gone 
     'Every old replica sends its copy: 500 keys, 50 KiB in all. The change takes about 21 s, and longer under load.',
     'Meanwhile all present copies stay in use, so none is missing. A store that fails holds up the change, but no requests.',
   ]);
+});
+
+it('the bar follows the steps, blames no store at the start of one, and gives the cursor back', () => {
+  stopTime();
+  const stderr = Object.assign(new PassThrough({ encoding: 'utf8' }), { isTTY: true, columns: 200 });
+  const signals = new EventEmitter();
+  const progress = startLayoutProgress({ stderr, signals });
+  const shown = [2, 2, 3].map((step) => {
+    progress.update({ ...COPYING, step });
+    vi.advanceTimersByTime(3_000);
+    return /(█*)░* (\d\/6 \w+)/.exec(stderr.read())?.slice(1).join(' ');
+  });
+  progress.stop();
+  expect(shown).toEqual(['██████ 2/6 copying', '██████ 2/6 waits', '██████████ 3/6 copying']);
+  expect([stderr.read(), signals.eventNames()]).toEqual([expect.stringContaining('\u001b[?25h'), []]);
 });

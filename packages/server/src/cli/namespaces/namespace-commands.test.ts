@@ -222,3 +222,9 @@ it('a dropped namespace takes the place of a live one only with --replace', asyn
   expect((await meridian('restore', 'shop')).code).toBe(4);
   expect(JSON.parse((await meridian('restore', 'shop', '--replace', '--json')).out)).toEqual(SHOP);
 });
+
+it('a namespace is atomic only if a flag says so, and shows it', async () => {
+  await node.run('namespace create locks --atomic-only');
+  expect((await node.run('namespace show locks')).out).toContain('atomic only yes');
+  expect((await node.run('namespace list --dropped --json')).out).toBe('');
+});

@@ -1,6 +1,10 @@
+import type { Health } from '@meridian/client/types';
 import { describe, expect, it } from 'vitest';
 import { TWO_REGIONS } from '../../node/simulated-node.testing.ts';
+import { stub } from '../../node/store/context.testing.ts';
+import { PLAIN } from '../fixtures.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
+import { jobLines } from './job-lines.ts';
 
 const node = ServedNode.forEachTest();
 const copy = (store: string, days: number) => ({ store, target: 'main', completeAtMs: Date.now() - days * 86_400_000 });
@@ -62,4 +66,22 @@ describe('meridian status', () => {
     const { out } = await node.run('status --ring cart --namespace eu');
     expect(out).toMatch(/^cart in namespace eu .*\n1 +● eu-central +eu-central-1 /s);
   });
+});
+
+it.each([
+  [9_999, false, false],
+  [10_000, false, true],
+  [0, true, true],
+])('a job that is due for %i ms, and behind (%s), gets a row: %s', (lagMs, isBehind, hasRow) => {
+  const job = {
+    name: 'purge',
+    lagMs,
+    isBehind,
+    backlog: 0,
+    lastSuccessAgeMs: null,
+    lastErrorAgeMs: null,
+    lastError: null,
+  };
+  const lines = jobLines(stub<Health>({ jobs: [{ ...job, state: 'failing' }] }), false, PLAIN);
+  expect(lines.join().includes('◐ purge')).toBe(hasRow);
 });

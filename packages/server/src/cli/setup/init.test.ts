@@ -114,3 +114,17 @@ describe('meridian secret --token', () => {
     expect(access).toEqual({ tokens: [{ name: 'admin', sha256, roles: ['admin'] }] });
   });
 });
+
+it('meridian init makes the folders above its own, and keeps what git ignored before', async () => {
+  expect((await runCommand(['init', 'a/b/c'], { folder })).code).toBe(0);
+  writeFileSync(join(folder, '.gitignore'), 'notes.txt');
+  await runCommand(['init'], { folder });
+  expect(readFileSync(join(folder, '.gitignore'), 'utf8').split('\n')).toEqual(
+    expect.arrayContaining(['notes.txt', '/*.token', '/*.secret', '/meridian-import-*', '/data/']),
+  );
+});
+
+it('meridian init writes no secret that it cannot keep out of git', async () => {
+  mkdirSync(join(folder, '.gitignore'));
+  expect([(await runCommand(['init'], { folder })).code, readdirSync(folder)]).toEqual([2, ['.gitignore']]);
+});

@@ -105,3 +105,14 @@ it('meridian render fixes the copy of a cluster file, but does not overwrite set
   writeFileSync(join(folder, 'nodes/us-1/meridian.yaml'), '[');
   expect([(await run('render')).code, read('nodes/us-1/meridian.yaml')]).toEqual([2, '[']);
 });
+
+it('a node that was added by mistake leaves no trace in the cluster file, and its name is not used again', async () => {
+  await run('init shop --host us=us.example');
+  const before = read('shop/cluster.yaml');
+  await run('add-node us=wrong.example --folder shop');
+  writeFileSync(join(folder, 'shop/cluster.yaml'), before);
+  expect((await run('render --folder shop')).err).toContain('has no node us-2');
+  expect(read('shop/cluster.yaml')).toBe(before);
+  const { out } = await run('add-node us=right.example --folder shop --json');
+  expect(JSON.parse(out).nodes).toMatchObject([{ name: 'us-3' }]);
+});

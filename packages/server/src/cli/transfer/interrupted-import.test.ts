@@ -141,3 +141,30 @@ describe('an import that has to stop', () => {
     expect({ code, err }).toEqual({ code: 1, err: expect.stringContaining('The "ttl" must be') });
   });
 });
+
+it('an import that stops keeps every row that it has not written, for the command that it names', async () => {
+  // A key that comes again begins a new batch.
+  writeFileSync(join(folder, 'in'), [1, 2, 3, 4, 5].map((value) => `{"key":"a","value":${value}}\n`).join(''));
+  node.intercept = (_method, _url, body) =>
+    body.includes('"value":2') ? { status: 401, body: { code: 'UNAUTHENTICATED' } } : undefined;
+  const { out, err } = await meridian('import', 'in', '--prefix', 'p:', '--errors', 'rest', '--json');
+  expect(JSON.parse(out)).toMatchObject({ written: 1, failed: 4, failedFile: 'rest' });
+  expect(err).toContain(`meridian import rest --endpoint ${node.endpoint} --prefix p: --in-flight 4"`);
+  node.intercept = () => undefined;
+  await meridian('import', 'rest', '--prefix', 'p:');
+  expect((await node.values()).get('p:a')?.bytes.toString()).toBe('5');
+});
+
+it('an import says only once that a limit slows it down', async () => {
+  node.intercept = () => (node.requests.length <= 2 ? limited(0.001) : undefined);
+  const { err } = await node.run('import', { stdin: '{"key":"a","value":1}' });
+  expect(err).toMatch(/^The node allows 200 rows per second.*\nimported 1 row/);
+});
+
+it.each([
+  ['', /^(line .*\n){5}More rows.*\nimported.*6 failed\n$/],
+  ['--errors bad', /^(line .*\n){5}imported.*6 failed \(see bad\)\n$/],
+])('an import with "%s" prints five failures, and says how to see the others', async (flags, printed) => {
+  const stdin = `{"key":"a","value":1}\n${'{"key":"b"}\n'.repeat(6)}`;
+  expect((await node.run(`import ${flags}`, { stdin, folder })).err).toMatch(printed);
+});

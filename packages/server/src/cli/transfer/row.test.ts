@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseRow } from './row.ts';
+import { rowTtl } from './row-ttl.ts';
 
 it.each([
   ['a key that comes twice', '{"key":"x","value":1,"key":"a"}', {}, 1],
@@ -26,4 +27,14 @@ it.each([
   ['{"key":7,"value":1,"ttl":"soon"}', 'The "ttl" must be'],
 ])('refuses the row %s', (text, problem) => {
   expect(parseRow(text, '')).toEqual({ problem: expect.stringContaining(problem) });
+});
+
+it.each([
+  ['60.0', '', { ttl: 60 }],
+  [' ', 'null', { expiresAt: null }],
+  ['', ' 2030-01-02 03:04:05+01', { expiresAt: '2030-01-02T03:04:05+01:00' }],
+  ['', '2030-01-02 03:04:05 -0530', { expiresAt: '2030-01-02T03:04:05-05:30' }],
+  ['', '2030-01-02 03:04:05', { expiresAt: '2030-01-02 03:04:05' }],
+])('reads the TTL "%s" and the end "%s" as %j', (ttl, end, fields) => {
+  expect(rowTtl(ttl, end)).toEqual(fields);
 });

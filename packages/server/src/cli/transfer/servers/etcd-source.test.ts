@@ -1,4 +1,6 @@
+import { createServer } from 'node:http';
 import { expect, it } from 'vitest';
+import { listening } from '../../fixtures.testing.ts';
 import { FakeEtcd } from './etcd.testing.ts';
 import { EtcdSource } from './etcd-source.ts';
 import { itemsOf } from './sources.testing.ts';
@@ -37,3 +39,13 @@ it.each(['etcd://', 'etcd://db.example/app', 'etcd://db.example?prefx=app'])(
     expect(() => open(url)).toThrow('The URL of etcd is wrong');
   },
 );
+
+it.each([
+  [404, '', 'enable-grpc-gateway'],
+  [400, 'CommonName of client', 'common name (CN)'],
+  [400, '{"message":"user name is empty"}', 'Log in with'],
+  [200, '<html>', 'not as etcd'],
+])('takes the answer %i %s for no empty source, and says why', async (status, body, advice) => {
+  const address = await listening(createServer((_request, response) => response.writeHead(status).end(body)));
+  await expect(itemsOf(open(`etcd://${address}`))).rejects.toThrow(advice);
+});

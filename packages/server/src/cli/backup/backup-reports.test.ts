@@ -1,0 +1,46 @@
+import { PassThrough } from 'node:stream';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { expect, it } from 'vitest';
+import { stub } from '../../node/store/context.testing.ts';
+import { Doubts } from '../../restore/doubts.ts';
+import { type Refusal, RestoreRefused } from '../../restore/restore-errors.ts';
+import type { StoreCopy } from '../../restore/store-copy.ts';
+import type { Warning } from '../../restore/surroundings.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { explained, printingObserver } from './backup-reports.ts';
+
+const refusing = (refusal: Refusal) => () => explained('main', {})(new RestoreRefused(refusal));
+
+it.each<[Refusal, number, string]>([
+  [{ kind: 'not-copied', stores: [], namespace: 'shop' }, 1, 'they had moved'],
+  [{ kind: 'access-in-doubt' }, 1, 'a revoked token'],
+  [{ kind: 'never-held', namespace: 'shop', region: 'us' }, 3, 'in us, so it never held shop'],
+  [{ kind: 'two-clusters', numbers: [1, 2] }, 4, 'clusters 1 and 2'],
+  [{ kind: 'no-such-role', token: 'app', role: 'cart' }, 4, '"app" has the role "cart"'],
+])('the refusal %j ends with code %i', (refusal, exitCode, text) => {
+  expect(refusing(refusal)).toThrow(expect.objectContaining({ exitCode, message: expect.stringContaining(text) }));
+});
+
+it('names every doubt, with a few keys and the flags for each side of a loss', () => {
+  const [id, doubts, ofLost] = [namespaceIdFor('shop', 1), new Doubts(), new Doubts()];
+  const copies = [2, 1].map((atMs) => stub<StoreCopy>({ point: { id: `us-${atMs}.a`, atMs } }));
+  for (const key of 'abcd') doubts.add(id, 'written-since-loss', copies, key);
+  doubts.add(id, 'no-cut');
+  ofLost.add(id, 'damaged-records', [], 'e');
+  doubts.takeOver(ofLost, id);
+  expect(refusing({ kind: 'in-doubt', namespace: 'shop', doubts: doubts.about(id) })).toThrow(
+    /4 keys \("a", "b", "c", \.{3}\).*--at \S+002Z.*us-2\.a --without-store us-1\.a.*part of a transaction.*1 key \("e"\)/,
+  );
+});
+
+it.each([true, false])('advises to stop clients only if they would lose writes or locks: %s', async (loses) => {
+  const stderr = new PassThrough({ encoding: 'utf8' });
+  const warnings: Warning[] = [
+    { kind: 'away', away: ['eu'], namespaces: ['shop'], isReplaced: loses },
+    { kind: 'locks', namespaces: ['shop'], takesHeld: loses },
+  ];
+  for (const warning of warnings) {
+    await printingObserver({}, { ...stub<Dependencies>({}), stderr }).warn(warning);
+    expect(stderr.read().includes('Stop th')).toBe(loses);
+  }
+});

@@ -1,0 +1,19 @@
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { expect, it } from 'vitest';
+import { failureText } from './failure-text.ts';
+
+const quorum = (detail: string) =>
+  new MeridianRequestError(503, 'QUORUM_UNAVAILABLE', detail, { required: 2, reached: 1, missingRegions: ['eu'] });
+
+it.each([
+  [quorum('Too few.'), 'Too few: required 2, reached 1, missing eu (QUORUM_UNAVAILABLE)'],
+  [quorum('It needs 2.'), 'It needs 2. (QUORUM_UNAVAILABLE)'],
+  [new Error('first\nsecond'), 'first'],
+])('says %s in one line, with each figure once', (error, line) => {
+  expect(failureText(error, false)).toBe(`meridian: ${line}\n`);
+});
+
+it.each([true, false])('suggests no other node after a lost answer (%s) or a timeout', (wasSent) => {
+  const error = new MeridianUnreachableError('http://us.example', 'no answer', { wasSent, isTimeout: !wasSent });
+  expect(failureText(error, false)).not.toContain('--endpoint');
+});
