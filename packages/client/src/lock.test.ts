@@ -245,3 +245,19 @@ describe('a lock', () => {
     expect([call.outcome, sent]).toMatchObject([{ code: 'INVALID_PARAMETER' }, []]);
   });
 });
+
+it("tells the work of the caller's abort, and then releases the lock", async () => {
+  const call = locking({ signal: abortedAfter(100) }, (lock) => untilLost(lock).then(() => lock.signal.reason));
+  await vi.advanceTimersByTimeAsync(100);
+  expect([call.outcome, stored]).toEqual(['enough', undefined]);
+});
+
+it.each([
+  ['a proxy has removed', () => Response.json({}, { headers: { 'meridian-region': 'us-east' } })],
+  ['needs a namespace of mode strong', () => refusal(400, 'CONDITION_NEEDS_STRONG_NAMESPACE')],
+])('begins no work without a fence, and says why: %s', async (why, answer) => {
+  links.PUT = answer;
+  const call = locking({ waitMs: 0 });
+  await vi.runAllTimersAsync();
+  expect(String(call.outcome)).toContain(why);
+});

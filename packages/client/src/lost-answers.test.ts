@@ -68,3 +68,8 @@ it.each([failed('ECONNREFUSED'), refused(503, 'QUORUM_UNAVAILABLE')])(
     expect([error.idempotencyKey, keys]).toEqual([undefined, ['mine']]);
   },
 );
+
+it('stays in doubt if the second try reaches no node', async () => {
+  const { client } = answering(failed('ECONNRESET'), failed('ECONNREFUSED'));
+  await expect(client.put('k', 1, { idempotencyKey: 'mine' })).rejects.toMatchObject({ wasSent: true });
+});

@@ -28,3 +28,11 @@ it('repeats a read that could carry only a part of its session, with the token t
   await new MeridianClient({ endpoint: 'http://a', fetch, session: tokens.join() }).get('k');
   expect(sent).toEqual([tokens.join(), `${US},${EU}`, expect.stringContaining(joined)]);
 });
+
+it('keeps the newest token if it cannot read it', () => {
+  const session = new Session(US);
+  const ofLaterRelease = tokenOf({ us: 1 }, { eu: 1 });
+  session.add(EU, undefined);
+  session.add(ofLaterRelease, undefined);
+  expect(session.text).toBe(ofLaterRelease);
+});

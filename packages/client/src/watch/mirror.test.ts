@@ -71,3 +71,12 @@ it('holds up a write for a second at most, and none of a key that it does not fo
   await vi.advanceTimersByTimeAsync(1_000);
   expect((await Promise.all(writes)).map(({ mirrored }) => mirrored)).toEqual([false, undefined, undefined]);
 });
+
+it('ends its watch when its signal aborts, which is no error', async () => {
+  const { client, streams } = watchedNode();
+  const [stop, onError] = [new AbortController(), vi.fn()];
+  await client.mirror('', { signal: stop.signal, onError });
+  stop.abort();
+  await vi.advanceTimersByTimeAsync(0);
+  expect([streams.size, onError.mock.calls]).toEqual([0, []]);
+});

@@ -94,3 +94,9 @@ it('tells of what ends a mirror that was ready', async () => {
   await vi.advanceTimersByTimeAsync(100);
   expect(errors).toEqual([expect.any(SyntaxError)]);
 });
+
+it('does not take a mirror for fresh whose node cannot say how stale it is', async () => {
+  const mirror = await clientOf(() => stream(READY.replace('100', 'null'))).mirror('');
+  mirror.close();
+  expect(mirror.stalenessMs).toBe(Number.POSITIVE_INFINITY);
+});

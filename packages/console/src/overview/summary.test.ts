@@ -118,3 +118,8 @@ it('a list has at most four names', () => {
     'a, b, c, d and 1 more',
   ]);
 });
+
+it('measures the links of its own region, wherever that stands in the list', () => {
+  const regions = [region('eu', [], { rttMs: 70 }), region('us', [], { rttMs: 0 }), region('ap', [], { rttMs: 200 })];
+  expect(linksOf(regions, 'us').map(({ rttMs }) => rttMs)).toEqual([70, null, 200]);
+});

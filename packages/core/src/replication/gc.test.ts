@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { StoreId } from '../base/ids.ts';
-import { vector } from '../record/entries/record.testing.ts';
-import { addReport, NO_REPORTS, type Report } from './gc.ts';
+import { dot, record, sibling, vector } from '../record/entries/record.testing.ts';
+import { addReport, NO_REPORTS, type Report, withoutRemoved } from './gc.ts';
 
 const report = (sequence: number, id = 'eu.a'): Report => ({
   id: id as StoreId,
@@ -20,4 +20,12 @@ it('no report of a former disk counts for a new one', () => {
     counted: undefined,
     next: report(1, 'eu.b'),
   });
+});
+
+it('drops the values and ledger entries that a peer without the key once had, and no others', () => {
+  const hidden = (store: string) => ({ sibling: sibling(dot(store, 1)), hiddenAtMs: 1, keepUntilMs: 9 });
+  const unseen = sibling(dot('us.a', 2));
+  const held = record([sibling(dot('eu.a', 2)), unseen], [hidden('eu.a'), hidden('us.a')]);
+  expect(withoutRemoved(held, vector({ 'eu.a': 2 }))).toEqual(record([unseen], [hidden('us.a')], held.vector));
+  expect(withoutRemoved(held, held.vector)).toBeUndefined();
 });

@@ -3,6 +3,8 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeCommand } from '../../../../test/support/resp-client.ts';
+import { sha256 } from '../adapters/system/sha256.ts';
+import { NO_TOKENS } from '../node/simulated-node.testing.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
 
 const MIB = 1024 * 1024;
@@ -229,6 +231,18 @@ describe('the Redis port', () => {
       limited,
       null,
       limited,
+    ]);
+  });
+
+  it('counts the keys of all connections against the limit of their token', async () => {
+    const { connect } = await openResp({
+      rules: { ...NO_TOKENS, tokens: [{ name: 'app', sha256: sha256('secret'), roles: ['reader'] }] },
+      rateLimits: { perToken: { perSecond: 0.001, burst: 7 }, perAddress: undefined, byRole: new Map() },
+    });
+    const ask = () => connect().pipeline('AUTH secret', 'EXISTS a b c d e');
+    expect([await ask(), await ask()]).toEqual([
+      ['+OK', 0],
+      ['+OK', expect.stringContaining('RATE_LIMITED')],
     ]);
   });
 

@@ -1,5 +1,6 @@
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { Verb } from '@meridian/core/cluster/access/grants';
+import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { describe, expect, it } from 'vitest';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { openResp } from './resp.testing.ts';
@@ -23,6 +24,20 @@ describe('a transaction in an eventual namespace', () => {
     expect(changes.map(({ record }) => record.siblings)).toEqual([
       [expect.objectContaining({ body: btoa('1'), expiresAtMs: expect.any(Number) })],
     ]);
+  });
+
+  it('may name more keys than one in a strong namespace', async () => {
+    const keys = Array.from({ length: TRANSACTION_KEYS_MAX + 1 }, (_none, at) => `k${at}`);
+    const client = (await openResp()).connect();
+    expect(await client.pipeline('MULTI', ['EXISTS', ...keys], 'EXEC')).toEqual(['+OK', '+QUEUED', [0]]);
+  });
+
+  it('is not run if its WATCH was refused for too many keys', async () => {
+    const keys = Array.from({ length: 1_001 }, (_none, at) => `k${at}`);
+    const replies = await (await openResp())
+      .connect()
+      .pipeline(['WATCH', ...keys], 'MULTI', 'SET a 1', 'EXEC', 'GET a');
+    expect([replies[0], replies.at(-1)]).toEqual([expect.stringMatching(/^-VALUE_TOO_LARGE/), null]);
   });
 
   it('changes nothing if it lacks the right to delete', async () => {

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
-import { P, request, value } from '../paxos/register.testing.ts';
+import { hasOverflowed } from '../paxos/overflowed-requests.ts';
+import { applied, P, request, value } from '../paxos/register.testing.ts';
 import { evaluate, IDEMPOTENCY_RECORD_BYTES_MAX, READ_VALUES_KEPT_BYTES_MAX, type Setting } from './evaluate.ts';
 import { blank } from './traces.ts';
 import { TRANSACTION_BYTES_MAX, type Transaction, type TransactionStep } from './transaction.ts';
@@ -51,4 +52,14 @@ it.each([
   const between = transactionOf([put(by === 'another' ? 'a' : 'b')], { idempotencyRecord: undefined });
   const retried = run(bytes, first, between, first).outcomes[2];
   expect(retried?.kind === 'repeated' && retried.results[0]?.value?.body?.length).toBe(isShown ? bytes : undefined);
+});
+
+it('marks a key whose idempotency keys overflow, and does not repeat a change that the key lists', () => {
+  const before = new Map(Object.entries({ a: value(1, { requests: [applied('known', 1)] }), record: blank(0) }));
+  const under = (id: string) => evaluate([transactionOf([put('a')], { overflowingIds: [id] })], before, SETTING);
+  expect(under('known')).toEqual({ outcomes: [{ kind: 'listed' }], written: new Map() });
+  const marked = under('new').written.get('a') ?? null;
+  expect(hasOverflowed(marked, 100)).toBe(true);
+  const versions = marked?.requests.map(({ version }) => version);
+  expect([...new Set(versions)]).toEqual(versions);
 });

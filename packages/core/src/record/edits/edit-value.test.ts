@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { TIME_MS_MAX } from '../causality/hybrid-clock.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
 import { MERGE_BYTES_MAX } from '../values/merge-json.ts';
+import { mediaOf } from '../values/object-types.ts';
 import type { Edit } from './edit.ts';
 import { editValue, type PlainValue } from './edit-value.ts';
 
@@ -72,6 +73,15 @@ describe('a merge', () => {
   it('changes fields and nothing else', () => {
     const before = value('{"a":1.0}', { contentType: 'application/geo+json', expiresAtMs: 9_000 });
     expect(edited(before, merge('{"b":2}'))).toEqual({ ...before, body: '{"a":1.0,"b":2}' });
+  });
+
+  it('deletes a hash with its last field, but leaves an empty JSON object', () => {
+    expect(edited(value('{"a":"1"}', { contentType: mediaOf('hash') }), merge('{"a":null}'))).toBeUndefined();
+    expect(edited(value('{"a":"1"}'), merge('{"a":null}'))).toMatchObject({ body: '{}' });
+  });
+
+  it.each(['{"a":', '{"a":"1"}}'])('is refused for the damaged hash %s', (text) => {
+    expect(edited(value(text, { contentType: mediaOf('hash') }), merge('{"b":"2"}'))).toBe('no-object');
   });
 
   it('needs an object', () => {

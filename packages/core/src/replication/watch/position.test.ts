@@ -42,3 +42,8 @@ describe('a watcher with a cursor', () => {
     expect(stepFrom(position, view)).toEqual({ kind: 'reset', reason });
   });
 });
+
+it('another cluster file resets a watcher only until the layout has been changed online', () => {
+  const steps = [0, 8].map((epoch) => stepFrom({ ...position, epoch }, { ...inUs, epoch, file: 2 }));
+  expect(steps.map(({ kind }) => kind)).toEqual(['reset', 'stays']);
+});

@@ -14,7 +14,7 @@ const RULES: AccessRules = {
     roles: [`shop-${name}`],
   })),
   roles: new Map([
-    ['shop-reader', [{ verbs: ['read'], namespace: 'shop', prefix: '' }]],
+    ['shop-reader', [{ verbs: ['read', 'list'], namespace: 'shop', prefix: '' }]],
     ['shop-cleaner', [{ verbs: ['delete'], namespace: 'default', prefix: '' }]],
     ['shop-stranger', [{ verbs: VERBS, namespace: 'other', prefix: '' }]],
     ['shop-owner', [{ verbs: VERBS, namespace: 'shop', prefix: '' }]],
@@ -78,6 +78,13 @@ describe('the body of a request', () => {
       payload: JSON.stringify({ context: head.context }),
     });
     expect([answer.statusCode, answer.payload]).toEqual([204, '']);
+  });
+
+  it('does not make a dry run need the right to write', async () => {
+    await opened.service.namespaces.put('shop', {}, optionsOf());
+    const headers = { ...JSON_HEADERS, authorization: 'Bearer reader' };
+    const answer = await opened.call('DELETE', '/namespaces/shop/kv/?prefix=a&dryRun=true', { headers, payload: '{}' });
+    expect(answer.json()).toEqual({ deleted: 0, more: false });
   });
 
   it('is not decompressed for a client without the right', async () => {

@@ -54,6 +54,10 @@ describe('/metrics and /admin', () => {
     expect((await get('/admin/metrics')).json()).toEqual([{ name: 'meridian_up' }]);
   });
 
+  it("return the node's history under its name", async () => {
+    expect((await get('/admin/history')).json()).toMatchObject({ node: 'us-east-1', events: [{ kind: 'change' }] });
+  });
+
   it('return the regions and the replicas of a key', async () => {
     expect((await get('/admin/regions/')).json().regions[0]).toMatchObject({
       name: 'us-east',

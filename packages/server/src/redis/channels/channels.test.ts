@@ -186,6 +186,19 @@ describe('events of keys', () => {
     }
   });
 
+  it('of the selected database reach only the subscriptions that match, also after another has ended', async () => {
+    const { connect, inTime } = await open();
+    const subscriber = connect();
+    const [set, del, pattern] = ['__keyevent@1__:set', '__keyevent@1__:del', '__keyspace@*__:k'];
+    await inTime(subscriber.pipeline('SELECT 1', `SUBSCRIBE ${set}`, `SUBSCRIBE ${del}`, `PSUBSCRIBE ${pattern}`));
+    expect(await subscriber.send(`UNSUBSCRIBE ${del}`)).toEqual(['unsubscribe', del, 2]);
+    await connect().pipeline('SELECT 1', 'SET k 1');
+    expect(await inTime(subscriber.replies(2))).toEqual([
+      ['pmessage', pattern, '__keyspace@1__:k', 'set'],
+      ['message', set, 'k'],
+    ]);
+  });
+
   it('have a limit on subscriptions, in which each counts once and until it ends', async () => {
     const { connect, inTime } = await open({ limits: { keySubscriptionsMax: 1 } });
     const transcript = `

@@ -91,6 +91,25 @@ it('shows neither the value nor its context to a watcher without values, althoug
   expect([await shownTo(''), await shownTo('?values=false')]).toEqual([['"private"', '"whole"'], ['"bare"']]);
 });
 
+it('holds the watch back until a slow client has received what was sent', async () => {
+  const { answer, sink } = await watching('');
+  const large = put(`"${'x'.repeat(100_000)}"`);
+  for (let sent = 0; sent < 500 && sink.hasRoom(); sent++) sink.send([large], undefined);
+  expect(sink.hasRoom()).toBe(false);
+  const received = answer.arrayBuffer();
+  await new Promise<void>((resolve) => sink.onRoom(resolve));
+  expect(sink.hasRoom()).toBe(true);
+  sink.fail(new Error('enough'));
+  await received;
+});
+
+it('goes on after a page without events', async () => {
+  const { answer, sink } = await watching('');
+  sink.send([], undefined);
+  sink.fail(new Error('enough'));
+  expect(await answer.text()).toContain('event: error');
+});
+
 it('lets the node find out that the token of a watcher was revoked', async () => {
   const { sink } = await watching('');
   expect(sink.reidentify).not.toThrow();

@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { isFieldPath, namesIn, pathOf } from './paths.ts';
+
+it('keeps any names apart', () => {
+  const names = ['a""b', '', '\\', 'ä'];
+  expect(namesIn(pathOf('json', names))).toEqual(names);
+});
+
+it('takes only the paths that a node would write', () => {
+  const valid = ['j"a""b"', 'h"a"', 's""'];
+  expect([...valid, '', 'j', 'x"a"', 'h"a""b"', 'j"a', 'j"\\u0061"'].filter(isFieldPath)).toEqual(valid);
+});

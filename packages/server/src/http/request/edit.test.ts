@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { editOf } from './edit.ts';
+
+it('refuses "removeWith" without a merge', () => {
+  expect(() => editOf({ ttl: 1, removeWith: '-' }, 100)).toThrow('belongs to a "merge"');
+});
+
+it.each(['merge', 'increment'])('takes no %s that is larger than a value may be', async (change) => {
+  const within = async (bytesMax: number) => editOf({ [change]: Buffer.from('{"a":1}'), ttl: 2 }, bytesMax);
+  expect(await within(7)).toMatchObject({ ttlMs: 2_000 });
+  await expect(within(6)).rejects.toMatchObject({ code: 'VALUE_TOO_LARGE' });
+});
