@@ -179,8 +179,8 @@ describe('a transaction', () => {
   it('reads under the lock, and releases it if the decision writes nothing or throws', async () => {
     const { server, transact } = await open(usualServer().on(SQL.rows, [[bytes('a'), 3, bytes('stored')]]));
     const unchanged = transact(() => undefined);
-    const failed = transact(({ read }) => {
-      throw new Error(text(read(key('a'))?.record));
+    const failed = transact((view) => {
+      throw new Error(text(view.read(key('a'))?.record));
     });
     await expect(failed).rejects.toThrow(/^stored$/);
     expect(await unchanged).toMatchObject(LATEST);

@@ -38,6 +38,13 @@ it.each(['a', 'd', 'E', 'f'])('runs workload %s in a namespace of its own, and r
   expect(signals.eventNames()).toEqual([]);
 });
 
+it('warms up for no longer than it is told, and does not count those operations', async () => {
+  const { out } = await bench('--workload', 'c', '--warm-up', '5ms', '--json');
+  expect(JSON.parse(out)).toMatchObject({ count: 20 });
+  // A slow machine sends fewer than the five operations of the warm-up.
+  expect(node.requests.filter(({ path }) => path.includes('/kv/user')).length).toBeLessThanOrEqual(25);
+});
+
 it('copies the settings of a namespace, but not its quota or TTL, and leaves it alone', async () => {
   await node.putNamespace('orders', { mode: 'strong', defaultTtlSeconds: 1, quotaBytes: 1 });
   const { out } = await bench('--like', 'orders', '--placement', 'us-east=1', '--json');

@@ -108,4 +108,8 @@ it.each([
   const prefix = ['--prefix', 'old shop:'];
   expect((await meridian(['import', '--namespace', 'shop', ...prefix], file)).err).toContain(command);
   expect((await meridian(['import', ...prefix], file, { MERIDIAN_NAMESPACE: 'shop' })).err).toContain(command);
+  const overridden = await meridian(['import', '--namespace', 'shop', ...prefix], file, {
+    MERIDIAN_NAMESPACE: 'other',
+  });
+  expect(overridden.err).toContain(command);
 });

@@ -15,6 +15,7 @@ function watchAfter(isFar: boolean, roundTripsMs: readonly number[]): LinkWatch 
 const times = (count: number, ms: number) => Array<number>(count).fill(ms);
 
 it.each([
+  ['a round trip just under 100 ms is not late', false, times(5, 99), WELL],
   ['a long round trip within a region is late', false, times(5, 200), SLOW],
   ['the same between regions is their distance', true, times(5, 200), WELL],
   ['a route that has just become longer is late', true, [100, ...times(5, 200)], SLOW],

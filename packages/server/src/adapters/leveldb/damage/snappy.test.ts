@@ -8,5 +8,5 @@ it.each([
 ])('expands a copy that overlaps its own output, with an offset of %s', (_size, copy) => {
   const literal = (text: string) => [(text.length - 1) << 2, ...Buffer.from(text)];
   const block = Buffer.from([14, ...literal('abc'), ...copy, ...literal(' done')]);
-  expect(uncompress(block, Buffer.alloc).toString()).toBe('abcabcabc done');
+  expect(uncompress(block, (bytes) => Buffer.alloc(bytes)).toString()).toBe('abcabcabc done');
 });

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
@@ -60,4 +60,14 @@ it('closes its tables if the reader stops early', async () => {
   expect(tables.map(({ path }) => isOpen(path))).toEqual([true]);
   await entries.return(undefined);
   expect(tables.map(({ path }) => isOpen(path))).toEqual([false]);
+});
+
+it('reports a table whose index has become unreadable since the survey', async () => {
+  const level = new ClassicLevel(temporaryFolder());
+  await level.put('a', 'value');
+  await level.compactRange('a', 'b');
+  await level.close();
+  const { tables } = await survey(level.location, []);
+  for (const { path, bytes } of tables) await writeFile(path, Buffer.alloc(bytes));
+  await expect(wholeEntries(tables, ALL_KEYS).next()).rejects.toThrow(/are damaged: \d+\.ldb$/);
 });
