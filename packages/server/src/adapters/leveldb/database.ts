@@ -8,7 +8,7 @@ import type { StoredRow } from '../../ports/store.ts';
 import type { Row, StoreState } from '../commit-batch.ts';
 import { Batch } from './batch.ts';
 import { DamagedRead, isCorruption } from './damage/damaged-file.ts';
-import type { HeldTables, TableSizes } from './damage/table-watch.ts';
+import type { TableSizes } from './damage/table-watch.ts';
 import { cutTornFileList } from './file-list.ts';
 import type { KeyRange } from './garbage.ts';
 import { type Cursor, LevelHandle, type Range } from './level-handle.ts';
@@ -41,7 +41,7 @@ import {
   type StoredHead,
 } from './stored-form.ts';
 import { StoredKeys } from './stored-keys.ts';
-import { type CheckedBlocks, VerifiedTables } from './verified/verified-tables.ts';
+import { type CheckedBlocks, type KnownTables, VerifiedTables } from './verified/verified-tables.ts';
 
 /** The block size of SSTables. Larger blocks compress better, but LevelDB reads a whole block to get one row. */
 const BLOCK_BYTES = 8 * 1024;
@@ -111,11 +111,11 @@ export class Database {
   /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
   bytesToSort = 0;
 
-  private constructor(level: LevelHandle, limits: DatabaseLimits, held: HeldTables | undefined) {
+  private constructor(level: LevelHandle, limits: DatabaseLimits, known: KnownTables) {
     this.#level = level;
     this.#limits = limits;
     const describe = () => level.describeTables();
-    this.#tables = new VerifiedTables({ folder: level.folder, cacheBytes: limits.cacheBytes, describe, held });
+    this.#tables = new VerifiedTables({ folder: level.folder, cacheBytes: limits.cacheBytes, describe, ...known });
   }
 
   /**
@@ -123,16 +123,16 @@ export class Database {
    * always allowed, a missing `CURRENT` file would make LevelDB start empty and delete all other files.
    * @throws what LevelDB fails with
    */
-  static async open(path: string, limits: DatabaseLimits, isNew: boolean, held?: HeldTables): Promise<Database> {
+  static async open(path: string, limits: DatabaseLimits, isNew: boolean, known: KnownTables = {}): Promise<Database> {
     try {
-      return await Database.#open(path, limits, isNew, held);
+      return await Database.#open(path, limits, isNew, known);
     } catch (error) {
       if (!isCorruption(error) || !(await cutTornFileList(path).catch(() => false))) throw error;
-      return Database.#open(path, limits, isNew, held);
+      return Database.#open(path, limits, isNew, known);
     }
   }
 
-  static async #open(path: string, limits: DatabaseLimits, isNew: boolean, held?: HeldTables): Promise<Database> {
+  static async #open(path: string, limits: DatabaseLimits, isNew: boolean, known: KnownTables): Promise<Database> {
     const level = await LevelHandle.open(path, {
       // LevelDB must not cache blocks: a check of the file would then say nothing about what it has read.
       cacheSize: 0,
@@ -142,7 +142,7 @@ export class Database {
       maxOpenFiles: OPEN_FILES_MAX,
       createIfMissing: isNew,
     });
-    const database = new Database(level, limits, held);
+    const database = new Database(level, limits, known);
     try {
       await database.#begin();
       return database;

@@ -82,6 +82,11 @@ function listOf(changes: readonly Buffer[]): FileList | undefined {
   return logNumber === undefined ? undefined : { tables, spans, levels, logNumber };
 }
 
+/** The key ranges of only the live SSTables. A manifest that is months old names many times as many. */
+export function liveSpans({ tables, spans }: FileList): ReadonlyMap<number, Span> {
+  return new Map([...spans].filter(([number]) => tables.has(number)));
+}
+
 /** Truncates LevelDB's manifest if its end is torn. Returns whether it did. */
 export async function cutTornFileList(path: string): Promise<boolean> {
   const current = await readFile(join(path, 'CURRENT'), 'utf8');

@@ -20,7 +20,7 @@ import { TableWatch } from './damage/table-watch.ts';
 import { Database, type DatabaseLimits, type Found, UnknownFormat } from './database.ts';
 import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './disk-space.ts';
 import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
-import { cutDamagedLogs, readFileList } from './file-list.ts';
+import { cutDamagedLogs, liveSpans, readFileList } from './file-list.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
 import { messageOf } from './message-of.ts';
 import { PendingRows } from './pending-rows.ts';
@@ -329,7 +329,7 @@ async function openDatabase(
     const damaged = await watch.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
     if (damaged.length > 0) throw damageIn(folder, damaged);
     await cutDamagedLogs(rows, list);
-    return { database: await Database.open(rows, limits, false, watch), isNew };
+    return { database: await Database.open(rows, limits, false, { held: watch, spans: liveSpans(list) }), isNew };
   } catch (error) {
     if (error instanceof DamageFound) throw error;
     throw new StoreOpenError('UNREADABLE', `the store at ${folder} cannot be opened: ${messageOf(error)}`, error);
@@ -342,7 +342,7 @@ async function openDatabase(
  */
 async function reopenDatabase(rows: string, limits: DatabaseLimits, watch: TableWatch): Promise<Database> {
   if (existsSync(join(rows, 'CURRENT'))) await cutDamagedLogs(rows, await readFileList(rows));
-  return Database.open(rows, limits, false, watch);
+  return Database.open(rows, limits, false, { held: watch });
 }
 
 /**

@@ -12,6 +12,7 @@ import {
   pairsIn,
   placeIn,
   placesIn,
+  type Span,
   TRAILER_BYTES,
   tableName,
   verified,
@@ -53,10 +54,13 @@ export class TableReader {
   #recentPages: RecentPages | undefined;
   #isIndexCopied = false;
 
-  constructor(number: number, bytes: number, files: TableFiles) {
+  /** Without a `span`, it reads its first and last key from the file when they are needed. */
+  constructor(number: number, bytes: number, files: TableFiles, span?: Span) {
     this.number = number;
     this.bytes = bytes;
     this.#files = files;
+    this.#firstKey = span && copyOf(Buffer.from(span.first, 'latin1'));
+    this.#lastKey = span && copyOf(Buffer.from(span.last, 'latin1'));
   }
 
   get blockCount(): number {

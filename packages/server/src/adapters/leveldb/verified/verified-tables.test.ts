@@ -8,8 +8,8 @@ import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { DamagedRead } from '../damage/damaged-file.ts';
 import { type Index, readIndex, tableName } from '../damage/table-file.ts';
-import type { HeldTables } from '../damage/table-watch.ts';
-import { VerifiedTables } from './verified-tables.ts';
+import { liveSpans, readFileList } from '../file-list.ts';
+import { type KnownTables, VerifiedTables } from './verified-tables.ts';
 
 let folder: string;
 let level: ClassicLevel<string, Buffer>;
@@ -18,9 +18,9 @@ const noise = (seed: string, bytes: number) => createHash('shake128', { outputLe
 const flush = () => level.compactRange('', '');
 
 /** The cache is so small that it is overwritten many times. */
-function reader(held?: HeldTables): VerifiedTables {
+function reader(known?: KnownTables): VerifiedTables {
   const describe = () => level.getProperty('leveldb.sstables');
-  const tables = new VerifiedTables({ folder, cacheBytes: 32 * 1024, describe, held });
+  const tables = new VerifiedTables({ folder, cacheBytes: 32 * 1024, describe, ...known });
   tables.list();
   return tables;
 }
@@ -65,6 +65,22 @@ it('finds what was written last, on all levels and while compactions delete its 
   }
   expectWritten();
   expect(level.getProperty('leveldb.sstables')).toMatch(/^ \d+:.*\n \d+:/m);
+});
+
+it('reads only the table that has a key, from the first lookup on', async () => {
+  const groups = ['a', 'b\0', 'z', '\u00e4', '\u4e16', '\u{1f30d}'].map((start) => [start, `${start}1`, `${start}2`]);
+  for (const keys of groups) {
+    await level.batch(keys.map((key) => ({ type: 'put', key, value: Buffer.from(key) })));
+    await flush();
+  }
+  const spans = liveSpans(await readFileList(folder));
+  expect(spans.size).toBe(groups.length);
+  for (const key of groups.flat()) {
+    const asked = new Set<number>();
+    const held = { heldSizes: () => new Map(), descriptorOf: (number: number) => void asked.add(number) };
+    expect(String(reader({ spans, held }).find(key))).toBe(key);
+    expect(asked.size).toBe(1);
+  }
 });
 
 const KEYS = Array.from({ length: 200 }, (_none, at) => `key-${100 + at}`);
@@ -132,8 +148,10 @@ it('does not trust what a compaction has copied from a damaged table', async () 
   const descriptor = openSync(path, 'r');
   onTestFinished(() => closeSync(descriptor));
   const tables = reader({
-    heldSizes: () => new Map([[number, bytes.length]]),
-    descriptorOf: (one) => (one === number ? descriptor : undefined),
+    held: {
+      heldSizes: () => new Map([[number, bytes.length]]),
+      descriptorOf: (one) => (one === number ? descriptor : undefined),
+    },
   });
   const key = KEYS[0] as string;
   const right = tables.find(key) as Buffer;

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { DamagedRead } from '../damage/damaged-file.ts';
+import type { Span } from '../damage/table-file.ts';
 import type { HeldTables, TableSizes } from '../damage/table-watch.ts';
 import { BlockCache } from './block-cache.ts';
 import { ColdReads } from './cold-reads.ts';
@@ -15,12 +16,21 @@ const BYTES_FETCHED = 64 * 1024;
 /** The last block of each table that was verified for one iterator. Its next page begins there, and need not verify it again. */
 export type CheckedBlocks = Map<TableReader, number>;
 
-export interface VerifiedTablesParts {
+/** What the opening of a store has learned about its tables. */
+export interface KnownTables {
+  readonly held?: HeldTables | undefined;
+  /**
+   * The key ranges of tables, from the manifest. Without them, the first lookups would read from each table that their binary search
+   * passes, which takes dozens of trips to the disk in a row.
+   */
+  readonly spans?: ReadonlyMap<number, Span>;
+}
+
+export interface VerifiedTablesParts extends KnownTables {
   readonly folder: string;
   readonly cacheBytes: number;
   /** Returns LevelDB's property `leveldb.sstables`. */
   readonly describe: () => string;
-  readonly held: HeldTables | undefined;
 }
 
 /**
@@ -78,7 +88,7 @@ export class VerifiedTables {
   }
 
   #reader(number: number, bytes: number): TableReader {
-    return new TableReader(number, bytes, this.#files);
+    return new TableReader(number, bytes, this.#files, this.#parts.spans?.get(number));
   }
 
   /**
