@@ -22,7 +22,7 @@ export interface NodeFacts {
   readonly isRefused: boolean;
   readonly isCutOff: boolean;
   readonly isCatchingUp: boolean;
-  /** Its store is known to have lost no write of its current id. After a start, that takes the word of its peers, or a new id. */
+  /** Its store is known to have lost no write of its current id. After a start, its peers must confirm that, or it must take a new id. */
   readonly isVerified: boolean;
   /** No peer has answered, so the first write will give the store a new id instead of waiting for them. */
   readonly isNewIdOnDemand: boolean;
@@ -247,17 +247,18 @@ class NodeStatus {
   }
 
   /**
-   * Whether others may rely on what its store has and lacks: for a vote in Paxos, a read lease, a watcher, or the removal of a dead key.
+   * Whether others may rely on its store to be complete: for a vote in Paxos, a read lease, a watcher, or the removal of a dead key.
    * The store must be bootstrapped and verified, and not shut out.
    *
-   * Even then the node gives no vote in these cases, which depend on the question:
+   * Even then the node gives no vote in these cases, which depend on the proposal:
    * - It does not hold the key, or the key is one of `majority-lost` or `keys-lost`.
-   * - The proposer has not greeted it, follows an incompatible layout, or knows another id for one of the replicas.
+   * - Its disk fails to read the key or to store the vote.
+   * - The proposer is shut out, has not greeted it, follows an incompatible layout, or knows another id for one of the replicas.
    * - The proposer's store is retired and does not know that yet, or the proposer counts a retired store. Keys of the catalog are exempt.
    * - The value defines a namespace that the running layout change would leave without replicas.
    * - Another node asks after this one has begun to shut its parts down, which is the last step of `stopping`.
    *
-   * `node/wiring/peer-calls.ts` and `node/strong/registers/durable-acceptor.ts` apply them.
+   * A proposal meets these checks on its way from `node/wiring/peer-messages.ts` through `peer-calls.ts` and `DurableAcceptor` to the store.
    */
   get mayVote(): boolean {
     return this.#isInNone(NO_VOTES);

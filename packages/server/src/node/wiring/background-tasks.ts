@@ -27,18 +27,19 @@ export interface BackgroundTask {
  *   and lag, so one backoff for all would let a broken link delay the others.
  * - `identity` follows the handshakes of peers and its own timeouts, while writes wait for it. It must start before the links open, and
  *   stop before all tasks, so `MeridianNode` does both.
- * - `upgrade` must have loaded the store's version before the links open. Then it follows the versions that peers report, for as long as
- *   the operator takes, so it is never behind.
+ * - `upgrade` must have loaded the store's version before the links open. Then it follows the versions that peers report. It waits for the
+ *   operator, so it has no backlog to alert on.
  * - Read leases (`heldLeases`, `grants`) last only a few ticks, so a backoff would let them expire. A failed renewal leaves no work
  *   undone, because reads then ask a majority.
  *
- * Work that a single request, message or start leaves behind has no entry. Examples are read repair, the notices of a transaction, and
- * the writes of store metadata that go through `inBackground`.
+ * Work that a single request, message or start leaves behind has no entry. Examples are read repair, the notices of a transaction, the
+ * tuning of concurrency under load, and the writes of store metadata that go through `inBackground`.
  *
  * The rest of the process has its own timers, because the node sees it only through ports, or not at all. `serve/assemble-node.ts` builds it:
  *
  * - `adapters/leveldb/` flushes memtables, compacts, builds its filter of keys, and verifies the checksums of its files.
- * - `adapters/shared-store/` polls for the commits of other nodes, and `adapters/postgres/` completes its table of dead rows.
+ * - `adapters/shared-store/` polls for the commits of other nodes, and `adapters/postgres/` completes its table of dead rows and closes
+ *   idle sessions.
  * - `adapters/redis/` and `adapters/cache/` reconnect to the cache, probe it, and update its entries.
  * - `adapters/tcp/` dials peers, notices stalled connections, and tries relays.
  * - `adapters/tls/` rereads certificates, and `adapters/jwt/` fetches the keys of issuers.
@@ -59,7 +60,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.leftoverBytes.job, // Erases data that has left the region from the files.
 
     // The health of this node and its peers.
-    context.peers, // Notices pauses of this process, which are no silence of its peers.
+    context.peers, // Notices pauses of this process, so that it does not blame its peers for them.
     context.links, // Keeps the bulk lanes moving.
     context.absence, // Notices that this node is cut off, or has caught up.
     new PauseWatch(context.clock, context.peers.own.processor), // Notices a starved processor.
@@ -73,7 +74,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
 
     // What the nodes agree on.
     parts.service.drops.job, // Ends the retention of dropped namespaces.
-    parts.defaultNamespace, // Withholds the namespace `default` while its placement is open.
+    parts.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
     parts.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
     parts.layoutAgreement.job, // Proposes the layout of the cluster file.
     parts.returnedStore.job, // Brings this store back after it was retired.
@@ -83,10 +84,10 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.layoutChanges.job, // Begins the next phase of a layout change.
 
     // Replication.
-    { onTick: () => identity.onTick() }, // Detects an older copy of the disk, and gives the store a new id.
-    parts.heartbeat, // Pings the peers.
+    { onTick: () => identity.onTick() }, // Writes the metadata by which an older copy of a disk is detected.
+    parts.heartbeat, // Pings the peers with this node's reports, and gives up calls to silent ones.
     parts.claimReports, // Notes how far the other stores have merged.
-    parts.expiryPromises.job, // Promises not to prolong expired values.
+    parts.expiryPromises.job, // Promises the other stores not to prolong expired values, so that they can be removed.
     parts.sender, // Streams this store's changes to the others.
     parts.receiver, // Merges their streams, and asks again for those that have stopped.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
