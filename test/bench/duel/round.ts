@@ -13,6 +13,11 @@ const LAPS = { all: 18, warmUpMax: 11 };
 const TURNS = { ofLap: 8, ofPromises: 4 };
 /** A node is quiet once it takes less processor time than this in one pause. */
 const QUIET = { micros: 4_000, pauseMs: 150, pausesMax: 40 };
+/**
+ * A node scans each namespace once within this time of its creation. That is free while the namespace is empty, and takes 15% of the time
+ * under load, which the side that has started last would otherwise pay alone.
+ */
+const FIRST_SCAN_MS = 6_000;
 
 export interface Round {
   /** What one operation costs in each build. */
@@ -36,6 +41,7 @@ export async function playRound(
       : undefined;
     sides.push(running.adopt(await startSide(session, build, workload, database?.url), (side) => side.stop()));
   }
+  await sleep(FIRST_SCAN_MS);
   if (workload.fill) {
     using fill = await inTimeSlices(sides, workload.fill);
     await fill.play(1);
