@@ -56,9 +56,9 @@ describe('a backup of three regions', () => {
     for (const namespace of ['default', 'orders', 'pair'])
       await Promise.all(CARTS.map((key) => client(namespace).put(key, `${namespace} ${key}`)));
     etag = (await client('orders').get('cart:1'))?.head.etag;
-    const { completeAtMs, missing } = await meridian(['create', target]);
+    const { restoreAt, missing } = await meridian(['create', target]);
     expect(missing).toEqual([]);
-    before = new Date(completeAtMs).toISOString();
+    before = restoreAt;
   });
 
   afterAll(() => demo?.remove());

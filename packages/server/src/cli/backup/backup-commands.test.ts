@@ -116,6 +116,20 @@ describe('meridian backup', () => {
     });
   });
 
+  it('names a time that restores the copies of all stores', async () => {
+    await writeEmptyStore('eu.abc', AT_MS - 90_000);
+    await writeBackup();
+    const target = pathToFileURL(join(folder, 'backups')).href;
+    const copy = { state: 'done', target, records: 1, bytes: 1, share: 1, problem: null };
+    const stores = [
+      { ...copy, store: 'eu', completeAtMs: AT_MS - 90_000 },
+      { ...copy, store: 'us', completeAtMs: AT_MS },
+    ];
+    node.intercept = () => ({ status: 200, body: { stores, missing: [], uncovered: [] } });
+    const [, at = ''] = /--at (\S+)/.exec((await backup('create', './backups')).out) ?? [];
+    expect(await backup('get', './backups', 'b', '--at', at)).toMatchObject({ code: 0, out: 'value b' });
+  });
+
   it('warns if the copies have no common end', async () => {
     const target = pathToFileURL(join(folder, 'backups')).href;
     const problem = 'too few stores have ended their copies together';

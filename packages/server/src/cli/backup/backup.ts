@@ -29,12 +29,15 @@ export async function create(given: string, flags: CreateFlags, dependencies: De
   const { stores, missing } = await backUp(target, flags, dependencies);
   const records = stores.reduce((sum, store) => sum + store.records, 0);
   const bytes = stores.reduce((sum, store) => sum + store.bytes, 0);
-  const completeAtMs = Math.min(...stores.map((store) => store.completeAtMs ?? 0));
+  const endsMs = stores.map((store) => store.completeAtMs ?? 0);
+  // All writes up to the first end are in the backup. But a restore takes only the copies that had ended by its time.
+  const completeAtMs = Math.min(...endsMs);
+  const restoreAt = new Date(Math.max(...endsMs)).toISOString();
   const what = `${plural(stores.length, 'store')} to ${target} as of ${secondText(completeAtMs)}`;
   const more = `${plural(records, 'record')} had changed, ${bytesText(bytes)}, in ${durationText(performance.now() - startedMs)}`;
   await printOutcome(
-    `Backed up ${what}. ${more}.`,
-    { target, completeAtMs, records, bytes, missing, stores },
+    `Backed up ${what}. ${more}. Use --at ${restoreAt} to restore this backup.`,
+    { target, completeAtMs, restoreAt, records, bytes, missing, stores },
     flags,
     dependencies,
   );
