@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { writePrivateFile } from '@meridian/server/config/private-file';
 import { makeSecret } from '@meridian/server/config/secret-file';
 import { newToken } from '@meridian/server/config/token-file';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Authority } from '../support/certificates.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
@@ -48,6 +48,7 @@ describe('the image, its steps played as plain processes', () => {
     // JSON is YAML.
     writeFileSync(played.path(file), JSON.stringify(document));
   });
+  afterEach(() => played.kill());
   afterAll(() => played.remove());
 
   it('holds compiled code, and no tests', () => {

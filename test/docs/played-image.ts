@@ -12,9 +12,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { WAIT_MS_MAX } from '../support/patience.ts';
 import { contextFilter, environmentOf, lastOf, parseDockerfile, type Stage, wordsOf } from './dockerfile.ts';
-
-const STEP_MS_MAX = 60_000;
 
 interface LockedPackage {
   readonly dev?: boolean;
@@ -77,14 +76,18 @@ export class PlayedImage {
       cwd: this.root,
       env: this.#environment(environment),
       encoding: 'utf8',
-      timeout: STEP_MS_MAX,
+      timeout: WAIT_MS_MAX,
     });
     return { code: status, said: `${stdout}${stderr}` };
   }
 
-  /** Kills what runs still, and removes the folder. */
-  remove(): void {
+  /** Kills what `start` has started. */
+  kill(): void {
     for (const child of this.#children) child.kill('SIGKILL');
+  }
+
+  remove(): void {
+    this.kill();
     rmSync(this.root, { recursive: true, force: true, maxRetries: 5 });
   }
 
@@ -141,7 +144,7 @@ export class PlayedImage {
       cwd: folder,
       env: this.#environment({}),
       encoding: 'utf8',
-      timeout: STEP_MS_MAX,
+      timeout: WAIT_MS_MAX,
     });
     if (status !== 0) throw new Error(`RUN ${here} ended with ${status}: ${stderr}`);
   }
