@@ -82,7 +82,7 @@ function listOf(changes: readonly Buffer[]): FileList | undefined {
   return logNumber === undefined ? undefined : { tables, spans, levels, logNumber };
 }
 
-/** The key ranges of only the live SSTables. A manifest that is months old names many times as many. */
+/** The key ranges of the live SSTables. Those of replaced ones would only take memory. */
 export function liveSpans({ tables, spans }: FileList): ReadonlyMap<number, Span> {
   return new Map([...spans].filter(([number]) => tables.has(number)));
 }

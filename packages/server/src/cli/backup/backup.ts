@@ -30,7 +30,7 @@ export async function create(given: string, flags: CreateFlags, dependencies: De
   const records = stores.reduce((sum, store) => sum + store.records, 0);
   const bytes = stores.reduce((sum, store) => sum + store.bytes, 0);
   const endsMs = stores.map((store) => store.completeAtMs ?? 0);
-  // All writes up to the first end are in the backup. But a restore takes only the copies that had ended by its time.
+  // Stores finish at different times. The backup has all writes up to the earliest, but `--at` needs the latest to include every store.
   const completeAtMs = Math.min(...endsMs);
   const restoreAt = new Date(Math.max(...endsMs)).toISOString();
   const what = `${plural(stores.length, 'store')} to ${target} as of ${secondText(completeAtMs)}`;
