@@ -341,8 +341,9 @@ async function openDatabase(
  * @throws DamageFound, or what LevelDB fails with
  */
 async function reopenDatabase(rows: string, limits: DatabaseLimits, watch: TableWatch): Promise<Database> {
-  if (existsSync(join(rows, 'CURRENT'))) await cutDamagedLogs(rows, await readFileList(rows));
-  return Database.open(rows, limits, false, { held: watch });
+  const list = existsSync(join(rows, 'CURRENT')) ? await readFileList(rows) : undefined;
+  if (list) await cutDamagedLogs(rows, list);
+  return Database.open(rows, limits, false, { held: watch, spans: list && liveSpans(list) });
 }
 
 /**

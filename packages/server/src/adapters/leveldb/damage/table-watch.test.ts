@@ -1,7 +1,7 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
+import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { tableName } from './table-file.ts';
 import { TableWatch } from './table-watch.ts';
 
@@ -12,8 +12,7 @@ it.each([
   { roomFirst: true, roomLater: false, isHeld: false },
   { roomFirst: false, roomLater: false, isHeld: false },
 ])('keeps a table open only while the disk has room to spare: %j', async ({ roomFirst, roomLater, isHeld }) => {
-  const folder = await mkdtemp(join(tmpdir(), 'meridian-table-watch-'));
-  onTestFinished(() => rm(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const path = join(folder, tableName(7));
   await writeFile(path, Buffer.alloc(100));
   let hasRoom = roomFirst;
@@ -28,4 +27,14 @@ it.each([
   await rm(path);
   await watch.close(false);
   expect(watch.found.map(({ name }) => name)).toEqual(isHeld ? [tableName(7)] : []);
+});
+
+it('expects a table in the page cache for a minute if the start has read it', async () => {
+  const folder = temporaryFolder();
+  const numbers = [7, 8];
+  for (const number of numbers) await writeFile(join(folder, tableName(number)), Buffer.alloc(100));
+  const watch = new TableWatch(folder, { hasRoomFor: () => false }, { startBytes: 100 });
+  await watch.checkAtStart(new Map(numbers.map((number) => [number, 100])), () => false);
+  const freshAfter = (ms: number) => numbers.filter((number) => watch.isFresh(number, performance.now() + ms));
+  expect([freshAfter(0), freshAfter(60_000)]).toEqual([[8], []]);
 });

@@ -15,6 +15,8 @@ export type TableSizes = ReadonlyMap<number, number>;
 export interface HeldTables {
   heldSizes(): TableSizes;
   descriptorOf(number: number): number | undefined;
+  /** Whether a table was just written or verified, so that it is probably in the page cache. */
+  isFresh(number: number, nowMs: number): boolean;
 }
 
 export interface WatchLimits {
@@ -44,6 +46,8 @@ const PASS_MS_MAX = 7 * 24 * 3_600_000;
 const SMALL_BYTES = 16 * 1024 * 1024;
 /** Listing the SSTables takes time for each of them, so it is done less often if there are more than this. */
 const LISTED_TABLES = 500;
+/** In a longer time, compactions could write more than a small page cache holds. */
+const FRESH_MS = 60_000;
 
 /** At most this many SSTables are kept open, which covers 32 GiB. */
 const HELD_MAX = 4_096;
@@ -108,6 +112,12 @@ export class TableWatch implements HeldTables {
 
   descriptorOf(number: number): number | undefined {
     return this.#tables.get(number)?.held?.fd;
+  }
+
+  isFresh(number: number, nowMs: number): boolean {
+    const table = this.#tables.get(number);
+    // An unknown table was written since the last listing.
+    return !table || nowMs - table.checkedAtMs < FRESH_MS;
   }
 
   /**

@@ -12,6 +12,9 @@ export interface FetchedFile {
   fetch(at: number, length: number): Promise<void>;
 }
 
+/** Why bytes may be in the page cache: their pages were read recently, or their whole table was just written or verified. */
+export type CacheHint = 'recentPages' | 'freshTable' | 'none';
+
 interface Miss {
   readonly name: string;
   readonly file: FetchedFile;
@@ -30,11 +33,10 @@ const NOTHING_FETCHED: ReadonlySet<string> = new Set();
  * are synchronous until their waits have spent a budget. From then on an operation is interrupted at each read, the pool fetches those
  * bytes into the page cache, and the operation starts over. So its result always comes from one synchronous run.
  *
- * Recently read pages have a budget of their own. They stay synchronous beside cold reads, and do not queue behind them.
+ * Each `CacheHint` has a budget of its own. So while a hint proves right, its reads stay synchronous, and do not queue behind cold ones.
  */
 export class ColdReads {
-  readonly #recentBudget = new WaitBudget();
-  readonly #otherBudget = new WaitBudget();
+  readonly #budgets = { recentPages: new WaitBudget(), freshTable: new WaitBudget(), none: new WaitBudget() };
   /** What was fetched for the running operation. It is `undefined` outside of `run`, where no read is interrupted. */
   #fetched: ReadonlySet<string> | undefined;
   #miss: Miss | undefined;
@@ -56,8 +58,8 @@ export class ColdReads {
   }
 
   /** Call it before each synchronous read, and add that read to the budget that it returns. It throws to interrupt the operation. */
-  admit(file: FetchedFile, at: number, length: number, isRecent: boolean, nowMs: number): WaitBudget {
-    const budget = isRecent ? this.#recentBudget : this.#otherBudget;
+  admit(file: FetchedFile, at: number, length: number, hint: CacheHint, nowMs: number): WaitBudget {
+    const budget = this.#budgets[hint];
     if (!this.#fetched || !budget.isSpentAt(nowMs)) return budget;
     const name = `${file.number} ${at}`;
     if (this.#fetched.has(name)) return budget;

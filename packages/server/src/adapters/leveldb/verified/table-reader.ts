@@ -19,7 +19,7 @@ import {
 } from '../damage/table-file.ts';
 import type { BlockCache, CachedBlocks } from './block-cache.ts';
 import { restartFrom, restartsIn, valueIn, valueOfRestart } from './block-search.ts';
-import type { ColdReads } from './cold-reads.ts';
+import type { CacheHint, ColdReads } from './cold-reads.ts';
 import { RecentPages } from './recent-pages.ts';
 import { mayHold } from './table-filter.ts';
 
@@ -29,6 +29,7 @@ export interface TableFiles {
   readonly coldReads: ColdReads;
   /** The descriptor of a table that is kept open. Any other table is opened for each read. */
   readonly descriptorOf: (number: number) => number | undefined;
+  readonly isFresh: (number: number, nowMs: number) => boolean;
 }
 
 /** Blocks of usual size are read into this buffer. */
@@ -163,7 +164,7 @@ export class TableReader {
     if (!(at >= 0 && at + length <= this.bytes)) this.#fail();
     this.#recentPages ??= new RecentPages(this.bytes);
     const nowMs = performance.now();
-    const budget = this.#files.coldReads.admit(this, at, length, this.#recentPages.has(at, length, nowMs), nowMs);
+    const budget = this.#files.coldReads.admit(this, at, length, this.#hintFor(at, length, nowMs), nowMs);
     const bytes = length > scratch.length ? Buffer.allocUnsafeSlow(length) : scratch.subarray(0, length);
     const held = this.#files.descriptorOf(this.number);
     const descriptor = held ?? openSync(join(this.#files.folder, tableName(this.number)), 'r');
@@ -180,6 +181,11 @@ export class TableReader {
     } finally {
       if (held === undefined) closeSync(descriptor);
     }
+  }
+
+  #hintFor(at: number, length: number, nowMs: number): CacheHint {
+    if (this.#recentPages?.has(at, length, nowMs)) return 'recentPages';
+    return this.#files.isFresh(this.number, nowMs) ? 'freshTable' : 'none';
   }
 
   #fail(): never {

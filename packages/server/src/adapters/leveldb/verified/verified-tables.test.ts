@@ -77,7 +77,11 @@ it('reads only the table that has a key, from the first lookup on', async () => 
   expect(spans.size).toBe(groups.length);
   for (const key of groups.flat()) {
     const asked = new Set<number>();
-    const held = { heldSizes: () => new Map(), descriptorOf: (number: number) => void asked.add(number) };
+    const held = {
+      heldSizes: () => new Map(),
+      descriptorOf: (number: number) => void asked.add(number),
+      isFresh: () => false,
+    };
     expect(String(reader({ spans, held }).find(key))).toBe(key);
     expect(asked.size).toBe(1);
   }
@@ -149,6 +153,7 @@ it('does not trust what a compaction has copied from a damaged table', async () 
   onTestFinished(() => closeSync(descriptor));
   const tables = reader({
     held: {
+      isFresh: () => false,
       heldSizes: () => new Map([[number, bytes.length]]),
       descriptorOf: (one) => (one === number ? descriptor : undefined),
     },

@@ -23,7 +23,7 @@ export interface KnownTables {
    * The key ranges of tables, from the manifest. Without them, the first lookups would read from each table that their binary search
    * passes, which takes dozens of trips to the disk in a row.
    */
-  readonly spans?: ReadonlyMap<number, Span>;
+  readonly spans?: ReadonlyMap<number, Span> | undefined;
 }
 
 export interface VerifiedTablesParts extends KnownTables {
@@ -56,12 +56,12 @@ export class VerifiedTables {
 
   constructor(parts: VerifiedTablesParts) {
     this.#parts = parts;
-    const descriptorOf = (number: number) => parts.held?.descriptorOf(number);
     this.#files = {
       folder: parts.folder,
       cache: new BlockCache(parts.cacheBytes),
       coldReads: this.coldReads,
-      descriptorOf,
+      descriptorOf: (number) => parts.held?.descriptorOf(number),
+      isFresh: (number, nowMs) => parts.held?.isFresh(number, nowMs) ?? false,
     };
   }
 
