@@ -19,9 +19,12 @@ const SHORT_LENGTH_MAX = 48;
 const PIECE_BYTES = 8192;
 
 export function utf8BytesOf(text: string): Uint8Array {
-  if (text.length > SHORT_LENGTH_MAX) return encoder.encode(text);
-  for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x7f) return encoder.encode(text);
-  return asciiBytesOf(text);
+  return text.length <= SHORT_LENGTH_MAX && isAscii(text) ? asciiBytesOf(text) : encoder.encode(text);
+}
+
+export function isAscii(text: string): boolean {
+  for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x7f) return false;
+  return true;
 }
 
 /** Bytes that are not UTF-8 become U+FFFD. A leading U+FEFF (BOM) is kept, because it may belong to a key. */

@@ -1,7 +1,7 @@
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { type ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { memoLimits } from '../../base/memo-limits.ts';
-import { textIfUtf8, utf8BytesOf } from '../../base/texts.ts';
+import { isAscii, textIfUtf8, utf8BytesOf } from '../../base/texts.ts';
 import type { ProposerId } from '../paxos/ballot.ts';
 import type { TransactionAttempt } from '../paxos/register.ts';
 
@@ -33,10 +33,20 @@ function writeFields(writer: ByteWriter, { id, proposer, keys, rounds }: Transac
   writer.shortText(id);
   writer.shortText(proposer);
   writer.varint(keys.length);
-  keys.forEach((key, at) => {
-    writer.blob(utf8BytesOf(key));
+  for (let at = 0; at < keys.length; at++) {
+    writeKey(writer, keys[at] as string);
     writer.varint(rounds[at] as number);
-  });
+  }
+}
+
+/** Writes a key as a blob of UTF-8. The characters of an ASCII key are its bytes, so only other keys are converted first. */
+function writeKey(writer: ByteWriter, key: string): void {
+  if (!isAscii(key)) {
+    writer.blob(utf8BytesOf(key));
+    return;
+  }
+  writer.varint(key.length);
+  for (let at = 0; at < key.length; at++) writer.uint8(key.charCodeAt(at));
 }
 
 /** @throws MalformedBytes */

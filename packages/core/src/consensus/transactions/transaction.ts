@@ -59,9 +59,17 @@ export function isReadOnly({ steps }: Pick<Transaction, 'steps'>): boolean {
   return steps.every(({ action }) => typeof action === 'string');
 }
 
+/** Up to this many keys are checked for duplicates by comparing every pair, which costs less than making a set. */
+const FEW_KEYS = 8;
+
 /** The distinct keys that the steps name. */
 export function namedKeys({ steps }: { readonly steps: readonly { readonly key: string }[] }): readonly string[] {
-  return [...new Set(steps.map(({ key }) => key))];
+  const keys = steps.map(({ key }) => key);
+  return keys.length <= FEW_KEYS && keys.every(isFirstMention) ? keys : [...new Set(keys)];
+}
+
+function isFirstMention(key: string, at: number, keys: readonly string[]): boolean {
+  return keys.indexOf(key) === at;
 }
 
 /** The keys that the steps name, plus the key of the idempotency record if the transaction writes or reads for update. */
