@@ -267,8 +267,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/core/src/consensus/codec/register-codec.ts',
-        find: 'deadFromMs === 0 && hasTracesInRegister(',
-        replacement: 'false && hasTracesInRegister(',
+        find: 'deadFromMs === 0 && atAccepted',
+        replacement: 'false && atAccepted',
       },
     ],
     foundBy: scenario('transaction-races', 'tombstoneWithTheOnlyNote'),

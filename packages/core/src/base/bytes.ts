@@ -169,6 +169,13 @@ export class ByteReader {
     return value;
   }
 
+  /** Returns the next byte, and stays before it. */
+  peek(): number {
+    const value = this.uint8();
+    this.#at -= 1;
+    return value;
+  }
+
   varint(): number {
     let value = this.uint8();
     if (value < 0x80) return value;
@@ -241,10 +248,11 @@ export class ByteReader {
     this.#at += 1 + (this.#bytes[this.#at] ?? 0);
   }
 
-  /** Skips a blob. */
-  skipBlob(): void {
+  /** Skips a blob, and returns its length. */
+  skipBlob(): number {
     const length = this.count();
     this.#at += length;
+    return length;
   }
 
   /** Skips these bytes if they come next, and returns whether they did. */

@@ -6,10 +6,10 @@ import type { RecordKey } from '../base/ids.ts';
 import {
   decodeRegister,
   hasCompressedInRegister,
-  intendedInRegister,
   isRegisterBytes,
   registerDeadFromMs,
   registerNeededUntilMs,
+  resolvedRegisterLength,
 } from '../consensus/codec/register-codec.ts';
 import { registerRecord } from '../consensus/paxos/register.ts';
 import { isIdempotencyRecordKey } from '../consensus/transactions/idempotency-records.ts';
@@ -69,25 +69,12 @@ function bytesSavedIn(bytes: Uint8Array): number {
   return valuesIn(bytes).reduce((sum, value) => sum + plainBytesOf(value) - (value.body?.length ?? 0), 0);
 }
 
-/** About what the row of a register takes besides its value. */
-const REGISTER_BYTES = 100;
-
 /**
  * For a key that has been in a transaction, the length that its row will have once its intents are resolved. Until then the row holds the value up to
  * four times. `undefined` for all other rows.
  */
 export function transactedLengthOf(bytes: Uint8Array): number | undefined {
-  return isRegisterBytes(bytes) ? ofReadable(bytes, resolvedLengthOf) : undefined;
-}
-
-function resolvedLengthOf(bytes: Uint8Array): number | undefined {
-  const value = intendedInRegister(bytes);
-  if (!value) return undefined;
-  if (value.body) return REGISTER_BYTES + plainBytesOf(value);
-  // An idempotency record has no value, but keeps the answer of its transaction.
-  const stored = decodeRegister(bytes).accepted?.value;
-  const { requests = [] } = stored?.traces?.intent?.next ?? stored ?? {};
-  return requests.reduce((sum, { answer }) => sum + (answer ? REGISTER_BYTES + answer.length : 0), 0);
+  return isRegisterBytes(bytes) ? ofReadable(bytes, resolvedRegisterLength) : undefined;
 }
 
 /**

@@ -7,6 +7,7 @@ import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, join } from '../../record/causality/version-vector.ts';
 import { anyVector } from '../../record/entries/record.testing.ts';
 import { commit } from '../paxos/acceptor.ts';
+import { rememberedUntilMs } from '../paxos/applied-requests.ts';
 import { type Ballot, compareBallots, type ProposerId, ROUND_MAX, ZERO_BALLOT } from '../paxos/ballot.ts';
 import {
   type AppliedRequest,
@@ -25,6 +26,9 @@ import {
   encodeRegister,
   encodeRegisterValue,
   isAbsentInRegister,
+  registerDeadFromMs,
+  registerNeededUntilMs,
+  resolvedRegisterLength,
 } from './register-codec.ts';
 
 /** Takes a few seconds. */
@@ -45,13 +49,14 @@ const anyRequest: fc.Arbitrary<AppliedRequest> = fc.record({
   existed: fc.boolean(),
   writer: fc.option(anyStore),
   counter: fc.option(fc.bigInt({ min: -(10n ** 29n), max: 10n ** 29n }).map(String), { nil: undefined }),
+  answer: fc.option(fc.uint8Array({ maxLength: 3 }), { nil: undefined }),
 });
 const anyValue: fc.Arbitrary<RegisterValue> = fc
   .record({
     version: fc.oneof(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER })),
     writer: anyStore,
     timeMs,
-    body: fc.option(fc.uint8Array({ maxLength: 60 })),
+    body: fc.option(fc.uint8Array({ maxLength: 60 }), { freq: 2 }),
     contentType: fc.constantFrom('', 'application/json', 'image/png'),
     expiresAtMs: fc.option(timeMs),
     session: anyVector,
@@ -140,6 +145,50 @@ describe('any register', () => {
         expect(seen).toEqual(expected);
       }),
       { numRuns: runs(1000) },
+    );
+  });
+
+  it('is dead once its bodies have expired, and without any is needed while it remembers idempotency keys', () => {
+    fc.assert(
+      fc.property(anyState, (state) => {
+        const { accepted, committed, missed } = state;
+        const ends = [accepted, committed].map((one) => (one?.value?.body ? (one.value.expiresAtMs ?? Infinity) : 0));
+        const deadMs = missed ? Infinity : Math.max(...ends);
+        const rememberedMs = accepted?.value ? rememberedUntilMs(accepted.value) : 0;
+        const bytes = encodeRegister(state);
+        expect(registerDeadFromMs(bytes)).toBe(deadMs === Infinity ? undefined : deadMs);
+        expect(registerNeededUntilMs(bytes) ?? Infinity).toBe(deadMs || rememberedMs);
+      }),
+      { numRuns: runs(300) },
+    );
+  });
+
+  it('counts with the body or the answers that it has once its intent commits', () => {
+    const anyNext = fc.option(anyValue, { nil: undefined });
+    fc.assert(
+      fc.property(
+        anyBallot,
+        anyValue,
+        anyNext,
+        fc.boolean(),
+        fc.boolean(),
+        (ballot, plain, next, hasIntent, isMarked) => {
+          const attempt = { id: 'x/1', proposer: ballot.proposer, keys: ['a', 'ä'], rounds: [1, 2] };
+          const traces = {
+            intent: hasIntent ? { attempt, next } : undefined,
+            commitMarkers: isMarked ? [attempt] : [],
+          };
+          const lengthOf = (value: RegisterValue) =>
+            resolvedRegisterLength(
+              encodeRegister({ promised: ballot, accepted: { ballot, value }, committed: undefined, isHearsay: false }),
+            );
+          const { body, requests } = traces.intent?.next ?? plain;
+          const counted = body ? [body] : requests.flatMap(({ answer }) => answer ?? []);
+          expect(lengthOf({ ...plain, traces })).toBe(counted.reduce((sum, { length }) => sum + 100 + length, 0));
+          expect(lengthOf(plain)).toBeUndefined();
+        },
+      ),
+      { numRuns: runs(300) },
     );
   });
 

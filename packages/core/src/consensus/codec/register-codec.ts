@@ -1,22 +1,27 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { rememberedUntilMs } from '../paxos/applied-requests.ts';
+import { plainBytesOf } from '../../record/values/compressed-value.ts';
+import { extendedForRetries } from '../paxos/applied-requests.ts';
 import { type Ballot, compareBallots, sameBallot } from '../paxos/ballot.ts';
 import type { Proposal, RegisterState, RegisterValue } from '../paxos/register.ts';
 import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import {
   addSessionOfValue,
   EncodedValue,
+  foldRequests,
+  hasBodyNext,
   hasIntentNext,
   hasTracesNext,
   isAbsentNext,
   isCompressedNext,
   isLastingNext,
   isTransactedNext,
+  passToIntended,
+  type RequestFold,
   readEncodedValue,
-  readIntended,
+  readExpiry,
+  readShown,
   readValue,
-  type ShownValue,
   skipValue,
   writeValue,
 } from './register-value-codec.ts';
@@ -69,9 +74,22 @@ export function hasIntentInRegister(bytes: Uint8Array): boolean {
   return reader !== undefined && hasIntentNext(reader);
 }
 
-/** What a key that has been in a transaction will show if its intent commits. `undefined` for other keys. @throws MalformedBytes */
-export function intendedInRegister(bytes: Uint8Array): ShownValue | undefined {
-  return wasInTransaction(bytes) ? readIntended(readerOfAccepted(bytes) as ByteReader) : undefined;
+/** About what the row of a register takes besides its value. */
+const REGISTER_BYTES = 100;
+
+const plusAnswer: RequestFold = (sum, _hasIdempotencyKey, _timeMs, answerBytes) =>
+  answerBytes === undefined ? sum : sum + REGISTER_BYTES + answerBytes;
+
+/**
+ * About the length that the row of a key that has been in a transaction will have if its intent commits. `undefined` for other keys.
+ * @throws MalformedBytes
+ */
+export function resolvedRegisterLength(bytes: Uint8Array): number | undefined {
+  const reader = readerOfAccepted(bytes);
+  if (!reader || !isTransactedNext(reader)) return undefined;
+  passToIntended(reader);
+  // An idempotency record has no body, but keeps the answer of its transaction.
+  return hasBodyNext(reader) ? REGISTER_BYTES + plainBytesOf(readShown(reader)) : foldRequests(reader, plusAnswer);
 }
 
 /** Whether the key has been in a transaction, by its last accepted value. @throws MalformedBytes */
@@ -169,6 +187,21 @@ export function withBytes(value: RegisterValue): EncodedValue {
  * @throws MalformedBytes unless `encodeRegister` could have written `bytes`
  */
 export function decodeRegister(bytes: Uint8Array): RegisterState {
+  return decodeWith(bytes, readEncodedValue);
+}
+
+interface ProposalOf<Value> {
+  readonly ballot: Ballot;
+  readonly value: Value;
+}
+
+interface StateOf<Value> extends Omit<RegisterState, 'accepted' | 'committed'> {
+  readonly accepted: ProposalOf<Value> | undefined;
+  readonly committed: ProposalOf<Value> | undefined;
+}
+
+/** Reads and checks a state. `read` must check and skip one value, and returns as much of it as the caller needs. */
+function decodeWith<Value>(bytes: Uint8Array, read: (reader: ByteReader) => Value): StateOf<Value> {
   const reader = new ByteReader(bytes);
   const kind = readKind(reader);
   const promised = readBallot(reader, '');
@@ -178,14 +211,14 @@ export function decodeRegister(bytes: Uint8Array): RegisterState {
     const missed = readMissed(reader, promised);
     return atEnd(reader, { promised, accepted: undefined, committed: undefined, isHearsay: false, missed });
   }
-  const accepted = readProposal(reader, promised);
+  const accepted = readProposal(reader, promised, read);
   if (compareBallots(accepted.ballot, promised) > 0)
     throw new MalformedBytes('the accepted ballot is above the promised one');
   const isHearsay = kind === HEARSAY || kind === HEARSAY_ABOVE_COMMITTED;
   if (kind === ACCEPTED || kind === HEARSAY)
     return atEnd(reader, { promised, accepted, committed: undefined, isHearsay });
   if (kind === ACCEPTED_AND_COMMITTED) return atEnd(reader, { promised, accepted, committed: accepted, isHearsay });
-  const committed = readProposal(reader, accepted.ballot);
+  const committed = readProposal(reader, accepted.ballot, read);
   if (compareBallots(committed.ballot, accepted.ballot) >= 0)
     throw new MalformedBytes('the committed ballot is above the accepted one');
   return atEnd(reader, { promised, accepted, committed, isHearsay });
@@ -261,10 +294,14 @@ function readMissed(reader: ByteReader, promised: Ballot): Ballot {
   return missed;
 }
 
-function readProposal(reader: ByteReader, before: Ballot): Proposal {
+function readProposal<Value>(
+  reader: ByteReader,
+  before: Ballot,
+  read: (reader: ByteReader) => Value,
+): ProposalOf<Value> {
   const ballot = readBallot(reader, before.proposer);
   if (ballot.round === 0) throw new MalformedBytes('a proposal has no ballot');
-  return { ballot, value: readEncodedValue(reader) };
+  return { ballot, value: read(reader) };
 }
 
 /**
@@ -276,31 +313,22 @@ function readProposal(reader: ByteReader, before: Ballot): Proposal {
  * @throws MalformedBytes
  */
 export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
-  return isLasting(bytes) ? undefined : deadFromMsOf(decodeRegister(bytes), bytes);
+  return deadFromMsOf(bytes, readerOfAccepted(bytes));
 }
 
 /** Like `registerDeadFromMs`, but a register without a value is needed for as long as it remembers idempotency keys. @throws MalformedBytes */
 export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
-  if (isLasting(bytes)) return undefined;
-  const state = decodeRegister(bytes);
-  const fromMs = deadFromMsOf(state, bytes);
-  return fromMs === 0 && state.accepted?.value ? rememberedUntilMs(state.accepted.value) : fromMs;
+  const atAccepted = readerOfAccepted(bytes);
+  const fromMs = deadFromMsOf(bytes, atAccepted);
+  return fromMs === 0 && atAccepted ? foldRequests(atAccepted, extendedForRetries) : fromMs;
 }
 
-/** Stores ask when each row that they write will be dead, so the usual case, a value that never expires, is answered without decoding. */
-function isLasting(bytes: Uint8Array): boolean {
-  const reader = readerOfAccepted(bytes);
-  return reader !== undefined && isLastingNext(reader);
-}
-
-function deadFromMsOf({ accepted, committed, missed }: RegisterState, bytes: Uint8Array): number | undefined {
-  if (missed) return undefined;
-  let deadFromMs = 0;
-  for (const value of [accepted?.value, committed?.value]) {
-    if (!value || value.body === null) continue;
-    if (value.expiresAtMs === null) return undefined;
-    deadFromMs = Math.max(deadFromMs, value.expiresAtMs);
-  }
+function deadFromMsOf(bytes: Uint8Array, atAccepted: ByteReader | undefined): number | undefined {
+  // Stores ask this of each row that they write, so the usual case, a value that never expires, is answered from its first byte.
+  if (atAccepted && isLastingNext(atAccepted)) return undefined;
+  const { accepted, committed, missed } = decodeWith(bytes, readExpiry);
+  const deadFromMs = Math.max(accepted?.value ?? 0, committed?.value ?? 0);
+  if (missed || deadFromMs === Number.POSITIVE_INFINITY) return undefined;
   // A tombstone with traces of a transaction is still needed. A value that expires is listed all the same, for watchers.
-  return deadFromMs === 0 && hasTracesInRegister(bytes) ? undefined : deadFromMs;
+  return deadFromMs === 0 && atAccepted && hasTracesNext(atAccepted) ? undefined : deadFromMs;
 }

@@ -60,7 +60,7 @@ const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
 const skippedIds = new Int32Array(2 * LISTED_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
-export type ShownValue = Omit<RegisterValue, 'requests' | 'traces'>;
+type ShownValue = Omit<RegisterValue, 'requests' | 'traces'>;
 
 /**
  * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only their
@@ -180,11 +180,9 @@ function skipNext(reader: ByteReader): void {
 }
 
 function checkKindOfNext(reader: ByteReader): void {
-  const from = reader.at;
-  const flags = reader.uint8();
+  const flags = reader.peek();
   if (flags === VALUE_NONE || flags >= FLAG_TRACES)
     throw new MalformedBytes('the value in an intent has an unknown kind');
-  reader.rewind(from);
 }
 
 function isKnownKind(flags: number): boolean {
@@ -276,7 +274,7 @@ export function readValue(reader: ByteReader): RegisterValue | null {
 }
 
 /** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
-function readShown(reader: ByteReader): ShownValue {
+export function readShown(reader: ByteReader): ShownValue {
   const flags = reader.uint8();
   const { version, writer, timeMs, contentType, expiresAtMs, session } = readHead(reader, flags);
   if (flags & FLAG_REQUESTS) passRequests(reader);
@@ -292,12 +290,14 @@ function passToTraces(reader: ByteReader): void {
   if (!(flags & FLAG_TOMBSTONE)) reader.skipBlob();
 }
 
-function passToSession(reader: ByteReader, flags: number): void {
+/** Returns the time of the value. */
+function passToSession(reader: ByteReader, flags: number): number {
   reader.varint(); // version
   reader.passText(); // writer
-  reader.varint(); // time
+  const timeMs = reader.varint();
   reader.passText(); // content type
   if (flags & FLAG_EXPIRES) reader.varint();
+  return timeMs;
 }
 
 function readHead(reader: ByteReader, flags: number): Omit<ShownValue, 'body'> {
@@ -327,54 +327,57 @@ export function readEncodedValue(reader: ByteReader): EncodedValue | null {
   return new EncodedValue(reader.bytesSince(from), decoded);
 }
 
-/** Whether the next value is `null`, or a tombstone without traces. Reads only its first byte. @throws MalformedBytes */
+/** Whether the next value is `null`, or a tombstone without traces. Does not move the reader. @throws MalformedBytes */
 export function isAbsentNext(reader: ByteReader): boolean {
-  const flags = reader.uint8();
+  const flags = reader.peek();
   return flags === VALUE_NONE || (flags & (FLAG_TOMBSTONE | FLAG_TRACES)) === FLAG_TOMBSTONE;
 }
 
-/** Whether the next value has an intent or a commit marker. Reads only its first byte. @throws MalformedBytes */
+/** Whether the next value has an intent or a commit marker. Does not move the reader. @throws MalformedBytes */
 export function hasTracesNext(reader: ByteReader): boolean {
-  return (reader.uint8() & FLAG_TRACES) !== 0;
+  return (reader.peek() & FLAG_TRACES) !== 0;
 }
 
 /** Whether the next value has an intent. Does not decode its traces. @throws MalformedBytes */
 export function hasIntentNext(reader: ByteReader): boolean {
-  const from = reader.at;
   if (!hasTracesNext(reader)) return false;
-  reader.rewind(from);
   passToTraces(reader);
   return beginsWithIntent(reader);
 }
 
-/** What the next value, which is not `null`, will show if its intent commits. Does not decode its traces. @throws MalformedBytes */
-export function readIntended(reader: ByteReader): ShownValue {
+/** Moves to the value that replaces the next one if its intent commits. Stays in place if there is none. @throws MalformedBytes */
+export function passToIntended(reader: ByteReader): void {
+  if (!hasTracesNext(reader)) return;
   const from = reader.at;
-  const isTraced = hasTracesNext(reader);
-  reader.rewind(from);
-  if (isTraced) {
-    passToTraces(reader);
-    if (!skipToIntended(reader)) reader.rewind(from);
-  }
-  return readShown(reader);
+  passToTraces(reader);
+  if (!skipToIntended(reader)) reader.rewind(from);
 }
 
-/** Whether the next value is of a key that has been in a transaction. Reads only its first byte. @throws MalformedBytes */
+/** Whether the next value is neither `null` nor a tombstone. Does not move the reader. @throws MalformedBytes */
+export function hasBodyNext(reader: ByteReader): boolean {
+  return (reader.peek() & (VALUE | FLAG_TOMBSTONE)) === VALUE;
+}
+
+/** Checks and skips a value, and returns when its body expires: 0 if it has none, and infinity if never. @throws MalformedBytes */
+export function readExpiry(reader: ByteReader): number {
+  if (hasBodyNext(reader)) return readEncodedValue(reader)?.expiresAtMs ?? Number.POSITIVE_INFINITY;
+  skipValue(reader);
+  return 0;
+}
+
+/** Whether the next value is of a key that has been in a transaction. Does not move the reader. @throws MalformedBytes */
 export function isTransactedNext(reader: ByteReader): boolean {
-  return (reader.uint8() & FLAG_TRANSACTED) !== 0;
+  return (reader.peek() & FLAG_TRANSACTED) !== 0;
 }
 
-/** Whether the next value is compressed. Reads only its first byte. @throws MalformedBytes */
+/** Whether the next value is compressed. Does not move the reader. @throws MalformedBytes */
 export function isCompressedNext(reader: ByteReader): boolean {
-  const from = reader.at;
-  const flags = reader.uint8();
-  reader.rewind(from);
-  return (flags & FLAG_COMPRESSED) !== 0;
+  return (reader.peek() & FLAG_COMPRESSED) !== 0;
 }
 
-/** Whether the next value is one that never expires. Reads only its first byte. @throws MalformedBytes */
+/** Whether the next value is one that never expires. Does not move the reader. @throws MalformedBytes */
 export function isLastingNext(reader: ByteReader): boolean {
-  return (reader.uint8() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
+  return (reader.peek() & (VALUE | FLAG_TOMBSTONE | FLAG_EXPIRES)) === VALUE;
 }
 
 /** Joins into `seen` the session token that is stored with the next value in `reader`. @throws MalformedBytes */
@@ -455,19 +458,41 @@ function skipId(reader: ByteReader, places: number): boolean {
   return true;
 }
 
-/** Skips a list of requests that has been validated before. */
-function passRequests(reader: ByteReader): void {
+/** Adds one request to a total. `answerBytes` is `undefined` if the request has no answer. */
+export type RequestFold = (
+  total: number,
+  hasIdempotencyKey: boolean,
+  timeMs: number,
+  answerBytes: number | undefined,
+) => number;
+
+/** Computes a total, starting from 0, over the requests of the next value. Neither decodes nor checks them. @throws MalformedBytes */
+export function foldRequests(reader: ByteReader, fold: RequestFold): number {
+  const flags = reader.uint8();
+  if (!(flags & FLAG_REQUESTS)) return 0;
+  const timeMs = passToSession(reader, flags);
+  if (flags & FLAG_SESSION) readVector(reader);
+  return passRequests(reader, fold, timeMs);
+}
+
+/** Skips a list of requests without checking it. Returns the total of `fold`, if that is given. */
+function passRequests(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0): number {
+  let total = 0;
   for (let left = reader.count(); left > 0; left--) {
     const flags = reader.uint8();
     reader.passText(); // id
     if (flags & REQUEST_COUNTED) reader.passText();
-    if (flags & REQUEST_ANSWERED) reader.skipBlob();
-    if (flags & REQUEST_OF_VALUE) continue;
-    reader.varint(); // version
-    reader.varint(); // time
-    if (flags & REQUEST_EXPIRES) reader.varint();
-    if (flags & REQUEST_WRITER) reader.passText();
+    const answerBytes = flags & REQUEST_ANSWERED ? reader.skipBlob() : undefined;
+    let timeMs = valuesTimeMs;
+    if (!(flags & REQUEST_OF_VALUE)) {
+      reader.varint(); // version
+      timeMs = reader.varint();
+      if (flags & REQUEST_EXPIRES) reader.varint();
+      if (flags & REQUEST_WRITER) reader.passText();
+    }
+    if (fold) total = fold(total, (flags & REQUEST_HAS_KEY) !== 0, timeMs, answerBytes);
   }
+  return total;
 }
 
 function readRequests(

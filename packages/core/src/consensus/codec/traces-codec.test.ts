@@ -9,7 +9,6 @@ import {
   encodeRegister,
   encodeRegisterValue,
   hasIntentInRegister,
-  intendedInRegister,
 } from './register-codec.ts';
 
 const attempt = { id: 'life/9', proposer: P, keys: ['a', 'größe'], rounds: [7, 300] };
@@ -56,11 +55,10 @@ describe('traces and requests that are not decoded', () => {
     }
   });
 
-  it('show whether they have an intent, and its value', () => {
+  it('show whether they have an intent', () => {
     const rows = [WRITING, READING, NOTED, traced({ intent: undefined, commitMarkers: [] }), traced(undefined)].map(
       (one) => encodeRegister(state(ballot(1), { ballot: ballot(1), value: one })),
     );
     expect(rows.map(hasIntentInRegister)).toEqual([true, true, false, false, false]);
-    expect(rows.map((row) => intendedInRegister(row)?.version)).toEqual([4, 3, 3, 3, undefined]);
   });
 });

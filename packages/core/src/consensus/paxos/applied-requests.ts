@@ -127,6 +127,11 @@ export function mayBeForgotten(current: RegisterValue | null, version: number, f
 export function rememberedUntilMs({ requests }: RegisterValue): number {
   let untilMs = 0;
   for (const { hasIdempotencyKey, timeMs } of requests)
-    if (hasIdempotencyKey) untilMs = Math.max(untilMs, timeMs + REQUEST_KEEP_MS + REQUEST_CLOCK_MARGIN_MS);
+    untilMs = extendedForRetries(untilMs, hasIdempotencyKey, timeMs);
   return untilMs;
+}
+
+/** Extends the time until which a value is kept, if a client may retry one of its requests later than that. */
+export function extendedForRetries(untilMs: number, hasIdempotencyKey: boolean, timeMs: number): number {
+  return hasIdempotencyKey ? Math.max(untilMs, timeMs + REQUEST_KEEP_MS + REQUEST_CLOCK_MARGIN_MS) : untilMs;
 }
