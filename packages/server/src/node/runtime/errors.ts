@@ -94,6 +94,13 @@ export function storeTooSlow(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'The store of this node did not answer in time. Try again later.');
 }
 
+export function storeUnreadable(): MeridianError {
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'The store of a replica could not be read. Check the health of the nodes.',
+  );
+}
+
 /** For work that only this node's store can do, while its database does not answer. */
 export function storeAway(): MeridianError {
   return new MeridianError(

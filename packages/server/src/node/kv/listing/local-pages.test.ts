@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest';
+import { StoreFailedError } from '../../../ports/store.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { storedKey, stub } from '../../store/context.testing.ts';
 import { LocalPages, type PageKind } from './local-pages.ts';
@@ -6,9 +7,10 @@ import { LocalPages, type PageKind } from './local-pages.ts';
 const RANGE = { from: storedKey('a'), to: storedKey('z'), rowsMax: 1e9, bytesMax: 1e9 };
 
 /** Answers a peer from a store that has the keys a and b, of which b has moved away. */
-function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, countsAfter = true } = {}) {
+function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, countsAfter = true, fails = false } = {}) {
   const status = { isCounted: countsBefore };
   const scan = vi.fn().mockImplementation(async () => {
+    if (fails) throw new StoreFailedError('a file is damaged');
     status.isCounted = countsAfter;
     return { rows: [{ key: storedKey('a') }, { key: storedKey('b') }], isComplete: true };
   });
@@ -39,4 +41,8 @@ it('bounds a page, and lets it count only if the store has counted throughout', 
   expect(await pageOf('all')).toMatchObject({ isCounted: true, limits: { rowsMax: 10_000, bytesMax: LIST_BYTES_MAX } });
   for (const changes of [{ countsBefore: false }, { countsAfter: false }])
     expect((await pageOf('all', changes)).isCounted).toBe(false);
+});
+
+it('does not call a failed store slow', async () => {
+  await expect(pageOf('all', { fails: true })).rejects.toThrow('could not be read');
 });

@@ -16,7 +16,7 @@ import {
   StoreFailedError,
 } from '../../../ports/store.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
-import { notReady, storeTooSlow } from '../../runtime/errors.ts';
+import { notReady, storeUnreadable } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -95,7 +95,7 @@ export class LocalPages {
     const countedBefore = counts();
     const behindMs = stalenessMs(this.#context, namespaceIdOf(range.from));
     const page = await this.#read(range, kind).catch((error: unknown) => {
-      throw error instanceof StoreFailedError ? storeTooSlow() : error;
+      throw error instanceof StoreFailedError ? storeUnreadable() : error;
     });
     return {
       ...page,
