@@ -13,6 +13,8 @@ export type DoubtReason =
   | 'written-since-loss'
   /** The disks of these stores were put back from older copies, and too few stores were copied since to tell what the cluster went on with. */
   | 'disks-put-back'
+  /** These stores were last copied before the namespace was restored or created, and the others do not have every key. */
+  | 'copied-before'
   /** The last rows of the keys were damaged on the disk, and no other replica has them. */
   | 'damaged-records'
   /** The namespace has had transactions, and no cut has enough of its stores. */

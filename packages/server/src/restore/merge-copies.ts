@@ -94,7 +94,22 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
       await lost.close();
     });
   }
+  await doubtPartlyCopied(rows);
   return warnings;
+}
+
+/**
+ * An older copy usually lacks only later writes. But a restore puts all keys into a new namespace, so a copy from before its end lacks keys
+ * of any age. Each restored namespace has a `versionBase`.
+ */
+async function doubtPartlyCopied(rows: MergedRows): Promise<void> {
+  const copies = [...rows.copies, ...rows.standIns];
+  for (const { id, definition } of await rows.namespaces()) {
+    if (definition.versionBase === undefined) continue;
+    const since = copies.filter(({ namespaces }) => namespaces.has(id));
+    const before = copies.filter((copy) => !since.includes(copy));
+    if (before.length > 0 && !(await rows.hasEveryKey(id, since))) rows.doubts.add(id, 'copied-before', before);
+  }
 }
 
 async function settleAmongCopies({ backup, segments }: Reading, rows: MergedRows): Promise<void> {

@@ -138,6 +138,7 @@ export class MergedRows {
       for (const row of kept) {
         const copied = this.#copied(row, holding);
         if (copied.key === LAYOUT_KEY && copied.record) layout = mergedBytes(layout, copied.record);
+        if (isNamespaceKey(copied.key)) this.#noteNamespaces(copy, copied);
         waiting.push(copied);
       }
       // A row keeps its whole segment in memory.
@@ -150,6 +151,14 @@ export class MergedRows {
     }
     await this.table.merge(number, waiting);
     copy.layout = this.#parsed(layout);
+  }
+
+  #noteNamespaces(copy: StoreCopy, { key, record }: CopiedRow): void {
+    const definition = this.#parsed<Definition>(record);
+    if (!definition) return;
+    const dropped = definition.kept?.filter(({ isFilling }) => !isFilling) ?? [];
+    for (const { generation } of [definition, ...dropped])
+      copy.namespaces.add(namespaceIdFor(plainKeyOf(key), generation));
   }
 
   #copied({ key, record }: BackupRow, holding: CopiedRow['holding']): CopiedRow {
@@ -187,9 +196,9 @@ export class MergedRows {
   }
 
   /** Whether each key of a namespace is in a complete copy. Without a layout, nobody can tell which stores hold the same keys. */
-  async hasEveryKey(id: NamespaceId): Promise<boolean> {
+  async hasEveryKey(id: NamespaceId, copies = [...this.copies, ...this.standIns]): Promise<boolean> {
     if (!(await this.layout())) return this.brokenStores.size === 0;
-    return (await this.replicaMap(id, [...this.copies, ...this.standIns])).hasEveryKey;
+    return (await this.replicaMap(id, copies)).hasEveryKey;
   }
 
   /** A key that has been in a transaction is kept even if it is not wanted, because it may decide the intent of one that is. */

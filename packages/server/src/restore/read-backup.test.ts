@@ -1,7 +1,12 @@
 import { tmpdir } from 'node:os';
 import { recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
-import { type Definition, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import {
+  DEFAULT_DEFINITION,
+  type Definition,
+  definitionKey,
+  namespaceIdFor,
+} from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
@@ -338,6 +343,37 @@ describe('the copy of a lost disk', () => {
   it('of release 0.6.0 is in doubt, unless the store has only taken a new id', async () => {
     expect(await restored([lost, [NEW_US, 4, again]], ONLY_US)).toBe('lost-disk lost');
     expect(await restored([lost, [NEW_US, 4, [written('again', US, 1)]]], ONLY_US)).toBe('again1');
+  });
+});
+
+describe('a copy from before a namespace was there', () => {
+  const RESTORED = { generation: 2, versionBase: 1 };
+  const hidden = (isFilling: boolean) => ({
+    kept: [{ ...DEFAULT_DEFINITION, ...RESTORED, droppedAtMs: 0, keptUntilMs: hour(9), isFilling }],
+  });
+
+  it.each<[string, Partial<Definition>, Partial<Definition>, string[]]>([
+    ['leaves a restored one in doubt', {}, { ...RESTORED, ...ONLY_US }, [US]],
+    ['does so too if it was being filled', hidden(true), { ...RESTORED, ...ONLY_US }, [US]],
+    ['is enough if it was only dropped', hidden(false), { ...RESTORED, ...ONLY_US }, []],
+    ['does not matter if a later copy has all keys', {}, RESTORED, []],
+    ['lacks only later writes of a new one', {}, { generation: 2, ...ONLY_US }, []],
+  ])('%s', async (_name, before, since, stores) => {
+    const backup = new SimulatedTarget();
+    for (const [store, hours, settings] of [
+      [US, 1, before],
+      [EU, 2, since],
+    ] as const) {
+      const body = Buffer.from(JSON.stringify({ ...DEFAULT_DEFINITION, ...settings }));
+      const defined = { ...chosen('shop', hours, hours, { body }), key: definitionKey('shop') };
+      await writeSegment(backup, { store: store as StoreId, atMs: hour(hours) }, {}, [
+        layoutRow(THREE_REGIONS),
+        defined,
+      ]);
+    }
+    const { rows } = await readBackup({ backup, nowMs: hour(3), scratchFolder: tmpdir() }, () => true, observerOf());
+    await rows.close();
+    expect(rows.doubts.about(namespaceIdFor('shop', 2)).flatMap((doubt) => [...doubt.stores])).toEqual(stores);
   });
 });
 

@@ -1,4 +1,6 @@
 import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StoreSummary } from '../node/backup/segment-summary.ts';
 import { lastGapOf, type StorePoint } from './restore-point.ts';
@@ -10,6 +12,8 @@ export class StoreCopy {
   damagedUpTo: number;
   /** The layout that the store knew. */
   layout: LayoutDefinition | undefined;
+  /** The namespaces that the store knew, also dropped ones, but none that a restore was still filling. */
+  readonly namespaces = new Set([namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation)]);
   /** Releases up to 0.6.0 wrote no summary. */
   summary: StoreSummary | undefined;
   /** The first summary of the bootstrapped store. The copy has all tombstones that were removed after it. */

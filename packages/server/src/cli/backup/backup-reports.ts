@@ -104,6 +104,8 @@ function doubtText({ reason, stores: ids, copiedAtMs, keys: count, examples }: D
     }
     case 'disks-put-back':
       return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together. Back up all stores, or leave the others out with --without-store.`;
+    case 'copied-before':
+      return `It was restored or created after the last copy of ${stores}, and the other stores may have only a part of its keys.`;
     case 'damaged-records':
       return `A disk had damaged ${keys}, of which no other store has a copy.`;
     case 'no-cut':
