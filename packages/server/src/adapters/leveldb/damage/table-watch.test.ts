@@ -29,7 +29,7 @@ it.each([
   expect(watch.found.map(({ name }) => name)).toEqual(isHeld ? [tableName(7)] : []);
 });
 
-it('expects a table in the page cache for a minute if the start has read it', async () => {
+it('expects a table in the page cache for a minute if the start has read it, and also one that is too new to be listed', async () => {
   const folder = temporaryFolder();
   const numbers = [7, 8];
   for (const number of numbers) await writeFile(join(folder, tableName(number)), Buffer.alloc(100));
@@ -37,4 +37,5 @@ it('expects a table in the page cache for a minute if the start has read it', as
   await watch.checkAtStart(new Map(numbers.map((number) => [number, 100])), () => false);
   const freshAfter = (ms: number) => numbers.filter((number) => watch.isFresh(number, performance.now() + ms));
   expect([freshAfter(0), freshAfter(60_000)]).toEqual([[8], []]);
+  expect(watch.isFresh(9, performance.now())).toBe(true);
 });

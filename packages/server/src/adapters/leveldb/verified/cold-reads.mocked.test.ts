@@ -13,18 +13,13 @@ import {
 } from '../../../../../../test/conformance/store/moves.ts';
 import type { Store } from '../../../ports/store.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { TableWatch } from '../damage/table-watch.ts';
 import { DiskSpace } from '../disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { LoggedDatabase } from '../logged-database.ts';
 
-/** A page cache. Each synchronous read that misses it takes 10 ms. While `stuck` is set, the reads of the pool gather there. */
-const disk = {
-  pages: new Set<string>(),
-  isCold: false,
-  waits: 0,
-  idleMs: 0,
-  stuck: undefined as (() => void)[] | undefined,
-};
+/** A page cache. Time passes only in synchronous reads that miss it. While `stuck` is set, the reads of the pool gather there. */
+const disk = { pages: new Set<string>(), isCold: false, waits: 0, stuck: undefined as (() => void)[] | undefined };
 
 /** Brings bytes into the page cache, and returns whether any was missing. */
 function load(fd: number, at: number, length: number): boolean {
@@ -58,9 +53,9 @@ const VALUES = KEYS.map(() => randomBytes(9_000).toString('base64'));
 const NO_CACHES = { cacheBytes: 16, rowCacheBytes: 16, bufferBytes: 1 << 20, fileBytes: 1 << 20 };
 
 async function withColdStore(use: (store: Store) => Promise<void>): Promise<void> {
-  Object.assign(disk, { pages: new Set(), isCold: false, waits: 0, idleMs: 0 });
+  Object.assign(disk, { pages: new Set(), isCold: false, waits: 0 });
   const usage = process.resourceUsage();
-  vi.spyOn(performance, 'now').mockImplementation(() => disk.idleMs + 10 * disk.waits);
+  vi.spyOn(performance, 'now').mockImplementation(() => 10 * disk.waits);
   vi.spyOn(process, 'resourceUsage').mockImplementation(() => ({ ...usage, fsRead: disk.waits }));
   vi.spyOn(DiskSpace.prototype, 'bytesFree').mockReturnValue(2 ** 40);
   const path = temporaryFolder();
@@ -69,7 +64,7 @@ async function withColdStore(use: (store: Store) => Promise<void>): Promise<void
     disk.isCold = true;
     return use(store).finally(() => release(disk.stuck));
   };
-  await withStore(path, useCold, { sizes: NO_CACHES, watchLimits: { againAfterMs: 3_600_000 } });
+  await withStore(path, useCold, { sizes: NO_CACHES });
 }
 
 function release(reads: (() => void)[] = []): void {
@@ -114,28 +109,19 @@ it('reads and writes a key in the page cache while cold reads are stuck, and bou
     expect((await cold)?.map(text)).toEqual(VALUES.slice(20, -2));
   }));
 
-/** Moves all rows out of the memtables, of which the last flushed one is still read. */
-async function flushTwice(store: Store): Promise<void> {
-  const commit = vi.spyOn(LoggedDatabase.prototype, 'commit');
-  for (let flushes = 0; flushes < 2; flushes++) {
-    await put(store, 'other', 'value');
-    await (commit.mock.contexts[0] as LoggedDatabase).drain();
-  }
-}
-
-it('reads a table that was just written at once, while older ones need the pool', () =>
+it('reads a fresh table at once, while older ones need the pool', () =>
   withColdStore(async (store) => {
-    disk.idleMs = 120_000;
+    const isFresh = vi.spyOn(TableWatch.prototype, 'isFresh').mockReturnValue(false);
     await store.get(key('k21'));
     disk.isCold = false;
-    await Promise.all(VALUES.slice(0, 9).map((value, at) => put(store, `new${at}`, value)));
-    await flushTwice(store);
-    expect(store.get(key('new4'))).toBeInstanceOf(Uint8Array);
-    expect(store.get(key('k40'))).toBeInstanceOf(Promise);
+    expect(store.get(key('k30'))).toBeInstanceOf(Promise);
+    isFresh.mockReturnValue(true);
+    expect(store.get(key('k40'))).toBeInstanceOf(Uint8Array);
   }));
 
 it('never shows a row that was read ahead and then replaced', () =>
   withColdStore(async (store) => {
+    const commit = vi.spyOn(LoggedDatabase.prototype, 'commit');
     const keys = [key('k20')];
     const written = store.update(keys, (view) => {
       // This reads the old row ahead, while the new one is on its way to the disk.
@@ -143,6 +129,9 @@ it('never shows a row that was read ahead and then replaced', () =>
       return { writes: [{ key: key('k20'), record: Buffer.from('new') }], result: text(view.record(0)) };
     });
     expect(await written).toBe(VALUES[10]);
-    await flushTwice(store);
+    for (let flushes = 0; flushes < 2; flushes++) {
+      await put(store, 'other', 'value');
+      await (commit.mock.contexts[0] as LoggedDatabase).drain();
+    }
     expect(text(await store.get(key('k20')))).toBe('new');
   }));
