@@ -99,8 +99,8 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
 }
 
 /**
- * An older copy usually lacks only later writes. But a restore puts all keys into a new namespace, so a copy from before its end lacks keys
- * of any age. Each restored namespace has a `versionBase`.
+ * An older copy usually lacks only later writes. But a restore writes all keys into a new namespace, so a copy that was made before the
+ * restore finished lacks even the oldest keys. A namespace without a `versionBase` was never restored.
  */
 async function doubtPartlyCopied(rows: MergedRows): Promise<void> {
   const copies = [...rows.copies, ...rows.standIns];
