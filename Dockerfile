@@ -2,7 +2,7 @@
 # The image for nodes and for the command line. See docs/operations/docker.md. test/docs/deployment.test.ts runs these steps.
 
 # The same version as the package `node` in package.json, which the tests use.
-ARG NODE_VERSION=26.10.0
+ARG NODE_VERSION=26.15.1
 
 FROM node:${NODE_VERSION}-bookworm-slim AS build
 WORKDIR /opt/meridian
