@@ -1,7 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rolldown } from 'rolldown';
-import { writeNotices } from '../../bin/notices.mjs';
 
 const source = join(import.meta.dirname, 'src');
 
@@ -24,10 +23,4 @@ export async function writeConsolePage(folder) {
   mkdirSync(join(folder, 'console'), { recursive: true });
   writeFileSync(join(folder, 'console/index.html'), page);
   return output[0].moduleIds;
-}
-
-// The image runs the sources of the server, and needs only the page and the notices (Dockerfile).
-if (import.meta.main) {
-  const folder = join(import.meta.dirname, '../server/dist');
-  writeNotices(folder, await writeConsolePage(folder));
 }

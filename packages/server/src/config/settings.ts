@@ -1,4 +1,4 @@
-import { NAME_PATTERN } from './cluster-schema.ts';
+import { NAME_PATTERN } from '@meridian/core/base/ids';
 import {
   bytes,
   choice,

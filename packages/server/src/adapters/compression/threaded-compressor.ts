@@ -9,7 +9,7 @@ import type { Job, Results } from './compression-thread.ts';
 const AT_ONCE_BYTES_MAX = 32 * 1024;
 /** About 20 ms of work. While more than this waits for a thread, new values stay uncompressed. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024;
-/** The file that threads run. `bin/bundle.mjs` builds it beside the other files of the bundle. */
+/** The file that threads run. `bin/bundle-server.mjs` builds it beside the other files of the bundle. */
 const PROGRAM = new URL(`./compression-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
 
 /** Gives large work to threads of its own, at most one for every four cores. They start when they are first needed. */

@@ -68,7 +68,7 @@ export type Image = readonly (readonly [address: number, bytes: Uint8Array])[];
 let compiled: object | undefined;
 
 function compiledModule(): object {
-  // `bin/bundle.mjs` copies the file into the bundle.
+  // `bin/bundle-server.mjs` copies the file into the bundle.
   const folder = import.meta.url.endsWith('.ts')
     ? dirname(createRequire(import.meta.url).resolve('lua-redis-wasm'))
     : join(import.meta.dirname, 'lua');

@@ -14,7 +14,7 @@ import { NoQuery } from './schemas.ts';
 
 export const CONSOLE_PATH = '/console/';
 
-/** Where bin/bundle.mjs puts the page: beside the bundled program, or two folders above the sources. */
+/** Where bin/bundle-server.mjs puts the page: beside the bundled program, or two folders above the sources. */
 const FILES = ['console/index.html', '../../../dist/console/index.html'];
 
 interface Page {

@@ -21,7 +21,7 @@ import { NoQuery, strictObject } from './schemas.ts';
 const DOCS_POLICY =
   "default-src 'self'; base-uri 'self'; object-src 'none'; frame-ancestors 'none'; img-src 'self' data:; script-src 'self'; style-src 'self' 'unsafe-inline'";
 
-/** The page's files in a bundle (bin/bundle.mjs). */
+/** The page's files in a bundle (bin/bundle-server.mjs). */
 const BUNDLED_PAGE = join(import.meta.dirname, 'swagger-ui');
 
 /** Hides the bar at the top, which only opens the descriptions of other servers. */
