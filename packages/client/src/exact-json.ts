@@ -1,3 +1,7 @@
+import { endOfString, parseJson } from './parse-json.ts';
+
+export { endOfString };
+
 /** A number with the text that it had in JSON. `JSON.rawJSON` makes them where it exists: Node 22 and newer browsers. */
 export class ExactNumber {
   readonly rawJSON: string;
@@ -49,8 +53,8 @@ export function parseExact(text: string): unknown {
   const marked = outsideStrings(text, (part) =>
     part.replace(NUMBERS, (source) => (String(Number(source)) === source ? source : `"${mark}${source}"`)),
   );
-  if (marked.length === text.length) return JSON.parse(text);
-  return JSON.parse(marked, (_name, value: unknown) =>
+  if (marked.length === text.length) return parseJson(text);
+  return parseJson(marked, (_name, value: unknown) =>
     typeof value === 'string' && value.startsWith(mark) ? rawJSON(value.slice(mark.length)) : value,
   );
 }
@@ -68,14 +72,4 @@ function outsideStrings(text: string, change: (part: string) => string): string 
   }
   parts.push(change(text.slice(at)));
   return parts.join('');
-}
-
-/** The position after the string's closing quote. */
-export function endOfString(text: string, start: number): number {
-  for (let quote = text.indexOf('"', start); quote >= 0; quote = text.indexOf('"', quote + 1)) {
-    let slashes = 0;
-    while (text[quote - 1 - slashes] === '\\') slashes += 1;
-    if (slashes % 2 === 0) return quote + 1;
-  }
-  return text.length;
 }

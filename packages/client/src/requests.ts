@@ -7,6 +7,7 @@ import { fetchOverTls } from './fetch-over-tls.ts';
 import { optionsOf } from './given-options.ts';
 import { withDoubtsNamed } from './lost-answers.ts';
 import type { ClientOptions, ClusterOptions, RequestOptions } from './options.ts';
+import { parseJson } from './parse-json.ts';
 import { DEFAULT_NAMESPACE } from './paths.ts';
 import { withPatience } from './patience.ts';
 import { platformFetch, TextDecoder } from './platform.ts';
@@ -39,7 +40,7 @@ export class Requests {
     this.connection = withPatience(withToken(withDoubtsNamed(sender), rest.token), timeoutMs ?? TIMEOUT_MS_DEFAULT);
     this.#namespace = options.namespace ?? DEFAULT_NAMESPACE;
     this.options = options;
-    this.parse = options.parse ?? JSON.parse;
+    this.parse = options.parse ?? parseJson;
     this.#carriesSession = options.session !== false;
     this.session = new Session(typeof options.session === 'string' ? options.session : undefined);
   }

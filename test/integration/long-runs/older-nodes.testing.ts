@@ -128,6 +128,20 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
       },
     );
 
+    it.each(OLDER_NODES)('imports field names that differ only in escapes on Node %s', async (version) => {
+      const values = [
+        { a: 1, '\\': 1 },
+        { a: 1, '\n': 1 },
+      ];
+      const file = join(cluster.folder, 'escapes.ndjson');
+      await writeFile(file, values.map((value, at) => JSON.stringify({ id: `${version}/${at}`, ...value })).join('\n'));
+      const node = nameOf(version);
+      const args = ['import', file, '--key', 'id', '--value', 'all', '--endpoint', cluster.url(node)];
+      expect((await runMeridian(args, { folder: cluster.folder, ...on(version) })).code).toBe(0);
+      for (const [at, value] of values.entries())
+        expect((await client(node).get(`${version}/${at}`))?.value).toEqual(value);
+    });
+
     it('gives up a call that gets no answer, also if garbage is collected meanwhile', async () => {
       const folder = await mkdtemp(join(ROOT, 'node_modules/.cache/older-nodes-'));
       onTestFinished(() => rm(folder, { recursive: true }));

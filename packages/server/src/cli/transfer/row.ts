@@ -1,4 +1,5 @@
 import { parseExact } from '@meridian/client/exact-json';
+import { parseJson } from '@meridian/client/parse-json';
 import { textOf } from '@meridian/client/values';
 import { printable } from '../output/printable.ts';
 import { type ColumnFlags, columnsOf } from './columns.ts';
@@ -57,7 +58,7 @@ const NO_VALUE = 'The row has no "value". To use an object of its other fields a
 export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}): ParsedRow {
   let row: unknown;
   try {
-    row = JSON.parse(text);
+    row = parseJson(text);
   } catch (error) {
     return { problem: jsonProblem(text, error as Error) };
   }

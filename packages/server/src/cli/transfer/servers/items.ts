@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { parseJson } from '@meridian/client/parse-json';
 import type { BatchResult } from '@meridian/client/types';
 import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { quotedOfBinary } from '@meridian/core/record/values/collection-text';
@@ -60,7 +61,7 @@ export function isSame(
     return typeof value === 'string' && content.bytes.equals(Buffer.from(value, encoding ?? 'utf8'));
   if (contentType !== COLLECTION_MEDIA[content.type]) return false;
   const [entries, held] = [
-    Object.entries(JSON.parse(objectText(content)) as object),
+    Object.entries(parseJson(objectText(content)) as object),
     new Map(Object.entries(value as object)),
   ];
   return entries.length === held.size && entries.every(([name, entry]) => held.get(name) === entry);

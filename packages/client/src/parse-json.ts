@@ -1,0 +1,57 @@
+type Reviver = (name: string, value: unknown) => unknown;
+
+const BLANKS_AND_COLON = /\s*:/y;
+
+/**
+ * `JSON.parse` of some versions of V8, such as that of Node 26.10, compares the source of a field's name with the names of
+ * earlier objects before it decodes the escapes. After `{"a":1,"\\":1}` it reads `{"a":1,"\n":1}` as the same object.
+ */
+function misreadsNames(): boolean {
+  const [first, second] = ['\\\\', '\\n'].map((name) => Object.keys(JSON.parse(`{"probe":1,"${name}":1}`)));
+  return first?.[1] === second?.[1];
+}
+
+/** `JSON.parse`, with the right field names on every platform. Use it for whatever may be written back. */
+export const parseJson: (text: string, reviver?: Reviver) => unknown = misreadsNames()
+  ? parseWithPlainNames
+  : (text, reviver) => JSON.parse(text, reviver);
+
+/** Hides the names that have escapes from `JSON.parse`. The reviver does not get these names. */
+export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
+  // This also reports an error of the syntax at its true position.
+  const parsed: unknown = JSON.parse(text, reviver);
+  if (!text.includes('\\')) return parsed;
+  // Nobody can have written the mark into a name before.
+  const mark = `${Math.random()}:`;
+  const names = new Map<string, string>();
+  let [plain, copied] = ['', 0];
+  for (let start = text.indexOf('"'); start >= 0; ) {
+    const end = endOfString(text, start + 1);
+    const source = text.slice(start, end);
+    BLANKS_AND_COLON.lastIndex = end;
+    if (BLANKS_AND_COLON.test(text) && source.includes('\\')) {
+      const standIn = `${mark}${names.size}`;
+      names.set(standIn, JSON.parse(source));
+      [plain, copied] = [`${plain}${text.slice(copied, start)}"${standIn}"`, end];
+    }
+    start = text.indexOf('"', end);
+  }
+  if (names.size === 0) return parsed;
+  return JSON.parse(plain + text.slice(copied), (name, value: unknown) => {
+    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
+    const named = isObject
+      ? Object.fromEntries(Object.entries(value).map(([key, field]) => [names.get(key) ?? key, field]))
+      : value;
+    return reviver ? reviver(name, named) : named;
+  });
+}
+
+/** The position after the string's closing quote. */
+export function endOfString(text: string, start: number): number {
+  for (let quote = text.indexOf('"', start); quote >= 0; quote = text.indexOf('"', quote + 1)) {
+    let slashes = 0;
+    while (text[quote - 1 - slashes] === '\\') slashes += 1;
+    if (slashes % 2 === 0) return quote + 1;
+  }
+  return text.length;
+}
