@@ -1,4 +1,5 @@
 # `make run` and `make test` work on a fresh machine. Each target runs an npm script.
+# macOS has GNU Make 3.81, so test/docs/makefile.test.ts allows only forms that it reads.
 MANIFESTS := package.json package-lock.json $(wildcard packages/*/package.json)
 export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 # With OFFLINE=1, npm uses only its cache, and the tests that would download something are listed as not run.
@@ -34,7 +35,8 @@ coverage: .stamp-install
 	@exec npm run --silent coverage -- $(ONLY)
 # The conformance suite against your own database, whose URL is in the environment variable STORE_URL.
 # If it is an argument instead, make must not expand a $ in its password.
-conformance: override export STORE_URL := $(value STORE_URL)
+override STORE_URL := $(value STORE_URL)
+export STORE_URL
 conformance: .stamp-install
 	@exec npm run --silent conformance
 lint: .stamp-install
@@ -62,9 +64,7 @@ format: .stamp-install
 	@npm run --silent format
 
 .stamp-install: $(MANIFESTS)
-	@command -v npm >/dev/null || { echo "npm is missing. Install Node.js 20 or newer, with npm." >&2; exit 1; }
-	@npm ci --loglevel=error
-	@sh bin/check-node
+	@sh bin/install
 	@npm run --silent warm
 	@touch $@
 

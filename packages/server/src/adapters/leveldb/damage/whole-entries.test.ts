@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, it, onTestFinished } from 'vitest';
+import { requireLinux } from '../../../../../../test/support/requirements.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { survey } from './survey.ts';
 import { ALL_KEYS } from './table-file.ts';
@@ -50,6 +51,7 @@ function isOpen(path: string): boolean {
 }
 
 it('closes its tables if the reader stops early', async () => {
+  requireLinux('/proc');
   const level = new ClassicLevel(temporaryFolder());
   for (const key of ['a', 'b']) await level.put(key, 'value');
   await level.compactRange('a', 'b');
