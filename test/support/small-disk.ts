@@ -1,7 +1,6 @@
-import { spawnSync } from 'node:child_process';
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { MissingError } from './missing-error.ts';
+import { inNamespaces } from './namespaces.ts';
 
 const MEBIBYTE = 1024 * 1024;
 export const SMALL_DISK_BYTES = 64 * MEBIBYTE;
@@ -13,15 +12,9 @@ const FILLER = 'filler';
  * mounted.
  */
 export function onSmallDisk(folder: string, fillBytes = 0): readonly string[] {
-  const namespace = process.getuid?.() === 0 ? ['--mount'] : ['--user', '--map-root-user', '--mount'];
-  const allowed = spawnSync('unshare', [...namespace, 'true']).status === 0;
-  if (!allowed)
-    throw new MissingError(
-      'Small disks cannot be made. Use a Linux that lets this user run "unshare --user --map-root-user --mount".',
-    );
   const mount = `mount -t tmpfs -o size=${SMALL_DISK_BYTES} tmpfs "$0"`;
   const script = `${mount} && head -c ${fillBytes} /dev/zero > "$0/${FILLER}" && exec "$@"`;
-  return ['unshare', ...namespace, 'sh', '-c', script, folder];
+  return [...inNamespaces('mount'), 'sh', '-c', script, folder];
 }
 
 /** Accesses the small disk of a running process from outside. */

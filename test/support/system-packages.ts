@@ -24,6 +24,7 @@ const PROGRAMS = {
   etcd: { debian: ['etcd-server'], conda: 'etcd' },
   faketime: { debian: ['faketime'], mustBeInstalled: true, needsLinux: true },
   go: { debian: ['golang-go'] },
+  ip: { debian: ['iproute2'], needsLinux: true },
   jq: { debian: ['jq'], conda: 'jq' },
   nginx: { debian: ['nginx'] },
   pgbouncer: { debian: ['pgbouncer'] },
@@ -120,6 +121,12 @@ function condaPrograms(...packages: readonly string[]): string {
 }
 
 function canRun(program: string): boolean {
-  const version = /\bgo$/.test(program) ? 'version' : program.endsWith('nginx') ? '-v' : '--version';
+  const version = /\bgo$/.test(program)
+    ? 'version'
+    : program.endsWith('nginx')
+      ? '-v'
+      : /\bip$/.test(program)
+        ? '-V'
+        : '--version';
   return spawnSync(program, [version], { stdio: 'ignore' }).status === 0;
 }

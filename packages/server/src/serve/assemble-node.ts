@@ -1,6 +1,7 @@
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
+import { replaceLookup } from '../adapters/dns/replace-lookup.ts';
 import { deriveKey } from '../adapters/system/derive-key.ts';
 import { sealOfSecrets } from '../adapters/system/seal-of-secrets.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
@@ -61,6 +62,7 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   const { nodeName, clusterFile, settings, version } = options;
   const found = findNode(clusterFile, nodeName);
   if (!found) throw new Error(`the cluster file has no node ${nodeName}`);
+  replaceLookup(systemClock);
   const own = { place: found.node, inFile: found.region, settings: await inOwnFamily(settings, found.node.http) };
   const log = openLog({
     level: settings.logLevel,

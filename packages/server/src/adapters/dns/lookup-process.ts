@@ -1,0 +1,86 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { getDefaultResultOrder } from 'node:dns';
+import type { Addresses, Lookup, Query } from './resolver.ts';
+
+/** Node gives half of its threads to lookups, so 64 names can hang at once. */
+const THREADS = 128;
+/** A process takes lookups for this long. It must not stay, because it may have inherited LevelDB's files, and keeps their space in use. */
+const LIFETIME_MS = 60_000;
+
+/** It kills itself when it is let go, because a normal exit would wait for the lookups that hang. */
+const PROGRAM = `
+process.on('message', ({ id, host, ...options }) =>
+  require('node:dns').lookup(host, { ...options, all: true }, (error, addresses) =>
+    process.send({ id, addresses, error: error && { ...error, message: error.message } }, () => {})));
+process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));`;
+
+interface Answer {
+  readonly id: number;
+  readonly addresses: Addresses;
+  readonly error: { readonly message: string; readonly code: string } | null;
+}
+
+/**
+ * Looks up names in a child process, which has threads of its own. One is started when a lookup needs it. If no process can
+ * be started, or one is killed, `otherwise` answers.
+ */
+export function lookupInChildProcess(otherwise: Lookup, lifetimeMs = LIFETIME_MS): Lookup {
+  let child: LookupProcess | undefined;
+  const ask = async (query: Query): Promise<Answer | undefined> => {
+    if (!child?.takesLookups) child = new LookupProcess(lifetimeMs);
+    return child.ask(query);
+  };
+  return async (query) => {
+    const answer = await ask(query).catch(() => undefined);
+    if (!answer) return otherwise(query);
+    if (answer.error) throw Object.assign(new Error(), answer.error);
+    return answer.addresses;
+  };
+}
+
+class LookupProcess {
+  takesLookups = true;
+  readonly #process: ChildProcess;
+  readonly #waiting = new Map<number, (answer: Answer | undefined) => void>();
+  #nextId = 0;
+
+  constructor(lifetimeMs: number) {
+    this.#process = spawn(process.execPath, ['--eval', PROGRAM], {
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+      env: { ...process.env, NODE_OPTIONS: '', UV_THREADPOOL_SIZE: String(THREADS) },
+    });
+    this.#process.on('message', (answer: Answer) => this.#answer(answer.id, answer));
+    for (const end of ['error', 'exit']) this.#process.on(end, () => this.#fail());
+    this.#process.unref();
+    setTimeout(() => {
+      this.takesLookups = false;
+      this.#endIfDone();
+    }, lifetimeMs).unref();
+  }
+
+  /** Gives `undefined` if the process has failed. */
+  ask(query: Query): Promise<Answer | undefined> {
+    return new Promise((resolve) => {
+      const id = this.#nextId++;
+      this.#waiting.set(id, resolve);
+      // A lookup that hangs must not keep a stopped node alive.
+      this.#process.channel?.unref();
+      this.#process.send({ id, ...query, order: getDefaultResultOrder() });
+    });
+  }
+
+  #answer(id: number, answer: Answer | undefined): void {
+    this.#waiting.get(id)?.(answer);
+    this.#waiting.delete(id);
+    this.#endIfDone();
+  }
+
+  #fail(): void {
+    this.takesLookups = false;
+    for (const id of this.#waiting.keys()) this.#answer(id, undefined);
+  }
+
+  #endIfDone(): void {
+    if (!this.takesLookups && this.#waiting.size === 0 && this.#process.connected) this.#process.disconnect();
+  }
+}
