@@ -11,9 +11,9 @@ import { lastOf, parseDockerfile, wordsOf } from './dockerfile.ts';
 export const root = resolve(import.meta.dirname, '../..');
 export const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-const [buildStage, finalStage] = parseDockerfile(read('Dockerfile'));
-if (!buildStage || !finalStage) throw new Error('the Dockerfile has two stages');
-export const build = buildStage;
+export const stages = parseDockerfile(read('Dockerfile'));
+const finalStage = stages.at(-1);
+if (!finalStage) throw new Error('The Dockerfile has no stage.');
 export const image = finalStage;
 
 export interface Service {

@@ -1,3 +1,5 @@
+// What can be seen in the files. test/containers builds and runs them.
+
 import { spawnSync } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +11,6 @@ import { readSecret } from '@meridian/server/config/secret-file';
 import { readTokenFile } from '@meridian/server/config/token-file';
 import { describe, expect, it } from 'vitest';
 import {
-  build,
   compose,
   exposed,
   hostOf,
@@ -26,6 +27,7 @@ import {
   type Service,
   STOP_MS_MAX,
   services,
+  stages,
   VARIABLES,
 } from './deployment-files.ts';
 import { environmentOf, textsOf } from './dockerfile.ts';
@@ -33,7 +35,7 @@ import { environmentOf, textsOf } from './dockerfile.ts';
 describe('the Dockerfile', () => {
   it('is built on the Node that the tests run on', () => {
     const { devDependencies } = JSON.parse(read('package.json')) as { devDependencies: { node: string } };
-    for (const { from } of [build, image]) expect(from).toBe(`node:${devDependencies.node}-bookworm-slim`);
+    for (const { from } of stages) expect(from).toBe(`node:${devDependencies.node}-bookworm-slim`);
     expect(process.versions.node).toBe(devDependencies.node);
   });
 
@@ -42,8 +44,10 @@ describe('the Dockerfile', () => {
     expect(Object.keys(environmentOf(image)).filter((name) => /PASSWORD|SECRET|TOKEN/.test(name))).toEqual([]);
   });
 
-  it('installs what the lockfile says, without what is for development', () => {
-    expect(textsOf(build, 'RUN').join(' ')).toMatch(/\bnpm ci --omit=dev --ignore-scripts\b/);
+  it('installs only what the lockfile says, and runs no install scripts', () => {
+    const installs = read('Dockerfile').match(/\bnpm (?:ci|i|install)\b.*/g) ?? [];
+    expect(installs).not.toEqual([]);
+    for (const install of installs) expect(install).toMatch(/^npm ci .*--ignore-scripts\b/);
   });
 
   it('has scratch space under a read-only root', () => {
