@@ -325,6 +325,14 @@ describe('the console of the demo', () => {
     await page.getByText('Only the beginning is shown.').waitFor();
   });
 
+  it('says where a namespace of another region is placed', async () => {
+    await demo.client('us-east').putNamespace('tenant-acme', { placement: { 'eu-central': 1 } });
+    const page = await open(demo.urls['us-east']);
+    const row = page.getByRole('row', { name: /^tenant-acme/ });
+    await row.waitFor();
+    expect(await row.getByRole('cell').allInnerTexts()).toEqual(expect.arrayContaining(['eu-central', 'elsewhere']));
+  });
+
   it('fits on a phone with 100 nodes', async () => {
     const regions = await demo.client('us-east').regions();
     const page = await open(demo.urls['us-east'], { viewport: PHONE });

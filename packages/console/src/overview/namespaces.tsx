@@ -1,6 +1,7 @@
 import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { Health, NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
+import { isElsewhere, placementText } from './placement.ts';
 
 interface NamespacesProps {
   readonly namespaces: readonly NamespaceInfo[];
@@ -17,15 +18,18 @@ export function Namespaces({ namespaces, health, onOpen }: NamespacesProps): VNo
           <tr>
             <th>Namespace</th>
             <th>Mode</th>
+            <th>Placement</th>
             <th class="figure">Keys here</th>
-            <th class="figure">Size here</th>
+            <th class="figure wide">Size here</th>
             <th class="figure wide">Quota</th>
           </tr>
         </thead>
         <tbody>
-          {namespaces.map(({ name, mode, quotaBytes }) => {
+          {namespaces.map((namespace) => {
+            const { name, mode, quotaBytes } = namespace;
             const used = health.namespaces.find((one) => one.name === name);
             const near = health.nearQuota.find((one) => one.name === name);
+            const isAway = isElsewhere(namespace, health.region, used?.keys ?? 0);
             return (
               <tr key={name}>
                 <td>
@@ -34,8 +38,9 @@ export function Namespaces({ namespaces, health, onOpen }: NamespacesProps): VNo
                   </button>
                 </td>
                 <td>{mode ?? 'eventual'}</td>
-                <td class="figure">{countText(used?.keys)}</td>
-                <td class="figure">{bytesText(used?.bytes)}</td>
+                <td>{placementText(namespace)}</td>
+                <td class="figure">{isAway ? 'elsewhere' : countText(used?.keys)}</td>
+                <td class="figure wide">{isAway ? '' : bytesText(used?.bytes)}</td>
                 <td class="figure wide">
                   {quotaBytes ? bytesText(quotaBytes) : 'none'}
                   {near && <span class="badge bad">{Math.floor((100 * near.bytes) / near.quotaBytes)}% used</span>}
