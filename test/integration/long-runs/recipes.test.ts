@@ -31,6 +31,8 @@ interface Recipes {
   transfer(from: string, to: string, amount: number, id: string): Promise<boolean>;
   setName(userId: string, name: string): Promise<boolean>;
   order(customer: string, items: string[]): Promise<void>;
+  tenant(name: string): { namespace: string };
+  placeTenant(name: string, region: string): Promise<void>;
   lead(work: (fence: number, signal: AbortSignal) => Promise<void>): Promise<void>;
 }
 
@@ -133,6 +135,26 @@ const RACES: Readonly<Record<string, () => Promise<void>>> = {
   'Orders, the newest first': async () => {
     await everywhere((one) => Promise.all([one.order('ada', ['lamp']), one.order('ada', ['bulb'])]));
     await expect.poll(async () => (await eu.nearby.listPage({ prefix: 'orders/ada/' })).items).toHaveLength(6);
+  },
+  'Tenants that each live in one region': async () => {
+    const acme = us.tenant('acme');
+    await Promise.all([us.placeTenant('acme', 'us'), eu.placeTenant('other', 'eu')]);
+    await eu.nearby.put('plan', 'gold', acme);
+    let isMoving = true;
+    const move = eu.placeTenant('acme', 'ap').finally(() => {
+      isMoving = false;
+    });
+    await eventually(async () => (await us.nearby.health()).layout.phase !== 'stable', { what: 'the move' });
+    await expect(us.placeTenant('other', 'us')).rejects.toThrow('LAYOUT_CONFLICT');
+    let visits = 0;
+    for (; isMoving; visits += 3) await everywhere(({ nearby }) => nearby.increment('visits', 1, acme));
+    await move;
+    expect(visits).toBeGreaterThan(3);
+    await inSplit(async () => {
+      const { items } = await ap.nearby.listPage({ ...acme, prefix: '' });
+      expect(items.map(({ value }) => value)).toEqual(['gold', visits]);
+      await expect(us.nearby.get('plan', { ...acme, timeoutMs: 1_000 })).rejects.toThrow('REPLICA_UNAVAILABLE');
+    });
   },
   'A leader': async () => {
     const first = Promise.withResolvers<{ fence: number; signal: AbortSignal }>();
