@@ -1,4 +1,4 @@
-// Whatever the simulator's checks let pass is either on the page of known limitations, or listed here with a reason.
+// Whatever the simulator's checks let pass is either explained as a known limitation or an edge case, or listed here with a reason.
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { FAULT_EXEMPTIONS } from '../simulation/cluster/fault-exemptions.ts';
@@ -27,11 +27,14 @@ const exemptions = Object.entries({ laws: LAW_EXEMPTIONS, mixed: MIXED_EXEMPTION
   ([check, table]) => Object.keys(table).map((name) => `${check}/${name}`),
 );
 
-const limitations = readFileSync(new URL('../../docs/guide/known-limitations.md', import.meta.url), 'utf8')
-  .split(/^(?=#+ )/m)
+/** The first has what an ordinary application meets, and the second the rest. */
+const PAGES = ['docs/guide/known-limitations.md', 'docs/internals/edge-cases.md'];
+
+const limitations = PAGES.map((page) => readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8'))
+  .flatMap((text) => text.split(/^(?=#+ )/m))
   .filter((section) => section.startsWith('### '));
 
-describe('docs/guide/known-limitations.md', () => {
+describe('the list of limitations and edge cases', () => {
   it('explains each exemption that a user can notice once, and none that is gone', () => {
     const explained = limitations.flatMap((text) => /^<!-- exemptions: (.+) -->$/m.exec(text)?.[1]?.split(' ') ?? []);
     expect(

@@ -7,6 +7,8 @@ const SHORT = 5_000;
 const LONG = 9_000;
 const create = { create: true };
 const wait = (ms: number) => ms;
+/** What a store does with a touch that finds no value. */
+const touchInVain: Act = (writer) => 'touchDeleted' in writer && writer.touchDeleted({ kind: 'touch', ttlMs: SHORT });
 
 /** What all regions have; what each then does, in this order; all values afterwards; and about how long the key lives on. */
 type Meeting = [name: string, before: Act[], apart: (Act | number)[][], values: unknown[], livesMs?: number];
@@ -151,6 +153,8 @@ const MEETINGS: Meeting[] = [
     [{ a: 1, b: 1 }],
     LONG,
   ],
+  ['a touch of a deleted counter and an increment', [add(1)], [[remove(), touchInVain], [add(4)]], [4], SHORT],
+  ['a touch of a deleted put and an increment', [put(0)], [[remove(), touchInVain], [add(4)]], [4]],
   ['a touch and a delete after the expiry', [put(1, SHORT)], [[touch(null)], [wait(SHORT), remove()]], []],
   [
     'a touch and a creation after the expiry',
