@@ -10,7 +10,7 @@ import type { App, HttpContext } from '../http-context.ts';
 import { ALL, PartError, readJson, readLoneValue, type Shape, withoutByteOrderMark } from '../json/reader.ts';
 import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
 import { refuseBareEnvelope } from './bare-envelope.ts';
-import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RESTORE, TRANSACTION } from './body-shapes.ts';
+import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANSACTION } from './body-shapes.ts';
 import { Expansions } from './expansions.ts';
 import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
 import { checkRightToSend } from './right-to-send.ts';
@@ -172,4 +172,5 @@ function errorOfJson(error: JsonError, shape: Shape | undefined): MeridianError 
 const HINTS: ReadonlyMap<Shape | undefined, string> = new Map<Shape, string>([
   [ENVELOPE, 'If it is part of the value, send the value in an envelope: {"value": ...}.'],
   [EDIT, 'If it is a field of the value, send it in a merge: {"merge": {...}}.'],
+  [RECORDS, RECORDS_ADVICE],
 ]);

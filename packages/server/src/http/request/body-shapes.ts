@@ -75,6 +75,10 @@ export const RESTORE: Parts = {
   ]),
 };
 
+/** For whoever has guessed the body of `POST /replicate/`. */
+export const RECORDS_ADVICE =
+  'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To compare regions now, use POST /replicate/sync.';
+
 /** The body of `POST /replicate/`. */
 export const RECORDS: Parts = {
   members: new Map([['records', { items: { members: RECORD, partsMax: RECORD_PARTS_MAX }, max: RECORDS_MAX }]]),

@@ -5,7 +5,7 @@ import { Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
 import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
-import { SIBLINGS_MAX, STORES_MAX } from '../request/body-shapes.ts';
+import { RECORDS_ADVICE, SIBLINGS_MAX, STORES_MAX } from '../request/body-shapes.ts';
 import { checkStored, decodeBase64 } from '../request/envelope.ts';
 import { type CompiledPart, compileValidator } from '../request/validators.ts';
 import { mapOf, nullable, oneOf, strictModel, strictObject } from './schemas.ts';
@@ -94,10 +94,10 @@ export function* checkRecords(records: readonly PortableRecord[], valueBytesMax:
   }
 }
 
-/** An error about a part of `path` that calls it the body. */
+/** Rewords an error that calls the record at `path` the body, and says where records come from. */
 function within(path: string, { code, message, figures }: MeridianError): MeridianError {
   const detail = message.startsWith('"') ? `"${path}.${message.slice(1)}` : message.replace('The body', `"${path}"`);
-  return new MeridianError(code, detail, figures);
+  return new MeridianError(code, `${detail} ${RECORDS_ADVICE}`, figures);
 }
 
 /** Checks what the schema cannot express. */

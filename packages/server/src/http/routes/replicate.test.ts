@@ -94,7 +94,23 @@ describe('POST /replicate/', () => {
     [withSibling({ sequence: 5 }), `"records.1" has a sibling with a higher sequence than the record's vector.`],
     [5, '"records.1" must be a JSON object.'],
   ])('says what is wrong in %j', async (bad, detail) => {
-    expect((await post('/replicate/', { records: [record, bad] })).json().detail).toBe(detail);
+    expect((await post('/replicate/', { records: [record, bad] })).json().detail).toContain(detail);
+  });
+
+  it.each([
+    [{ key: 'a', value: 1 }],
+    [{ region: 'eu-central' }],
+    [{ data: { a: 1 } }],
+    [[{ key: 'a', value: 1 }]],
+    [{ records: { a: 1 } }],
+    [{ records: ['a'] }],
+    [{ records: [{ key: 'a' }] }],
+    [{ records: [{ key: 'a', value: 1 }] }],
+  ])('gives the guessed body %j the advice that an empty one gets', async (guessed) => {
+    const { detail: advice } = (await post('/replicate/', {})).json();
+    expect(advice).toContain('POST /kv/batch');
+    const problem = { status: 400, code: 'INVALID_BODY', detail: expect.stringContaining(advice) };
+    expect((await post('/replicate/', guessed)).json()).toMatchObject(problem);
   });
 
   it('accepts a record that was changed in place, unless it is damaged', async () => {

@@ -1,9 +1,10 @@
-import { invalidBody, type MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import { inTimeSlices } from '../../admission/time-slices.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { allowNoBody } from '../request/body-parser.ts';
+import { RECORDS_ADVICE } from '../request/body-shapes.ts';
 import { checkRegion } from '../request/call.ts';
 import { jsonHandler } from '../response/handler.ts';
 import { checkRecords, compileExceptRecords, Portable, PortableRecords } from './portable-records.ts';
@@ -35,13 +36,6 @@ const Changes = model('ChangePage', {
 
 const tags = ['Between regions'];
 
-function noRecords(): MeridianError {
-  return invalidBody(
-    'The body must be {"records":[...]}, with the "record" of each change from GET /replicate/changes. To write plain keys and values, use POST /kv/batch. To compare regions now, use POST /replicate/sync.',
-    { field: 'records' },
-  );
-}
-
 export function replicationRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
@@ -49,13 +43,17 @@ export function replicationRoutes(app: App, http: HttpContext): void {
     config: { body: 'records' },
     validatorCompiler: compileExceptRecords,
     preValidation: ({ body }, _reply, done) =>
-      done(Array.isArray((body as { records?: unknown } | null)?.records) ? undefined : noRecords()),
+      done(
+        Array.isArray((body as { records?: unknown } | null)?.records)
+          ? undefined
+          : invalidBody(RECORDS_ADVICE, { field: 'records' }),
+      ),
     schema: {
       tags,
       operationId: 'replicate',
       summary: 'Merge versioned records',
       description:
-        'Does the same as the replication between regions. For bulk loads, offline transfer and other tools. Idempotent.',
+        'Does the same as the replication between regions. For bulk loads, offline transfer and other tools. Idempotent. `records` takes the `record` of each change from `GET /replicate/changes`.',
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: PortableRecords,
