@@ -379,6 +379,8 @@ export interface LayoutChange {
 }
 
 export interface LayoutPlan {
+  /** For people: whether anything would move, and how to begin. Since 0.8.0. */
+  readonly summary?: string;
   /** The version of the layout on which the plan was made. */
   readonly version: number;
   /** All keys and bytes are estimates from what this store holds. */

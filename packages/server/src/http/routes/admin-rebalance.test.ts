@@ -59,6 +59,22 @@ describe('a change of the layout', () => {
     expect(wanted()).toEqual([undefined]);
   });
 
+  it('says in words whether anything would move, and how to begin', async () => {
+    const summaryOf = async (body: object) => (await post(body)).json().summary;
+    expect((await opened.call('POST', '/admin/rebalance')).json().summary).toMatch(
+      /^No data would move, so there is nothing/,
+    );
+    const begin = 'send {"dryRun":false,"version":1} with the same "layout".';
+    expect(await summaryOf({ layout: (await opened.call('GET', '/admin/layout')).json() })).toBe(
+      `No data would move. This is only a plan: to change the layout, ${begin}`,
+    );
+    for (let at = 0; at < 20; at++) await opened.put(`/kv/${at}`, { value: at });
+    const { moves, summary } = (await post({ layout: LAYOUT })).json();
+    expect(summary).toBe(
+      `Data would move: about ${moves[0].keys} keys, to 1 store. This is only a plan: to begin, ${begin}`,
+    );
+  });
+
   it('can be paused, resumed and cancelled', async () => {
     await opened.node.onCluster((cluster) => startNew(cluster, layoutOf({ 'us-east': 2 }).regions));
     await post({ dryRun: false, version: 1, layout: LAYOUT });

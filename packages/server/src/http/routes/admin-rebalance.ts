@@ -18,6 +18,9 @@ const Balance = nullable(
   }),
 );
 const Plan = model('LayoutPlan', {
+  summary: Type.Optional(
+    Type.String({ description: 'For people: whether anything would move, and how to begin. Since 0.8.0.' }),
+  ),
   version: Type.Integer({ description: 'The version of the layout on which the plan was made.' }),
   measuredAt: Type.String({ description: 'All keys and bytes are estimates from what this store holds.' }),
   moves: Type.Array(model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...Size }), {
@@ -114,7 +117,10 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
           throw invalidBody('Send "action" without other fields: it is for the present change.');
         return { body: await service.layout.steer(action, options) };
       }
-      if (dryRun) return { body: planBody(await service.layout.plan(layout && regionsOf(layout), options)) };
+      if (dryRun) {
+        const plan = await service.layout.plan(layout && regionsOf(layout), options);
+        return { body: { summary: summaryOf(plan, layout !== undefined), ...planBody(plan) } };
+      }
       const change = await service.layout.change(layout && regionsOf(layout), versionOf(body), options);
       return { status: change.phase === 'stable' ? 200 : 202, body: change };
     }),
@@ -139,6 +145,19 @@ function progressRoute(app: App, http: HttpContext): void {
 function versionOf({ version }: Static<typeof RebalanceBody>): number {
   if (version !== undefined) return version;
   throw invalidBody('To change the layout, send the "version" from the plan. "dryRun": true makes the plan.');
+}
+
+function summaryOf({ moves, version }: LayoutPlanAnswer, hasLayout: boolean): string {
+  const fields = `"dryRun":false,"version":${version}`;
+  const begin = `send {${fields}}${hasLayout ? ' with the same "layout"' : ''}.`;
+  if (moves.length === 0)
+    return hasLayout
+      ? `No data would move. This is only a plan: to change the layout, ${begin}`
+      : `No data would move, so there is nothing to do. To plan for other stores or regions, send them as "layout", in the form of GET /admin/layout. To begin such a change, add ${fields}.`;
+  const keys = moves.reduce((sum, move) => sum + move.keys, 0);
+  const stores = new Set(moves.map(({ to }) => to.store)).size;
+  const amount = `about ${keys} ${keys === 1 ? 'key' : 'keys'}, to ${stores} ${stores === 1 ? 'store' : 'stores'}`;
+  return `Data would move: ${amount}. This is only a plan: to begin, ${begin}`;
 }
 
 function planBody({ regions, ...plan }: LayoutPlanAnswer): object {
