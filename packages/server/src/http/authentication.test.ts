@@ -102,6 +102,13 @@ describe('a request to a closed cluster', () => {
     await new RawClient(port).send(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`).until(/^HTTP\/1.1 [234]0[04] /);
   });
 
+  it('gets from / what everybody gets, which says nothing about the node', async () => {
+    const get = (accept: string) => new RawClient(port).send(`GET / HTTP/1.1\r\nHost: a\r\nAccept: ${accept}\r\n\r\n`);
+    const { text } = await get('*/*').until(/^HTTP\/1.1 200 .*\}$/s);
+    expect(text.split('\r\n\r\n')[1]).toBe('{"console":"/console/","docs":"/docs/","openapi":"/openapi.json"}');
+    await get('text/html').until(/^HTTP\/1.1 302 .*\r\nLocation: \/console\/\r\n/s);
+  });
+
   it('may read without credentials if anonymous clients have that role, and needs some for everything else', async () => {
     expect((await readable.call('GET', '/kv/')).statusCode).toBe(200);
     expect((await readable.put('/kv/a', { value: 1 })).json().code).toBe('UNAUTHENTICATED');

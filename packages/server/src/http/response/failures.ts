@@ -55,7 +55,7 @@ function translated(error: FastifyError): unknown {
   }
 }
 
-export function noSuchPath(): MeridianError {
+function noSuchPath(): MeridianError {
   return new MeridianError('NO_SUCH_PATH', 'There is nothing at this path. See /docs or /openapi.json for all paths.');
 }
 

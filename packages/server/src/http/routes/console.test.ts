@@ -47,9 +47,16 @@ describe('/', () => {
     expect([answer.statusCode, answer.headers.location]).toEqual([302, '/console/']);
   });
 
+  it('gives other clients the paths of the console and the documentation', async () => {
+    const answer = await opened.call('GET', '/');
+    const paths = { console: '/console/', docs: '/docs/', openapi: '/openapi.json' };
+    expect([answer.statusCode, answer.headers.vary, answer.json()]).toEqual([200, 'Accept', paths]);
+  });
+
   it('leads to the description of the API if the console is off', async () => {
     const without = await openHttp({ hasConsole: false });
     expect((await without.call('GET', '/', { headers: BROWSER })).headers.location).toBe('/docs/');
+    expect((await without.call('GET', '/')).json()).not.toHaveProperty('console');
     expect((await without.call('GET', '/console/')).json().code).toBe('NO_SUCH_PATH');
   });
 });

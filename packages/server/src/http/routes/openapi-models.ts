@@ -15,11 +15,12 @@ interface Schema {
   readonly discriminator?: { readonly propertyName: string };
 }
 
-type Content = Readonly<Record<string, { schema: Schema }>>;
+type Content = Readonly<Record<string, { schema: Schema; example?: unknown }>>;
 
 export interface Operation {
   readonly operationId?: string;
-  readonly parameters?: readonly { schema: Schema }[];
+  description?: string;
+  readonly parameters?: readonly { readonly name: string; schema: Schema; example?: unknown }[];
   readonly requestBody?: { required: boolean; readonly content: Content };
   readonly responses: Readonly<Record<string, { readonly content?: Content; headers?: object }>>;
 }

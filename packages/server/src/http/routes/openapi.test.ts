@@ -6,8 +6,14 @@ import { extractModels } from './openapi-models.ts';
 interface Operation {
   readonly summary?: string;
   readonly operationId?: string;
-  readonly parameters?: readonly { readonly name: string; readonly in: string; readonly schema: object }[];
-  readonly requestBody?: { readonly content: Record<string, { schema: Record<string, unknown> }> };
+  readonly parameters?: readonly {
+    readonly name: string;
+    readonly in: string;
+    readonly schema: object;
+    readonly required?: boolean;
+    readonly example?: unknown;
+  }[];
+  readonly requestBody?: { readonly content: Record<string, { schema: Record<string, unknown>; example?: unknown }> };
   readonly responses: Record<
     string,
     { readonly content?: Record<string, { schema: object }>; readonly headers?: object }
@@ -165,6 +171,17 @@ describe('/openapi.json', () => {
   it('has a summary for every operation', () => {
     for (const operations of Object.values(document.paths))
       for (const operation of Object.values(operations)) expect(operation.summary).toBeTruthy();
+  });
+
+  it('has an example for every body and every required parameter', () => {
+    const operations = Object.values(document.paths).flatMap((path) => Object.values(path));
+    const missing = operations.flatMap(({ operationId, parameters = [], requestBody }) =>
+      [
+        ...parameters.filter(({ required }) => required),
+        ...Object.entries(requestBody?.content ?? {}).map(([name, { example }]) => ({ name, example })),
+      ].flatMap(({ name, example }) => (example === undefined ? `${operationId}: ${name}` : [])),
+    );
+    expect(missing, 'Add them to examples.ts.').toEqual([]);
   });
 
   it('has a valid schema for every parameter and JSON body', { tags: 'ci' }, () => {

@@ -7,10 +7,9 @@ import type { TObject, TSchema } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
 import { allowNoBody } from '../request/body-parser.ts';
-import { noSuchPath } from '../response/failures.ts';
 import { routeHandler } from '../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
-import { CONSOLE_PATH } from './console.ts';
+import { addExample } from './examples.ts';
 import { extractModels, type Operation } from './openapi-models.ts';
 import { NoQuery, strictObject } from './schemas.ts';
 
@@ -71,6 +70,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
         if (requestBody && withoutBody.has(operationId)) requestBody.required = false;
       for (const answer of operations.flatMap(({ responses }) => Object.values(responses)))
         answer.headers = { ...answer.headers, 'Meridian-Warning': { $ref: '#/components/headers/Warning' } };
+      for (const operation of operations) addExample(operation);
       const components = { ...document.openapiObject.components, schemas: extractModels(operations) };
       return { ...document.openapiObject, components } as typeof document.openapiObject;
     },
@@ -103,20 +103,6 @@ function namedKey(schema: FastifySchema, url: string): Described {
   const { '*': key, ...others } = (schema.params as TObject).properties;
   const params = strictObject({ ...others, key: key as TSchema });
   return { schema: { ...schema, params }, url: url.replace(/\*$/, ':key') };
-}
-
-/** Sends browsers from `/` to the console, which links to the documentation of the API. Other clients get `NO_SUCH_PATH`. */
-export function startPageRoute(app: App, http: HttpContext): void {
-  const home = http.hasConsole ? CONSOLE_PATH : '/docs/';
-  app.route({
-    method: 'GET',
-    url: '/',
-    schema: { hide: true },
-    handler: routeHandler(http, (_, request, reply) => {
-      if (!request.headers.accept?.includes('text/html')) throw noSuchPath();
-      send(http, reply.raw, 302, `Location: ${home}\r\nX-Request-Id: ${request.id}\r\n`, '');
-    }),
-  });
 }
 
 /** The description is built at the first request for it, so it does not delay the start. */

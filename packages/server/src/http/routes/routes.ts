@@ -27,14 +27,15 @@ import { dropRoutes } from './namespaces/drop.ts';
 import { ledgerRoutes } from './namespaces/ledger.ts';
 import { namespaceRoutes } from './namespaces/namespaces.ts';
 import { partitionsRoute } from './namespaces/partitions.ts';
-import { openApiRoute, startPageRoute } from './openapi.ts';
+import { openApiRoute } from './openapi.ts';
 import { replicationRoutes } from './replicate.ts';
+import { startPageRoute } from './start-page.ts';
 
-/** Adds all routes. Each is declared in its own file, e.g. `kv/put.ts`. */
+/** Adds all routes. Each is declared in its own file, e.g. `kv/put.ts`. `/docs` lists them in this order, so a write comes first. */
 export function declareRoutes(app: App, http: HttpContext): void {
   for (const base of ['', '/namespaces/:ns'] as const) {
-    getValueRoute(app, http, base);
     putValueRoute(app, http, base);
+    getValueRoute(app, http, base);
     patchValueRoute(app, http, base);
     deleteValueRoute(app, http, base);
     createValueRoute(app, http, base);

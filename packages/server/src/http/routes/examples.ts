@@ -1,0 +1,140 @@
+// What "Try it out" in `/docs` sends. The examples work on the demo, and write only keys and names that begin with "example".
+
+import { JSON_MEDIA } from '@meridian/core/base/media-types';
+import { MERGE_PATCH_MEDIA } from '../request/media.ts';
+import type { Operation } from './openapi-models.ts';
+
+interface Example {
+  /** By name. The page fills in each of these, so an optional one is here only if the call should have it. */
+  readonly parameters?: Readonly<Record<string, string | boolean>>;
+  readonly body?: object;
+  /** Bodies that are not plain JSON, by media type. */
+  readonly otherBodies?: Readonly<Record<string, unknown>>;
+  /** What the reader has to do first, if the example does not work on a new demo. */
+  readonly first?: string;
+}
+
+/** Stands before `first` in the description of a call. */
+export const FIRST_STEP = '**To try the example:**';
+
+const TRANSACTION = {
+  operations: [
+    { op: 'increment', key: 'example:sold', increment: 1, max: 100 },
+    { op: 'put', key: 'example:order', value: { item: 'tea' } },
+  ],
+};
+const GRANTS = [{ verbs: ['read', 'list'], namespace: 'default', prefix: 'example:' }];
+const DEMO_REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
+
+const WRITE_KEY = 'Write the key with `PUT` first.';
+const SECURE_DEMO = 'Start the demo with `--secure`, and give the token of its administrator to "Authorize".';
+
+/** The calls that exist with and without a namespace. Each of the two has its own keys, so that both can create and delete them. */
+function keyExamples(suffix: string, user: string, namespace: { ns?: string }): Record<string, Example> {
+  const key = `example:cart:${user}`;
+  const ofKey = { ...namespace, key };
+  const value = { items: { tea: 2 } };
+  const examples: Record<string, Example> = {
+    createValue: { parameters: namespace, body: { key: `example:user:${user}`, value: { name: user } } },
+    putValue: { parameters: ofKey, body: { value }, otherBodies: { '*/*': 'Any bytes' } },
+    getValue: { parameters: ofKey, first: WRITE_KEY },
+    patchValue: {
+      parameters: ofKey,
+      body: { increment: { items: { tea: 1 } } },
+      otherBodies: { [MERGE_PATCH_MEDIA]: { items: { milk: 1 } } },
+    },
+    deleteValue: { parameters: ofKey, first: WRITE_KEY },
+    listKeys: { parameters: namespace },
+    deletePrefix: { parameters: { ...namespace, prefix: 'example:', dryRun: true } },
+    batch: {
+      parameters: namespace,
+      body: {
+        operations: [
+          { op: 'put', key: 'example:greeting', value: 'hello' },
+          { op: 'increment', key: 'example:visits' },
+        ],
+      },
+    },
+    watch: { parameters: namespace, first: 'Use `curl -N`, because this page waits for the end of an answer.' },
+  };
+  return Object.fromEntries(Object.entries(examples).map(([id, example]) => [id + suffix, example]));
+}
+
+/** By the id of the operation. */
+const EXAMPLES: Readonly<Record<string, Example>> = {
+  ...keyExamples('', 'ada', {}),
+  ...keyExamples('InNamespace', 'bo', { ns: 'default' }),
+  transaction: {
+    body: TRANSACTION,
+    first: 'Send it to `/namespaces/{ns}/transaction`, because the namespace `default` is not strong.',
+  },
+  transactionInNamespace: {
+    parameters: { ns: 'example' },
+    body: TRANSACTION,
+    first: 'Create the strong namespace with `PUT /namespaces/{ns}` first.',
+  },
+
+  getNamespace: { parameters: { ns: 'default' } },
+  putNamespace: { parameters: { ns: 'example' }, body: { mode: 'strong' } },
+  dropNamespace: { parameters: { ns: 'example' }, first: 'Create the namespace with `PUT` first.' },
+  restoreNamespace: { parameters: { ns: 'example' }, body: {}, first: 'Create the namespace and drop it first.' },
+  getPartitions: { parameters: { ns: 'default' } },
+  getLedger: { parameters: { ns: 'default', key: 'example:price' } },
+  restoreFromLedger: {
+    parameters: { ns: 'example-prices' },
+    body: { key: 'example:price', id: 'id-from-the-ledger' },
+    first:
+      'Create the namespace with `"conflict": "lww"`, and write the key in two regions at once. Then fill in an `id` from its ledger.',
+  },
+
+  // Only a store can make a record, so none can be written down here.
+  replicate: { body: { records: [] } },
+  syncRegions: { body: { namespace: 'default' } },
+
+  getRing: { parameters: { key: 'example:cart:ada' } },
+  rebalance: { body: { dryRun: true } },
+  // With an `If-Match` here, one click would remove the other stores of a larger demo.
+  putLayout: {
+    body: { regions: DEMO_REGIONS.map((name) => ({ name, stores: [{ name: `${name}-1` }] })) },
+    first: 'Compare it with `GET /admin/layout`, and fill in `If-Match` with the `ETag` of that answer.',
+  },
+  retireStore: {
+    body: { action: 'retire', store: 'name-of-the-lost-store' },
+    first: 'Fill in the name of a store that is down.',
+  },
+  acceptLoss: { body: { action: 'accept' } },
+  finishUpgrade: { body: { action: 'finish' } },
+  beginErasure: { body: { step: 'remove' } },
+  changeLinks: { body: { heal: true, everywhere: true } },
+
+  createToken: { body: { name: 'example', roles: ['reader'], ttl: 3600 }, first: SECURE_DEMO },
+  revokeToken: {
+    parameters: { id: 'id-of-the-token' },
+    first: `${SECURE_DEMO} Create a token, and fill in its \`id\`.`,
+  },
+  getRole: { parameters: { name: 'reader' } },
+  putRole: { parameters: { name: 'example' }, body: { grants: GRANTS }, first: SECURE_DEMO },
+  deleteRole: { parameters: { name: 'example' }, first: `${SECURE_DEMO} Create the role with \`PUT\` first.` },
+  restoreAccess: { body: { roles: [{ name: 'example-restored', grants: GRANTS }], tokens: [] }, first: SECURE_DEMO },
+
+  startBackup: {
+    body: { target: 'file:///tmp/example-meridian-backup' },
+    first: 'Choose another folder if an earlier demo has used this one.',
+  },
+  prepareRestore: { parameters: { ns: 'example-restored' }, body: { mode: 'eventual' } },
+  restoreRecords: {
+    body: {
+      into: 'default',
+      records: [{ key: 'example:restored', values: [{ body: btoa('"hello"'), contentType: JSON_MEDIA }] }],
+    },
+  },
+};
+
+/** Adds its example to the description of a call. A schema cannot carry it, because several calls share one. */
+export function addExample(operation: Operation): void {
+  const { parameters, body, otherBodies, first } = EXAMPLES[operation.operationId?.replace(/Head$/, '') ?? ''] ?? {};
+  for (const parameter of operation.parameters ?? []) parameter.example = parameters?.[parameter.name];
+  for (const [type, media] of Object.entries(operation.requestBody?.content ?? {}))
+    media.example = type === JSON_MEDIA ? body : otherBodies?.[type];
+  if (first) operation.description = `${operation.description ?? ''}\n\n${FIRST_STEP} ${first}`.trimStart();
+}

@@ -1,0 +1,25 @@
+import type { App, HttpContext } from '../http-context.ts';
+import { routeHandler } from '../response/handler.ts';
+import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
+import { CONSOLE_PATH } from './console.ts';
+
+const DOCS_PATH = '/docs/';
+
+/**
+ * Sends browsers from `/` to the console, which links to the documentation of the API. Other clients get the paths of both. It needs no
+ * token, so it says nothing about the node.
+ */
+export function startPageRoute(app: App, http: HttpContext): void {
+  const consolePath = http.hasConsole ? CONSOLE_PATH : undefined;
+  const paths = JSON.stringify({ console: consolePath, docs: DOCS_PATH, openapi: '/openapi.json' });
+  const redirect = `Location: ${consolePath ?? DOCS_PATH}\r\nVary: Accept\r\n`;
+  app.route({
+    method: 'GET',
+    url: '/',
+    schema: { hide: true },
+    handler: routeHandler(http, (_, { id, headers }, reply) => {
+      if (headers.accept?.includes('text/html')) send(http, reply.raw, 302, `${redirect}X-Request-Id: ${id}\r\n`, '');
+      else send(http, reply.raw, 200, `${commonHeaders(id, JSON_TYPE)}Vary: Accept\r\n`, paths);
+    }),
+  });
+}
