@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import tls from 'node:tls';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Authority } from '../../../../../test/support/certificates.ts';
 import { readTlsFiles } from './tls-files.ts';
 
@@ -18,6 +18,16 @@ describe('files with certificates', () => {
     const said = execFileSync(process.execPath, ['--input-type=module', '-e', SCRIPT], { env, encoding: 'utf8' });
     expect(said).toContain(readFileSync(rootCertificate, 'utf8').trim());
     rmSync(folder, { recursive: true, force: true });
+  });
+
+  it.each([
+    ['only those of the system, if it has any', ['of the system'], ['of the system']],
+    ['those of Node, if the system has none', [], ['of Node']],
+  ])('are %s', (_which, system, ca) => {
+    const listing = vi.spyOn(tls, 'getCACertificates');
+    onTestFinished(() => listing.mockRestore());
+    listing.mockImplementation((kind) => (kind === 'system' ? system : ['of Node']));
+    expect(readTlsFiles({ rootCertificate: 'system' })).toEqual({ ca });
   });
 
   it('must be named on a version of Node that cannot list those of the system', () => {

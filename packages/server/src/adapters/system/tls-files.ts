@@ -4,7 +4,8 @@ import tls, { type ConnectionOptions } from 'node:tls';
 /** Paths of PEM files, named as in libpq. */
 export interface TlsFiles {
   /**
-   * `sslrootcert`: the authorities that may sign the server's certificate. `system` means those that this machine trusts.
+   * `sslrootcert`: the authorities that may sign the server's certificate. `system` means those that this machine trusts,
+   * or those of Node if the machine has none, as in a slim image. In libpq, too, it means the roots of the TLS library.
    */
   readonly rootCertificate?: string | undefined;
   /** `sslcert` and `sslkey`: for a server that wants a client certificate. */
@@ -35,7 +36,7 @@ function authorities(rootCertificate: string): string[] | Buffer {
   if (rootCertificate !== 'system') return read('the root certificate', rootCertificate);
   // Not a named import: versions of Node without this function could not load the file.
   const systemCertificates = tls.getCACertificates?.('system');
-  if (systemCertificates) return systemCertificates;
+  if (systemCertificates) return systemCertificates.length > 0 ? systemCertificates : tls.getCACertificates('default');
   const code = 'Node 22.15 or newer is needed; or name the file that contains them';
   throw new UnreadableFile('the root certificates of the', 'system', { code });
 }
