@@ -1,9 +1,15 @@
-import { statSync, writeFileSync } from 'node:fs';
+import { constants, statSync, writeFileSync } from 'node:fs';
 import { SettingError } from './setting-error.ts';
+
+const { S_IWUSR, S_IRGRP, S_IRWXG, S_IRWXO } = constants;
 
 /** A warning if others on this machine can read the file. Windows has no such modes. */
 export function sharedFileWarnings(path: string): readonly string[] {
-  const isShared = process.platform !== 'win32' && (statSync(path).mode & 0o077) !== 0;
+  if (process.platform === 'win32') return [];
+  const { mode, uid } = statSync(path);
+  // A file that this user cannot change was handed over through its group, as Kubernetes does with mode 0440.
+  const isHandedOver = uid !== process.getuid?.() || (mode & S_IWUSR) === 0;
+  const isShared = (mode & (S_IRWXG | S_IRWXO) & ~(isHandedOver ? S_IRGRP : 0)) !== 0;
   return isShared ? [`${path} can be read by others on this machine: chmod 600 it`] : [];
 }
 

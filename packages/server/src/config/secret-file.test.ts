@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { makeSecret, readSecret } from './secret-file.ts';
 
 let path: string;
@@ -21,9 +21,19 @@ describe('a secret file', () => {
     expect(readSecret(path).bytes).toEqual(bytes);
   });
 
-  it('causes a warning if others can read it', () => {
+  it('causes no warning if it is handed over through its group, as Kubernetes does', () => {
     makeSecret(path);
-    chmodSync(path, 0o644);
+    chmodSync(path, 0o440);
+    expect(readSecret(path).warnings).toEqual([]);
+    chmodSync(path, 0o640);
+    const user = vi.spyOn(process, 'getuid').mockReturnValue(statSync(path).uid + 1);
+    onTestFinished(() => user.mockRestore());
+    expect(readSecret(path).warnings).toEqual([]);
+  });
+
+  it.each(['644', '640', '444', '460'])('causes a warning if others can read it, with mode %s', (mode) => {
+    makeSecret(path);
+    chmodSync(path, mode);
     expect(readSecret(path).warnings).toEqual([`${path} can be read by others on this machine: chmod 600 it`]);
   });
 
