@@ -1,3 +1,6 @@
+import { isAbsolute } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { orUndefined } from '@meridian/core/base/or-undefined';
 import { shellWord } from '../output/printable.ts';
 
 export interface Installed {
@@ -8,6 +11,8 @@ export interface Installed {
   readonly files: readonly string[];
   /** Those of the files that say who the node is, or let it in somewhere. */
   readonly secrets: readonly string[];
+  /** The URLs of the cluster's backups. */
+  readonly backups: readonly string[];
 }
 
 /** A node checks a large store before it answers. */
@@ -19,6 +24,21 @@ const OUT_OF_REACH = /^(?:file:\/\/)?\/(home|root|run\/user|tmp|var\/tmp|usr|boo
 export function unreachableByUnit(url: string): string | undefined {
   const folder = OUT_OF_REACH.exec(url)?.[1];
   return folder && `the systemd unit keeps a node from writing below /${folder}; use a folder below /mnt or /srv`;
+}
+
+/** The node's user may not create a folder in /srv or /mnt. One that exists keeps its owner and mode. */
+function backupFoldersText(urls: readonly string[]): string {
+  const folders = urls
+    .filter((url) => !unreachableByUnit(url))
+    .flatMap((url) => (isAbsolute(url) ? url : (orUndefined(() => fileURLToPath(url)) ?? [])));
+  if (folders.length === 0) return '';
+  return `for folder in ${folders.map(shellWord).join(' ')}; do
+  if [ ! -e "$folder" ] && install -d -o meridian -m 700 "$folder"; then
+    echo "Created $folder for backups. All machines must share this folder."
+  fi
+  runuser -u meridian -- test -w "$folder" || echo "Backups will fail until the user meridian can write to $folder." >&2
+done
+`;
 }
 
 export function unitName({ cluster, node }: Pick<Installed, 'cluster' | 'node'>): string {
@@ -40,7 +60,8 @@ User=meridian
 WorkingDirectory=${homeOf(installed)}
 Environment=NODE_COMPILE_CACHE=${homeOf(installed)}/compiled
 ExecStart=/usr/bin/env meridian serve
-ExecReload=/bin/kill -HUP $MAINPID
+# SIGHUP would kill a node that does not handle it yet. Such a node has yet to read its certificates.
+ExecReload=/bin/sh -c 'if grep -qx "SigCgt:.*[13579bdf]" /proc/\${MAINPID}/status; then kill -HUP \${MAINPID}; fi'
 Restart=always
 RestartSec=1
 TimeoutStopSec=30
@@ -90,7 +111,7 @@ mkdir -p "$home"
 chown meridian: "$home"
 chmod 700 "$home"
 for file in ${files}; do install -D -o meridian -m 600 "$file" "$home/$file"; done
-install -m 644 "$unit" /etc/systemd/system
+${backupFoldersText(installed.backups)}install -m 644 "$unit" /etc/systemd/system
 systemctl daemon-reload
 outcome="The node runs."
 if systemctl is-active --quiet "$unit"; then

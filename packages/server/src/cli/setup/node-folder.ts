@@ -14,6 +14,8 @@ const FIRST_SETTINGS = '# The settings of `meridian serve` in this folder. `meri
 export interface Sources {
   readonly cluster: string;
   readonly signer: Signer;
+  /** The URLs of the cluster's backups. */
+  readonly backups: readonly string[];
   /** The files that are the same at all nodes. */
   readonly shared: readonly NewFile[];
   readonly read: ReadFile;
@@ -23,7 +25,7 @@ export interface Sources {
 export async function nodeFiles(
   node: ClusterNode,
   before: ClusterNode | undefined,
-  { cluster, signer, shared, read }: Sources,
+  { cluster, signer, backups, shared, read }: Sources,
 ): Promise<readonly NewFile[]> {
   const inFolder = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
   const present = { certificate: read(inFolder(CERTIFICATE)), key: read(inFolder(KEY)) };
@@ -48,6 +50,7 @@ export async function nodeFiles(
     endpoint: ownEndpoint(typeof listening === 'string' ? listening : node.http),
     files: files.map(({ path }) => path),
     secrets: [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY],
+    backups,
   };
   files.push(
     { path: unitName(installed), text: unitText(installed) },

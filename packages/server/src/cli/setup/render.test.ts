@@ -41,6 +41,15 @@ describe('meridian render', () => {
     expect(read('nodes/mars-1/install.sh')).toContain('cart.token');
   });
 
+  it('lets install.sh create the folders of backups, if the service can write there', async () => {
+    expect(read('nodes/us-1/install.sh')).not.toContain('for folder in');
+    const urls = ['file:///srv/our%20backups', '/mnt/b', 's3://bucket/b', 'file:///home/b'];
+    const targets = urls.map((url, at) => ({ name: `b${at}`, url }));
+    appendFileSync(join(folder, 'cluster.yaml'), `backup: ${JSON.stringify({ targets })}\n`);
+    await render();
+    expect(read('nodes/us-1/install.sh')).toContain("for folder in '/srv/our backups' /mnt/b; do");
+  });
+
   it('follows a node to a new address, and keeps its key and its own settings', async () => {
     const key = read('nodes/us-1/node.key');
     appendFileSync(join(folder, 'nodes/us-1/meridian.yaml'), 'log-level: debug\n');

@@ -41,7 +41,7 @@ export async function render(read: ReadFile, folders: readonly string[]): Promis
     ...filesNamedIn(document).map((path): NewFile => ({ path, text: needed(read, path), mode: 'secret' })),
   ];
   const signer = { roots: needed(read, NAMES.root), key: read(NAMES.rootKey) };
-  const sources = { cluster: file.cluster, signer, shared, read };
+  const sources = { cluster: file.cluster, signer, backups: file.backupTargets.map(({ url }) => url), shared, read };
   const ofNodes = await Promise.all(
     nodesOf(file).map((node) => {
       const copy = copies.get(node.name);
