@@ -68,7 +68,7 @@ describe('a node that is stopped during its start', () => {
     node.signal('SIGHUP');
     await new Promise((done) => setTimeout(done, STOP_TIMEOUT_MS + 500));
     expect(node.stderr).toEqual([]);
-    expect(await node.stop()).toEqual({ code: 1, signal: null });
+    expect(await node.stop()).toEqual({ code: 0, signal: null });
     expect(node.stderr).toEqual([
       `meridian: stopped while starting: the start did not finish within ${STOP_TIMEOUT_MS} ms of the stop signal`,
     ]);

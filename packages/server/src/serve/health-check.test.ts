@@ -1,0 +1,56 @@
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import http, { type RequestListener } from 'node:http';
+import https from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { Authority } from '../../../../test/support/certificates.ts';
+import { checkHealth } from './health-check.ts';
+
+let folder: string;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'meridian-health-'));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const liveButNotReady: RequestListener = ({ url }, answer) =>
+  answer.writeHead(url === '/health/live' ? 200 : 503).end();
+const check = (env: Record<string, string>, probe = 'live') => checkHealth(probe, { env, folder });
+
+async function portOf(server: http.Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+function writeCluster(...ports: number[]): void {
+  const nodes = ports.map((port, at) => ({ name: `us-${at + 1}`, http: `127.0.0.1:${port}` }));
+  writeFileSync(join(folder, 'cluster.yaml'), JSON.stringify({ regions: [{ nodes }] }));
+}
+
+describe('the health check of a container', () => {
+  it('asks its own node, and fails unless that answers 200', async () => {
+    writeCluster(0, await portOf(http.createServer(liveButNotReady)));
+    await check({ MERIDIAN_NODE: 'us-2' });
+    await expect(check({ MERIDIAN_NODE: 'us-2' }, 'ready')).rejects.toThrow('/health/ready answered with status 503');
+    await expect(check({ MERIDIAN_NODE: 'us-3' })).rejects.toThrow("has no node 'us-3'");
+    await expect(check({})).rejects.toThrow('Set MERIDIAN_NODE');
+  });
+
+  it('needs no name for the only node, and asks where that listens', async () => {
+    writeCluster(0);
+    await check({ MERIDIAN_HTTP_LISTEN: `0.0.0.0:${await portOf(http.createServer(liveButNotReady))}` });
+  });
+
+  it('uses TLS if the HTTP port does', async () => {
+    const { certificate, key } = new Authority(folder).issue('us-1', 'DNS:us.example');
+    writeFileSync(join(folder, 'meridian.yaml'), `tls-certificate-file: ${certificate}\ntls-key-file: ${key}\n`);
+    const pair = { cert: readFileSync(certificate), key: readFileSync(key) };
+    writeCluster(await portOf(https.createServer(pair, liveButNotReady)));
+    await check({});
+    writeCluster(await portOf(http.createServer(liveButNotReady)));
+    await check({ MERIDIAN_HTTP_TLS: 'off' });
+  });
+});

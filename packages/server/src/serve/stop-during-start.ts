@@ -1,0 +1,50 @@
+import { setImmediate } from 'node:timers/promises';
+import { onStopSignals } from '../cli/input/stop-signals.ts';
+
+/** Enough for the rest of a usual start. A longer one waits for a database, or checks a large store. */
+const GRACE_MS_MAX = 2_000;
+
+/** Without a terminal, SIGHUP asks to reload the certificates, and is no stop signal. */
+function onStop(stop: () => void): () => void {
+  return onStopSignals(process, stop, () => undefined, process.stdout.isTTY ? undefined : ['SIGINT', 'SIGTERM']);
+}
+
+/**
+ * While a node loads its code, it has opened nothing, so a stop signal ends it at once. SIGHUP does not: the node has yet
+ * to read its certificates. Await the returned function before the node opens anything.
+ */
+export function exitIfStoppedWhileLoading(): () => Promise<void> {
+  const removeListeners = onStop(() => process.exit(0));
+  process.on('SIGHUP', () => undefined);
+  return async () => {
+    // Loading blocks the event loop, which notices a signal only in a full turn. The first call may end a partial one.
+    await setImmediate();
+    await setImmediate();
+    removeListeners();
+  };
+}
+
+/**
+ * A node that gets a stop signal while it opens its store finishes its start first, so that it can close the store. If
+ * that takes long, the process exits, which is as safe as a crash. Call the returned function once the start is over.
+ */
+export function exitIfStartHangs(stopTimeoutMs: number): () => void {
+  const graceMs = Math.min(stopTimeoutMs, GRACE_MS_MAX);
+  let timer: NodeJS.Timeout | undefined;
+  const exit = (): void => {
+    process.stderr.write(
+      `meridian: stopped while starting: the start did not finish within ${graceMs} ms of the stop signal\n`,
+    );
+    process.exit(0);
+  };
+  const exitSoon = (): void => {
+    timer ??= setTimeout(exit, graceMs);
+  };
+  const removeListeners = onStop(exitSoon);
+  process.once('disconnect', exitSoon);
+  return () => {
+    clearTimeout(timer);
+    removeListeners();
+    process.off('disconnect', exitSoon);
+  };
+}
