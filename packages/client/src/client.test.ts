@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../core/src/base/ids.ts';
 import { deriveKey } from '../../server/src/adapters/system/derive-key.ts';
 import { keyedSeal } from '../../server/src/adapters/system/keyed-seal.ts';
+import { toUsualForm } from '../../server/src/http/request/proxy-safe-form.ts';
 import { Tokens } from '../../server/src/node/kv/tokens.ts';
 import { MeridianClient } from './client.ts';
 import type { MeridianRequestError, MeridianUnreachableError } from './errors.ts';
@@ -27,6 +28,7 @@ beforeEach(async () => {
   seen = [];
   answer = (_request, response) => response.end('{}');
   server = createServer((request, response) => {
+    toUsualForm(request);
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
@@ -73,7 +75,7 @@ describe('MeridianClient', () => {
     await client({ namespace: 'shop' }).putRaw('k', Buffer.from('x'), 'text/plain', { ttlSeconds: 7 });
     expect(seen[0]).toMatchObject({
       method: 'PUT',
-      url: '/kv/a%2Fb%20%C3%BC?consistency=quorum',
+      url: '/kv/a/b%20%C3%BC?consistency=quorum',
       body: '{"value":{"x":1},"ttl":5}',
     });
     expect(seen[0]?.headers['meridian-context']).toBe('c');

@@ -1,5 +1,6 @@
 import { type Doubt, foreign, MeridianUnreachableError } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
+import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
 import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
 
 /**
@@ -10,12 +11,9 @@ import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
  */
 export type RepeatedEffect = 'none' | 'same' | 'again';
 
-export interface HttpRequest {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
-  readonly path: string;
+export interface HttpRequest extends Target {
   /** The path of the key, for a request that names it only in its body. */
   readonly keyPath?: string | undefined;
-  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
   readonly headers?: Readonly<Record<string, string | undefined>>;
   readonly body?: string | Uint8Array;
   /** How long the server may take for an operation. */
@@ -60,6 +58,9 @@ export const TRAVEL_MS = 2_000;
 /** Large bodies take longer. This is a link of 1 Mbit/s. */
 const BODY_BYTES_PER_MS = 125;
 
+/** After a node has refused the new form of a request, its endpoint gets the older one for this long. It may be upgraded at any time. */
+const OLDER_FORM_MS = 10_000;
+
 /** The longest timeout that timers support. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -81,6 +82,7 @@ export class HttpConnection implements Sender {
   readonly #fetch: typeof fetch;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #uncached = uncachedRequests();
+  #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   /**
    * @throws TypeError if `endpoint` is not an http or https URL. `localhost:8001` is read as `http://localhost:8001`.
@@ -113,14 +115,22 @@ export class HttpConnection implements Sender {
   }
 
   async #attempt(request: HttpRequest, leftMs: number): Promise<HttpAnswer> {
-    // Round up, because nodes accept whole milliseconds only.
-    const answer = await this.#exchange(request, Math.max(1, Math.ceil(leftMs)));
+    const endMs = performance.now() + leftMs;
+    const isOlder = performance.now() < this.#olderUntilMs;
+    const target = isOlder ? olderForm(request) : proxySafeForm(request);
+    let answer = await this.#exchange({ ...request, ...target }, leftMs);
+    if (target.isNew && refusesNewForm(answer)) {
+      this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
+      answer = await this.#exchange({ ...request, ...olderForm(request) }, endMs - performance.now());
+    }
     if (isRedirect(answer)) throw foreign(this.endpoint, answer.status, `it redirects to ${this.#targetOf(answer)}`);
     return answer;
   }
 
-  async #exchange(request: HttpRequest, timeoutMs: number): Promise<HttpAnswer> {
+  async #exchange(request: HttpRequest, leftMs: number): Promise<HttpAnswer> {
     request.signal?.throwIfAborted();
+    // Round up, because nodes accept whole milliseconds only.
+    const timeoutMs = Math.max(1, Math.ceil(leftMs));
     const uncached = this.#uncached();
     const startedMs = performance.now();
     let waitedMs =

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, expectTypeOf, it } from 'vitest';
+import { inUsualForm } from '../../../test/support/usual-form.ts';
 import { MeridianClient } from './client.ts';
 
 interface Sent {
@@ -16,7 +17,7 @@ let status: number;
 let answerOfRead: string | undefined;
 const client = new MeridianClient({
   endpoint: 'http://a',
-  fetch: async (input, init = {}) => {
+  fetch: inUsualForm(async (input, init = {}) => {
     const { pathname, search } = new URL(input as string);
     const path = pathname + search;
     sent.push({ method: String(init.method), path, headers: new Headers(init.headers), body: init.body as string });
@@ -24,7 +25,7 @@ const client = new MeridianClient({
       status,
       headers: { 'meridian-region': 'us-east' },
     });
-  },
+  }),
 });
 const bodies = () => sent.map(({ body }) => body);
 
@@ -45,7 +46,7 @@ describe('increment', () => {
       '{"increment":-2,"min":0,"max":9,"ttl":60}',
       '{"increment":10,"ttl":null}',
     ]);
-    expect(sent[1]).toMatchObject({ method: 'PATCH', path: '/kv/a%2Fb' });
+    expect(sent[1]).toMatchObject({ method: 'PATCH', path: '/kv/a/b' });
     expect(sent.map(({ headers }) => headers.get('idempotency-key'))).toEqual([null, 'order 7', null]);
   });
 

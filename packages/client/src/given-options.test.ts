@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, type MockInstance, vi } from 'vitest';
+import { inUsualForm } from '../../../test/support/usual-form.ts';
 import { MeridianClient } from './client.ts';
 import { ClusterClient } from './cluster-client.ts';
 import type { Transaction } from './transaction/types.ts';
@@ -181,7 +182,7 @@ describe('TTLs as other clients write them', () => {
     await call('batch', [{ op: 'touch', key: 'k', ttlSeconds: 60 }]);
     expect(lastBody()).toEqual({ operations: [{ op: 'touch', key: 'k', ttl: 60 }] });
     await call('putRaw', 'k', BYTES, 'image/png', { ex: 60 });
-    expect(sent.at(-1)?.url.search).toBe('?ttl=60');
+    expect(sent.at(-1)?.url.search).toBe('?ttl=60&method=PUT');
     await call('putRaw', 'k', BYTES, 'image/png', { pxat: IN_2100_MS });
     expect(lastBody()).toMatchObject({ value: 'AQI=', contentType: 'image/png', expiresAt: IN_2100 });
     await call('createToken', 'shop', { roles: ['reader'], ttl: 60 });
@@ -319,10 +320,10 @@ it('does not repeat an update whose own condition has failed', async () => {
   const methods: unknown[] = [];
   const refusing = new MeridianClient({
     endpoint: 'http://a',
-    fetch: async (input, init) => {
+    fetch: inUsualForm(async (input, init) => {
       methods.push(init?.method);
       return init?.method === 'PUT' ? Response.json({ code: 'CONDITION_FAILED' }, { status: 412 }) : fetch(input, init);
-    },
+    }),
   });
   await expect(refusing.update('k', () => 2, { ifMatch: '"0"' } as never)).rejects.toMatchObject({ status: 412 });
   expect(methods).toEqual(['GET', 'PUT']);

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { inUsualForm } from '../../../test/support/usual-form.ts';
 import { MeridianClient } from './client.ts';
 import type { HeldLock, LockOptions } from './watch/types.ts';
 
@@ -31,13 +32,15 @@ function applied({ method, headers, body }: RequestInit): Response {
 }
 
 /** An abort ends the wait for the answer, but not the work of the node. */
-const fetch: typeof globalThis.fetch = (_url, init = {}) =>
-  new Promise((resolve, reject) => {
-    const { method = '', signal } = init;
-    sent.push(method);
-    signal?.addEventListener('abort', () => reject(signal.reason as Error));
-    Promise.resolve((links[method] ?? ((apply) => apply()))(() => applied(init))).then(resolve, reject);
-  });
+const fetch = inUsualForm(
+  (_url, init = {}) =>
+    new Promise((resolve, reject) => {
+      const { method = '', signal } = init;
+      sent.push(method);
+      signal?.addEventListener('abort', () => reject(signal.reason as Error));
+      Promise.resolve((links[method] ?? ((apply) => apply()))(() => applied(init))).then(resolve, reject);
+    }),
+);
 
 /** Starts a call. The object gets its `outcome` when it ends. */
 function locking(options: LockOptions, work: (lock: HeldLock) => unknown = () => 'done') {

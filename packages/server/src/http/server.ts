@@ -27,6 +27,7 @@ import { guardedFromOtherSites } from './other-sites.ts';
 import { limitedByAddress, limitedByToken } from './rate-limiting.ts';
 import { installBodyParsers } from './request/body-parser.ts';
 import { ClientAddresses, RequestIds } from './request/client.ts';
+import { fromProxySafeForm } from './request/proxy-safe-form.ts';
 import { compileValidator, parseQuery } from './request/validators.ts';
 import { RequestSpans } from './request-spans.ts';
 import type { CorsOrigins } from './response/cors.ts';
@@ -214,7 +215,8 @@ function newApp(http: HttpContext, allowedHosts: readonly string[]): App {
     serverFactory: (handle) => {
       const authentic = authenticated(http, limitedByToken(http, handle));
       const { onConnection, onRequest } = queued(http, limitedByAddress(http, authentic));
-      return createListener(http, guardedFromOtherSites(http, allowedHosts, onRequest)).on('connection', onConnection);
+      const guarded = guardedFromOtherSites(http, allowedHosts, onRequest);
+      return createListener(http, fromProxySafeForm(guarded)).on('connection', onConnection);
     },
     // Fastify would create a logger for each request. `response/` logs slow and failed ones itself.
     logger: false,

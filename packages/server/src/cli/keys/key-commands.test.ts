@@ -168,7 +168,7 @@ describe('put and get', () => {
     await growToThreeRegions();
     await node.putNamespace('shop');
     await meridian(['put', 'a/b', '1', '--namespace', 'shop', '--consistency', 'quorum']);
-    expect(node.requests[0]?.path).toBe('/namespaces/shop/kv/a%2Fb?consistency=quorum');
+    expect(node.requests[0]?.path).toBe('/namespaces/shop/kv/a/b?consistency=quorum');
     const { err } = await meridian(['get', 'a/b', '--namespace', 'shop', '--receipt', '--json']);
     expect(err).toBe('');
     const flags = ['--namespace', 'shop', '--consistency', 'quorum', '--receipt'];

@@ -1,0 +1,43 @@
+import type { IncomingMessage, RequestListener } from 'node:http';
+
+const METHOD = /^method=(PUT|PATCH|DELETE)$/;
+const KEY = 'key=';
+const KEY_IN_QUERY = /^(?:\/namespaces\/[^/]+)?\/kv\/-$/;
+
+/**
+ * Turns a request that was written to pass proxies unchanged into the usual one, before anything else looks at it.
+ * - `POST …?method=PUT` is a `PUT`, because proxies repeat a `PUT` or `DELETE` at another node, but no `POST`.
+ * - `/kv/-?key=a//b` is about the key `a//b`, because proxies tidy paths up, but no queries.
+ *
+ * These are parameters and not headers, so that a node that does not know them refuses the request.
+ */
+export function fromProxySafeForm(handle: RequestListener): RequestListener {
+  return (request, response) => {
+    toUsualForm(request);
+    handle(request, response);
+  };
+}
+
+/** A second `method` or `key` stays in the query, where the route refuses it. */
+export function toUsualForm(request: Pick<IncomingMessage, 'method' | 'url'>): void {
+  const { url = '' } = request;
+  if (!url.includes(request.method === 'POST' ? '?' : '/kv/-?')) return;
+  const queryAt = url.indexOf('?');
+  let path = url.slice(0, queryAt);
+  const parameters = url.slice(queryAt + 1).split('&');
+  const take = (fits: (parameter: string) => boolean): string | undefined => {
+    const at = parameters.findIndex(fits);
+    return at < 0 ? undefined : parameters.splice(at, 1)[0];
+  };
+  const method = request.method === 'POST' ? take((one) => METHOD.test(one)) : undefined;
+  if (method) request.method = method.slice('method='.length);
+  // Without a `method`, a `POST` to the key `batch` would reach another route.
+  const key = request.method !== 'POST' && KEY_IN_QUERY.test(path) ? take((one) => one.startsWith(KEY)) : undefined;
+  if (key !== undefined) path = path.slice(0, -1) + asInPath(key.slice(KEY.length));
+  request.url = parameters.length === 0 ? path : `${path}?${parameters.join('&')}`;
+}
+
+/** Percent signs stay as they are, so that the router judges them. */
+function asInPath(inQuery: string): string {
+  return inQuery.replaceAll(/[+/?#;]/g, (character) => encodeURIComponent(character === '+' ? ' ' : character));
+}
