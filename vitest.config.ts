@@ -10,6 +10,8 @@ const MOCKED = ['packages/*/src/**/*.mocked.test.ts'];
 const INTEGRATION = ['test/integration/**/*.test.ts'];
 /** No request may fail here while nodes restart. A node that other tests starve would be a second fault. */
 const ALONE = ['test/integration/long-runs/upgrade.test.ts'];
+/** One file at a time, because each would otherwise make the same stand-ins for its images. */
+const CONTAINERS = ['test/containers/*.test.ts'];
 
 /** How long a test may take, and how long it may wait for one thing in `expect.poll` or `eventually`. */
 interface Limits {
@@ -50,7 +52,7 @@ const projects = [
   {
     name: 'long',
     include: LONG_FILES,
-    exclude: [LIBRARIES, ...ALONE],
+    exclude: [LIBRARIES, ...ALONE, ...CONTAINERS],
     globalSetup: 'test/support/system-packages.ts',
     ...LONG,
   },
@@ -67,6 +69,7 @@ const projects = [
     ...within(USUAL),
   },
   { name: 'alone', include: ALONE, sequence: { groupOrder: 1 }, ...LONG },
+  { name: 'containers', include: CONTAINERS, sequence: { groupOrder: 2 }, fileParallelism: false, ...LONG },
 ];
 
 export default defineConfig({

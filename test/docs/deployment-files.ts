@@ -5,7 +5,7 @@ import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import { OTHER_VARIABLES } from '@meridian/server/config/read-settings';
 import { flagOf, SETTING_NAMES, SETTINGS, settingsOfScope, variableOf } from '@meridian/server/config/settings';
 import { parse } from 'yaml';
-import { lastOf, parseDockerfile, wordsOf } from './dockerfile.ts';
+import { lastOf, parseDockerfile } from './dockerfile.ts';
 
 /** The repository. */
 export const root = resolve(import.meta.dirname, '../..');
@@ -50,14 +50,6 @@ export function mountsOf(service: string): readonly { readonly source: string; r
     const [source = '', target = ''] = volume.split(':');
     return { source, target };
   });
-}
-
-/** What health checks of the image and of compose.yaml run, and what each asks for. */
-export function healthChecks(): readonly { readonly words: readonly string[]; readonly probe: string }[] {
-  const ofServices = nodeServices.map(([, { healthcheck }]) => healthcheck.test.slice(1));
-  const all = [wordsOf(lastOf(image, 'HEALTHCHECK')), ...ofServices];
-  const distinct = new Map(all.map((words) => [words.join(' '), { words, probe: words.at(-1) ?? '' }]));
-  return [...distinct.values()];
 }
 
 interface Probe {
@@ -127,13 +119,10 @@ export interface Manifest {
 
 export const MANIFESTS = 'deploy/kubernetes';
 
-/** Every path that the image, compose.yaml and the manifests have a node asked for. */
+/** Every path that the probes of the manifests ask for. */
 export function probedPaths(): readonly string[] {
-  const probes = Array.from(
-    read(`${MANIFESTS}/region/nodes.yaml`).matchAll(/httpGet: \{ path: ([^,]+)/g),
-    ([, path = '']) => path,
-  );
-  return [...new Set([...probes, ...healthChecks().map(({ probe }) => `/health/${probe}`)])];
+  const probes = read(`${MANIFESTS}/region/nodes.yaml`).matchAll(/httpGet: \{ path: ([^,]+)/g);
+  return Array.from(probes, ([, path = '']) => path);
 }
 
 export const VARIABLES: readonly string[] = [...SETTING_NAMES.map(variableOf), ...OTHER_VARIABLES];

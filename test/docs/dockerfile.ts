@@ -1,5 +1,3 @@
-import { posix } from 'node:path';
-
 export interface Instruction {
   /** In capitals: `COPY`. */
   readonly name: string;
@@ -41,27 +39,8 @@ export function lastOf(stage: Stage, name: string): string {
   return text;
 }
 
-/** The words of `ENTRYPOINT ["a", "b"]`, or of what stands after `CMD` in a `HEALTHCHECK`. */
-export function wordsOf(text: string): readonly string[] {
-  return JSON.parse(text.slice(text.indexOf('['))) as string[];
-}
-
 export function environmentOf(stage: Stage): Readonly<Record<string, string>> {
   return Object.fromEntries(textsOf(stage, 'ENV').flatMap((text) => text.split(/\s+/).map(pairOf)));
-}
-
-/** Which paths a build context holds under these rules: the last pattern that fits a path or a folder above it decides. */
-export function contextFilter(dockerignore: string): (path: string) => boolean {
-  const rules = dockerignore
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '' && !line.startsWith('#'))
-    .map((line) => ({ keeps: line.startsWith('!'), pattern: line.replace(/^!/, '') }));
-  return (path) => {
-    const above = path.split('/').map((_part, at, parts) => parts.slice(0, at + 1).join('/'));
-    const rule = rules.findLast(({ pattern }) => above.some((folder) => posix.matchesGlob(folder, pattern)));
-    return rule?.keeps ?? true;
-  };
 }
 
 function pairOf(text: string): [string, string] {
