@@ -40,7 +40,8 @@ ENV NODE_ENV=production \
     MERIDIAN_CLUSTER=/etc/meridian/cluster.yaml \
     PATH=/opt/meridian/bin:$PATH
 COPY --from=installed /opt/meridian /opt/meridian
-RUN install --directory --owner=node --group=node --mode=0750 /var/cache/meridian /var/lib/meridian
+# Platforms that choose another user, such as OpenShift, put it into group 0.
+RUN install --directory --owner=node --group=root --mode=0775 /var/cache/meridian /var/lib/meridian
 USER 1000:1000
 # Compile the code now, as the user that runs it, because Node keeps a cache for each user. Starts
 # are faster, and need no writable disk.
