@@ -28,7 +28,7 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
   if (error instanceof MeridianRequestError && error.code === 'UNAUTHENTICATED')
     return ' Name the file of a valid token with --token-file.';
   if (error instanceof MeridianRequestError && ['NO_SUCH_PATH', 'METHOD_NOT_ALLOWED'].includes(error.code))
-    return ' The node runs an earlier version, without this command: see "meridian status --nodes".';
+    return ' The node runs an earlier version without this command (see "meridian status --nodes"), or the endpoint has a needless path, such as /docs.';
   const isRefused = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;
   if (!isRefused) return '';
   const mayBeDemo = !hasClusterFile && URL.canParse(error.endpoint) && isLoopback(new URL(error.endpoint).hostname);

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { hint, nearest } from '@meridian/core/base/nearest';
+import { unreadable } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 import { dashed, flagOf, SETTING_NAMES, SETTINGS, type SettingName, type Settings, variableOf } from './settings.ts';
 import { parseYaml } from './yaml-text.ts';
@@ -109,6 +110,6 @@ function readText(path: string, shown: string, mustExist: boolean): string | und
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === 'ENOENT' && !mustExist) return undefined;
-    throw new SettingError(shown, code === 'ENOENT' ? 'there is no such settings file' : `cannot be read (${code})`);
+    throw new SettingError(shown, code === 'ENOENT' ? 'there is no such settings file' : unreadable(code));
   }
 }

@@ -20,7 +20,9 @@ export async function makeDirectory(path: string): Promise<string | undefined> {
       throw new StoreOpenError('NOT_A_DIRECTORY', `${path} is not a directory, so it cannot hold a store`, error);
     }
     if (code === 'ENOSPC') throw new StoreOpenError('NO_SPACE', `the disk of ${path} is full`, error);
-    throw new StoreOpenError('NOT_WRITABLE', `the directory ${path} cannot be read and written (${code})`, error);
+    const advice = code === 'EROFS' ? ': name one on a writable disk, in a container under /var/lib/meridian' : '';
+    const problem = `the directory ${path} cannot be read and written (${code})${advice}`;
+    throw new StoreOpenError('NOT_WRITABLE', problem, error);
   }
 }
 

@@ -84,4 +84,14 @@ describe('meridian serve', () => {
       err: expect.stringContaining(why),
     });
   });
+
+  it.each([
+    [{ code: 'EADDRNOTAVAIL', address: '192.0.2.1', port: 1 }, true],
+    [{ code: 'ENOTFOUND', hostname: 'a.example' }, true],
+    [{ code: 'ENOTFOUND', hostname: 'database.example' }, false],
+  ])('names the flags for listening only if its own address fails: %j', async (failure, isOwn) => {
+    const serve = () => Promise.reject(Object.assign(new Error('failed'), failure));
+    const { err } = await runCommand(['serve', '--node', 'us-east-1'], { folder, serve });
+    expect(err.includes('--http-listen')).toBe(isOwn);
+  });
 });

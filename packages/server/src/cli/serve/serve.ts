@@ -62,12 +62,31 @@ async function startNode(options: ServeOptions, dependencies: Dependencies): Pro
     return await dependencies.serve(options);
   } catch (error) {
     if (dependencies.signals.connected) dependencies.signals.disconnect?.();
-    const { code, address, port } = error as NodeJS.ErrnoException & { address?: string; port?: number };
-    if (code !== 'EADDRINUSE' && code !== 'EACCES') throw error;
-    if (port === undefined) throw error;
-    const problem = code === 'EADDRINUSE' ? 'another process uses it' : 'this user has no permission';
-    throw new CommandFailure(EXIT.failed, `Cannot listen on ${address}:${port}: ${problem}.`);
+    const problem = listeningProblem(error as SocketError, options);
+    throw problem === undefined ? error : new CommandFailure(EXIT.failed, problem);
   }
+}
+
+type SocketError = NodeJS.ErrnoException & { address?: string; port?: number; hostname?: string };
+
+const LISTEN_ELSEWHERE =
+  'Correct it in the cluster file, or name addresses of this machine with --http-listen and --peer-listen';
+const LISTENING_PROBLEMS: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'another process uses it',
+  EACCES: 'this user has no permission',
+  EADDRNOTAVAIL: `this machine has no such address. ${LISTEN_ELSEWHERE}`,
+};
+
+/** `undefined` if the error is not about an address of this node. */
+function listeningProblem(
+  { code = '', address, port, hostname }: SocketError,
+  options: ServeOptions,
+): string | undefined {
+  const { http, peer } = findNode(options.clusterFile, options.nodeName)?.node ?? {};
+  if (hostname !== undefined && [http, peer].some((own) => own?.startsWith(`${hostname}:`)))
+    return `Cannot listen on ${hostname}: this name cannot be looked up (${code}). ${LISTEN_ELSEWHERE}.`;
+  const problem = LISTENING_PROBLEMS[code];
+  return problem === undefined || port === undefined ? undefined : `Cannot listen on ${address}:${port}: ${problem}.`;
 }
 
 function serveOptions(
