@@ -1,3 +1,4 @@
+import type { OptionName } from './option-kinds.ts';
 import type * as Options from './options.ts';
 import type * as Transactions from './transaction/types.ts';
 import type { ListRange } from './types.ts';
@@ -8,16 +9,16 @@ export type Advice = readonly (readonly [names: RegExp, instead: string])[];
 
 /** The options of a call. It ignores all others with a warning, unless that could change its outcome. */
 export interface Accepted {
-  readonly names: readonly string[];
+  readonly names: readonly OptionName[];
   /** Whether the call changes something. */
   readonly isWrite: boolean;
   /** The options that must not be ignored. The first match counts. */
   readonly refused: Advice;
 }
 
-/** The type checker makes sure that no option of the type is missing. */
-function namesOf<Given>(names: Record<keyof Given, true>): readonly string[] {
-  return Object.keys(names);
+/** The type checker makes sure that no option of the type is missing, and that each has a kind. */
+function namesOf<Given>(names: Record<keyof Given, true>): readonly (keyof Given)[] {
+  return Object.keys(names) as (keyof Given)[];
 }
 
 const TTL =
@@ -71,12 +72,12 @@ export const HINTS: Advice = [
   [/^metadata$/, 'It is not stored: put it into the value.'],
 ];
 
-function reading(names: readonly string[], ...refused: Advice): Accepted {
+function reading(names: readonly OptionName[], ...refused: Advice): Accepted {
   return { names, isWrite: false, refused: [...refused, KEY_SPACE, SCHEMA] };
 }
 
 /** For a call that changes something. `refused` comes before what all such calls refuse. */
-export function writing(names: readonly string[], ...refused: Advice): Accepted {
+export function writing(names: readonly OptionName[], ...refused: Advice): Accepted {
   return { names, isWrite: true, refused: [...refused, ...REFUSED_BY_WRITES] };
 }
 
@@ -179,10 +180,10 @@ export const UPDATE = writing(
   [/^(?:xx|ifexists|mustexist)$/, 'Use `create: false`.'],
   [/^keepttl$/, 'It keeps the TTL anyway.'],
 );
-export const EDIT = writing(Object.keys({ ...request, ...conditions }), [
-  TTL,
-  'The second argument of `touch` is the TTL.',
-]);
+export const EDIT = writing(
+  namesOf<Options.RequestOptions & Pick<Options.WriteOptions, keyof typeof conditions>>({ ...request, ...conditions }),
+  [TTL, 'The second argument of `touch` is the TTL.'],
+);
 export const MERGE = writing(
   [...EDIT.names, ...namesOf<Omit<Options.MergeOptions, keyof Options.EditOptions>>({ ...ttlFields, create: true })],
   [/^(?:upsert|createif(?:missing|notexists|absent))$/, 'Use `create: true`.'],
@@ -229,7 +230,7 @@ export const TRANSACTION = writing(
 );
 
 /** For a write within the function of a transaction. */
-function buffering(names: readonly string[]): Accepted {
+function buffering(names: readonly OptionName[]): Accepted {
   return writing(
     names,
     [/^(?:namespace|idempotencykey)$/, 'It holds for the whole transaction: pass it after the function.'],

@@ -1,7 +1,7 @@
-import type { HttpRequest } from './connection.ts';
 import { foreign, MeridianRequestError } from './errors.ts';
+import { type Json, jsonArray, jsonObject } from './json-text.ts';
 import type { RequestOptions } from './options.ts';
-import { JSON_BODY, type Requests } from './requests.ts';
+import { JSON_BODY, type Requests, type SafeRequest } from './requests.ts';
 import { mayBeApplied, outcomeOfCode } from './retries.ts';
 import type { BatchOperation, BatchResult } from './types.ts';
 import { withText } from './values.ts';
@@ -19,8 +19,8 @@ interface Placed extends Pick<BatchOperation, 'op' | 'key'> {
  */
 export async function sendBatch(
   requests: Requests,
-  request: Pick<HttpRequest, 'path' | 'query' | 'repeated'>,
-  operations: readonly string[],
+  request: Pick<SafeRequest, 'path' | 'query' | 'repeated'>,
+  operations: readonly Json[],
   options: RequestOptions,
 ): Promise<readonly BatchResult[]> {
   const beginsUntilMs = performance.now() + BATCH_WAIT_MS;
@@ -28,8 +28,8 @@ export async function sendBatch(
   const onServed = (untried: readonly string[]): void => {
     among = untried;
   };
-  const send = async (texts: readonly string[], waitMs: number): Promise<BatchResult[]> => {
-    const body = `{"operations":[${texts.join(',')}]}`;
+  const send = async (texts: readonly Json[], waitMs: number): Promise<BatchResult[]> => {
+    const body = jsonObject({ operations: jsonArray(texts) });
     const answer = await requests.send(
       { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed },
       options,
@@ -42,7 +42,7 @@ export async function sendBatch(
     if (left.length === 0) break;
     try {
       const next = await send(
-        left.map(({ at }) => operations[at] as string),
+        left.map(({ at }) => operations[at] as Json),
         beginsUntilMs - performance.now(),
       );
       if (next.length !== left.length) throw foreign(requests.connection.endpoint);

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { changesBetween, overwritesSibling } from './changed-fields.ts';
+import { parseExact } from './exact-json.ts';
 
 it.each([
   [[1], [2]],
@@ -17,4 +18,11 @@ it.each([
   [{ b: 2 }, false],
 ])('a change of a field takes something that only the sibling %j has: %s', (sibling, isTaken) => {
   expect(overwritesSibling({ a: 3 }, { a: 1 }, sibling)).toBe(isTaken);
+});
+
+it('takes an object with a field named rawJSON for an object, and an exact number for a number', () => {
+  const hook = { rawJSON: '{"id":7}' };
+  expect(changesBetween({ hook: { ...hook, card: 1 } }, { hook })).toStrictEqual({ merge: { hook: { card: null } } });
+  const price = parseExact('2.0');
+  expect(changesBetween({ price: parseExact('1.0') }, { price })).toStrictEqual({ merge: { price } });
 });

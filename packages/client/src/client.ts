@@ -11,8 +11,9 @@ import { counterIn, exactValueIn, hasFields, refuseOptionsAsStep, sumsOf } from 
 import {
   bytesFields,
   contentOf,
-  type EnvelopeTexts,
-  envelope,
+  type Edit,
+  editFields,
+  mediaTypeOf,
   operationText,
   rawBytesOf,
   ttlFields,
@@ -22,10 +23,12 @@ import {
 import { foreign } from './errors.ts';
 import { type Digits, digitsIn } from './exact-json.ts';
 import { optionsOf, refusal, warnOnce } from './given-options.ts';
-import { jsonText } from './json-text.ts';
+import { argumentText, argumentTexts, checkedJson, type Json, type JsonMembers, jsonObject } from './json-text.ts';
+import { BOUND, isRecord, TEXT, TTL, taken } from './kinds.ts';
 import { warnOfStrongLevel } from './level-warnings.ts';
-import { checkBound, type Listing, listingOf, pageSizeOf } from './listing.ts';
+import { type Listing, listingOf, pageSizeOf } from './listing.ts';
 import { type LockedKey, withLock } from './lock.ts';
+import { option } from './option-kinds.ts';
 import type {
   ClientOptions,
   ClusterOptions,
@@ -44,7 +47,7 @@ import type {
   WithSchema,
   WriteOptions,
 } from './options.ts';
-import { keyPath, keysPath, namespacePath } from './paths.ts';
+import { checkKey, keyPath, keysPath, namespacePath, type Path, path } from './paths.ts';
 import { TextDecoder } from './platform.ts';
 import { JSON_BODY, Requests } from './requests.ts';
 import { RetryQueue } from './retry-queue.ts';
@@ -198,6 +201,8 @@ export class MeridianClient extends ClusterClient {
         'change',
         '`update` takes a function that returns the new value. To set some fields, use `merge`, where `null` removes a field.',
       );
+    // The write would refuse a wrong condition too, but only after the read.
+    conditionHeaders(options as WriteOptions);
     const giveTurnBack = (turn: RequestOptions) => this.#waitInLine(key, 0, turn);
     const merge = async (changes: FieldChanges, how: MergeOptions & WriteOptions) => this.#merge(key, changes, how);
     const hasValue = async (how: RequestOptions) =>
@@ -264,7 +269,7 @@ export class MeridianClient extends ClusterClient {
   /** Changes how long a value lives from now on, and nothing else. `null`: for ever. `undefined` if the key has no live value. */
   async touch(key: string, ttlSeconds: number | null, given?: EditOptions): Promise<Api.Written | undefined> {
     const options = optionsOf('touch', given, Accepted.EDIT);
-    const answer = unlessNotFound(await this.#edit(key, { ttl: ttlSeconds }, options));
+    const answer = unlessNotFound(await this.#edit(key, { ttl: taken('ttlSeconds', ttlSeconds, TTL) }, options));
     return answer && this.#written(key, answer, options);
   }
 
@@ -283,20 +288,21 @@ export class MeridianClient extends ClusterClient {
     return this.#written(key, ensureSuccess(await this.#edit(key, change, options)), options);
   }
 
-  /** Creates or replaces a JSON value. Its text is stored exactly as given. */
+  /** Creates or replaces a JSON value. Its text is stored exactly as given, and must be exactly one value. */
   async putText(key: string, json: string, given?: WriteOptions): Promise<Api.Written> {
     const options = optionsOf('putText', given, Accepted.WRITE);
-    return this.#put(key, { value: json }, options);
+    return this.#put(key, { value: checkedJson('json', json) }, options);
   }
 
   /** Creates or replaces a value of bytes. */
   async putRaw(key: string, bytes: Uint8Array, contentType: string, given?: WriteOptions): Promise<Api.Written> {
     const options = optionsOf('putRaw', given, Accepted.WRITE);
-    const body = await rawBytesOf(bytes, contentType);
+    const type = mediaTypeOf(contentType);
+    const body = await rawBytesOf(bytes);
     // The server would read a body of this type as an envelope, and only an envelope can name a time.
-    if (essenceOf(contentType) === JSON_MEDIA || 'expiresAt' in ttlFields(options))
-      return this.#put(key, bytesFields(body, contentType), options);
-    return this.#write('PUT', key, body, contentType, options, ttlOf(options));
+    if (essenceOf(type) === JSON_MEDIA || 'expiresAt' in ttlFields(options))
+      return this.#put(key, bytesFields(body, type), options);
+    return this.#write('PUT', key, body, type, options, ttlOf(options));
   }
 
   /**
@@ -311,13 +317,14 @@ export class MeridianClient extends ClusterClient {
   /** Like `create`, for a JSON value whose text is stored exactly as given. */
   async createText(key: string, json: string, given?: CreateOptions): Promise<Api.Written> {
     const options = optionsOf('createText', given, Accepted.WRITE);
-    return this.#create(key, { value: json }, options);
+    return this.#create(key, { value: checkedJson('json', json) }, options);
   }
 
   /** Like `create`, for bytes. */
   async createRaw(key: string, bytes: Uint8Array, contentType: string, given?: CreateOptions): Promise<Api.Written> {
     const options = optionsOf('createRaw', given, Accepted.WRITE);
-    return this.#create(key, bytesFields(await rawBytesOf(bytes, contentType), contentType), options);
+    const type = mediaTypeOf(contentType);
+    return this.#create(key, bytesFields(await rawBytesOf(bytes), type), options);
   }
 
   /** Deletes a key. `existed` is false if the key had no live value, which is no error. */
@@ -337,11 +344,14 @@ export class MeridianClient extends ClusterClient {
    */
   async deletePrefix(prefix: string, given?: DeletePrefixOptions): Promise<number> {
     const options = optionsOf('deletePrefix', given, Accepted.DELETE_PREFIX);
-    checkBound('prefix', prefix);
     const { dryRun = false, onProgress } = options;
     const limits = dryRun ? { dryRun } : { limit: DELETED_AT_ONCE };
     const waitMs = dryRun ? COUNT_WAIT_MS : BATCH_WAIT_MS;
-    const request = { path: this.#keysPath(options), query: { prefix, ...limits }, waitMs } as const;
+    const request = {
+      path: this.#keysPath(options),
+      query: { prefix: taken('prefix', prefix, BOUND), ...limits },
+      waitMs,
+    } as const;
     for (let sum = 0; ; ) {
       const answer = await this.#requests.send({ method: 'DELETE', ...request }, options);
       type Deleted = { readonly deleted: number; readonly more: boolean };
@@ -376,9 +386,9 @@ export class MeridianClient extends ClusterClient {
     options?: ReadOptions,
   ): Promise<Api.ListPage<Value>> {
     // Plain JavaScript may leave out the cursor before the options.
-    if (typeof cursor === 'object') return this.#page(listingOf('listPage', range, cursor ?? options));
+    if (isRecord(cursor)) return this.#page(listingOf('listPage', range, cursor));
     const listing = listingOf('listPage', range, options);
-    return this.#page({ ...listing, cursor: cursor || listing.cursor });
+    return this.#page({ ...listing, cursor: (option('cursor', cursor) as string | undefined) ?? listing.cursor });
   }
 
   async #page<Value>(listing: Listing): Promise<Api.ListPage<Value>> {
@@ -395,7 +405,7 @@ export class MeridianClient extends ClusterClient {
    * applied goes on to the next. A batch that is sent again is applied again.
    */
   async batch(operations: readonly Api.BatchOperation[], given?: ReadOptions): Promise<readonly Api.BatchResult[]> {
-    if (!Array.isArray(operations as unknown))
+    if (!Array.isArray(operations as unknown) || !Array.from(operations).every(isRecord))
       throw refusal('operations', "`batch` takes an array, such as `[{ op: 'get', key: 'a' }]`.");
     const isRead = operations.every(({ op }) => op === 'get');
     const options = optionsOf('batch', given, isRead ? Accepted.READ : Accepted.BATCH);
@@ -407,18 +417,21 @@ export class MeridianClient extends ClusterClient {
     return results;
   }
 
-  /** Like `batch`, for operations given as JSON texts, so that values keep their exact text. */
+  /** Like `batch`, for operations given as JSON texts, so that values keep their exact text. Each text is one operation. */
   async batchTexts(operations: readonly string[], given?: RequestOptions): Promise<readonly Api.BatchResult[]> {
     const options = optionsOf('batchTexts', given, Accepted.BATCH);
-    return this.#batch(operations, options, 'again');
+    if (!Array.isArray(operations as unknown))
+      throw refusal('operations', '`batchTexts` takes an array of JSON texts.');
+    const texts = Array.from(operations, (text, at) => checkedJson(`operations[${at}]`, text));
+    return this.#batch(texts, options, 'again');
   }
 
   async #batch(
-    operations: readonly string[],
+    operations: readonly Json[],
     options: ReadOptions,
     repeated: RepeatedEffect,
   ): Promise<readonly Api.BatchResult[]> {
-    const request = { path: `${this.#keysPath(options)}batch`, query: stalenessQuery(options), repeated };
+    const request = { path: path`${this.#keysPath(options)}batch`, query: stalenessQuery(options), repeated };
     const results = await sendBatch(this.#requests, request, operations, options);
     // Only the result of a read says whether there is a conflict.
     const writes = results.filter(({ status, conflict }) => Number(status) < 300 && conflict === undefined);
@@ -507,28 +520,27 @@ export class MeridianClient extends ClusterClient {
   /** Lists the values of a key that lost a last-writer-wins conflict, latest first. */
   async ledger(key: string, given?: RequestOptions): Promise<readonly Api.LedgerItem[]> {
     const options = optionsOf('ledger', given, Accepted.LEDGER);
-    const path = `${namespacePath(this.#requests.namespaceOf(options))}/ledger`;
-    const answer = await this.#requests.send({ method: 'GET', path, query: { key } }, options);
+    const ledger = path`${namespacePath(this.#requests.namespaceOf(options))}/ledger`;
+    const query = { key: key === undefined ? undefined : taken('key', key, TEXT) };
+    const answer = await this.#requests.send({ method: 'GET', path: ledger, query }, options);
     return this.#requests.listIn<Api.LedgerItem>(this.#requests.json(answer), 'items').map(withText);
   }
 
   /** Writes a value from the ledger again. */
   async restore(key: string, id: string, given?: RequestOptions): Promise<void> {
     const options = optionsOf('restore', given, Accepted.RESTORE);
-    const path = `${namespacePath(this.#requests.namespaceOf(options))}/ledger/restore`;
-    const answer = await this.#requests.send(
-      { method: 'POST', path, headers: JSON_BODY, body: JSON.stringify({ key, id }) },
-      options,
-    );
+    const restore = path`${namespacePath(this.#requests.namespaceOf(options))}/ledger/restore`;
+    const body = jsonObject(argumentTexts({ key: taken('key', key, TEXT), id: taken('id', id, TEXT) }));
+    const answer = await this.#requests.send({ method: 'POST', path: restore, headers: JSON_BODY, body }, options);
     this.#requests.withField<{ readonly context: string }>(this.#requests.json(answer), 'context');
   }
 
   /** @throws MeridianRequestError INVALID_KEY or INVALID_NAMESPACE */
-  #keyPath(key: string, options: RequestOptions): string {
+  #keyPath(key: string, options: RequestOptions): Path {
     return keyPath(this.#requests.namespaceOf(options), key);
   }
 
-  #keysPath(options: RequestOptions): string {
+  #keysPath(options: RequestOptions): Path {
     return keysPath(this.#requests.namespaceOf(options));
   }
 
@@ -537,23 +549,24 @@ export class MeridianClient extends ClusterClient {
     return this.#requests.answer({ method: 'GET', path, query: stalenessQuery(options), headers: { accept } }, options);
   }
 
-  async #content(key: string, value: unknown, options: PutOptions, digits?: Digits): Promise<EnvelopeTexts> {
+  async #content(key: string, value: unknown, options: PutOptions, digits?: Digits): Promise<JsonMembers> {
     const { schema } = options;
     if (schema) await checked(schema, value, key, true);
     const content = await contentOf(value, options, digits);
     if (schema)
-      await checkReadBack(schema, withText(this.#requests.parse(envelope(content)) as Api.ValueSeen).value, key);
+      await checkReadBack(schema, withText(this.#requests.parse(jsonObject(content)) as Api.ValueSeen).value, key);
     warnOfBytes(value);
     return content;
   }
 
-  async #put(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
-    const body = envelope({ ...fields, ...ttlFields(options) });
+  async #put(key: string, fields: JsonMembers, options: WriteOptions): Promise<Api.Written> {
+    const body = jsonObject({ ...fields, ...ttlFields(options) });
     return this.#write('PUT', key, body, 'application/json', options);
   }
 
-  async #create(key: string, fields: EnvelopeTexts, options: WriteOptions): Promise<Api.Written> {
-    const body = envelope({ key: JSON.stringify(key), ...fields, ...ttlFields(options) });
+  async #create(key: string, fields: JsonMembers, options: WriteOptions): Promise<Api.Written> {
+    checkKey(key);
+    const body = jsonObject({ key: argumentText('key', key), ...fields, ...ttlFields(options) });
     const written = await this.#write('POST', key, body, 'application/json', options);
     if (isOfEventualNamespace(written.head)) warnOfStrongLevel('create', options, this.#requests.options);
     return written;
@@ -562,7 +575,7 @@ export class MeridianClient extends ClusterClient {
   async #write(
     method: 'PUT' | 'POST',
     key: string,
-    body: string | Uint8Array,
+    body: Json | Uint8Array,
     contentType: string,
     options: WriteOptions,
     ttl?: number | null,
@@ -574,10 +587,10 @@ export class MeridianClient extends ClusterClient {
     return this.#written(key, await this.#requests.send({ method, ...place, body, headers, query }, options), options);
   }
 
-  async #edit(key: string, change: object, options: EditOptions): Promise<HttpAnswer> {
+  async #edit(key: string, change: Edit, options: EditOptions): Promise<HttpAnswer> {
     const path = this.#keyPath(key, options);
     const headers = { ...JSON_BODY, ...writeHeaders(options) };
-    const body = jsonText(change, this.#digits.get(path), 'merge' in change);
+    const body = jsonObject(editFields(change, 'merge' in change, this.#digits.get(path)));
     return this.#requests.answer({ method: 'PATCH', path, body, headers }, options);
   }
 

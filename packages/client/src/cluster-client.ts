@@ -3,8 +3,10 @@ import { ensureSuccess } from './answers.ts';
 import { ttlOf } from './envelopes.ts';
 import { foreign, MeridianRequestError } from './errors.ts';
 import { expectNoOptions, optionsOf } from './given-options.ts';
+import { argumentText, argumentTexts, type Json, jsonObject } from './json-text.ts';
+import { NUMBER, optional, TEXT, taken } from './kinds.ts';
 import type { RequestOptions, WriteOptions } from './options.ts';
-import { namespacePath } from './paths.ts';
+import { namespacePath, type Path, path, segment } from './paths.ts';
 import type { Requests } from './requests.ts';
 import type * as Api from './types.ts';
 
@@ -68,7 +70,7 @@ export class ClusterClient {
   }
 
   async namespaces(): Promise<readonly Api.NamespaceInfo[]> {
-    return this.#list('/namespaces', 'namespaces');
+    return this.#list(path`/namespaces`, 'namespaces');
   }
 
   async namespace(name: string): Promise<Api.NamespaceInfo> {
@@ -77,13 +79,13 @@ export class ClusterClient {
 
   /** The id changes when a namespace is created anew, or is restored from a backup. */
   async namespaceId(name: string): Promise<string> {
-    const answer = await this.#requests.ask('GET', `${namespacePath(name)}/partitions`);
+    const answer = await this.#requests.ask('GET', path`${namespacePath(name)}/partitions`);
     return this.#requests.withField<{ readonly id: string }>(answer, 'id').id;
   }
 
   async putNamespace(name: string, settings: Api.NamespaceSettings): Promise<Api.NamespaceInfo> {
     return this.#requests.withField<Api.NamespaceInfo>(
-      await this.#requests.ask('PUT', namespacePath(name), settings),
+      await this.#requests.ask('PUT', namespacePath(name), wholeBody('settings', settings)),
       'mode',
     );
   }
@@ -116,14 +118,15 @@ export class ClusterClient {
     options?: { readonly replace?: boolean },
   ): Promise<Api.NamespaceInfo> {
     const { replace } = optionsOf('restoreNamespace', options, writing(['replace']));
-    const wanted = { ...(id === undefined ? {} : { id }), ...(replace ? { replace } : {}) };
-    const restored = await this.#requests.ask('POST', `${namespacePath(name)}/restore`, wanted);
+    const wanted = bodyOf({ id: id === undefined ? undefined : taken('id', id, TEXT), replace: replace || undefined });
+    const restored = await this.#requests.ask('POST', path`${namespacePath(name)}/restore`, wanted);
     return this.#requests.withField<Api.NamespaceInfo>(restored, 'mode');
   }
 
   /** Lists the dropped namespaces that can be restored. */
   async droppedNamespaces(): Promise<readonly Api.DroppedNamespace[]> {
-    return this.#list('/namespaces?dropped=true', 'dropped');
+    const answer = await this.#requests.ask('GET', path`/namespaces`, undefined, { query: { dropped: true } });
+    return this.#requests.listIn(answer, 'dropped');
   }
 
   /**
@@ -142,7 +145,11 @@ export class ClusterClient {
   }
 
   async isReady(timeoutMs: number): Promise<boolean> {
-    const answer = this.#requests.connection.send({ method: 'GET', path: '/health/ready', timeoutMs });
+    const answer = this.#requests.connection.send({
+      method: 'GET',
+      path: '/health/ready',
+      timeoutMs: taken('timeoutMs', timeoutMs, optional(NUMBER)),
+    });
     return answer.then(
       ({ status }) => status < 400,
       () => false,
@@ -150,52 +157,57 @@ export class ClusterClient {
   }
 
   async regions(): Promise<readonly Api.RegionStatus[]> {
-    return this.#list('/admin/regions', 'regions');
+    return this.#list(path`/admin/regions`, 'regions');
   }
 
   /** The keys that clients of this node have used most in the last minute, as far as this client may list them. */
   async busiestKeys(): Promise<readonly Api.BusyKey[]> {
-    return this.#list('/admin/busy-keys', 'keys');
+    return this.#list(path`/admin/busy-keys`, 'keys');
   }
 
   /** The clock, the disk and the open files of this node. */
   async machine(): Promise<Api.MachineFigures> {
-    return this.#requests.withField<Api.MachineFigures>(await this.#requests.ask('GET', '/admin/machine'), 'clockMs');
+    return this.#requests.withField<Api.MachineFigures>(
+      await this.#requests.ask('GET', path`/admin/machine`),
+      'clockMs',
+    );
   }
 
   /** Has this node begin a step of `meridian erase`. */
   async beginErasure(step: 'remove' | 'erase'): Promise<Api.ErasureStatus> {
-    const answer = await this.#requests.ask('POST', '/admin/erasure', { step }, { repeated: 'same' });
+    const answer = await this.#requests.ask('POST', path`/admin/erasure`, bodyOf({ step: taken('step', step, TEXT) }), {
+      repeated: 'same',
+    });
     return this.#requests.withField<Api.ErasureStatus>(answer, 'phase');
   }
 
   async erasure(): Promise<Api.ErasureStatus> {
-    return this.#requests.withField<Api.ErasureStatus>(await this.#requests.ask('GET', '/admin/erasure'), 'phase');
+    return this.#requests.withField<Api.ErasureStatus>(await this.#requests.ask('GET', path`/admin/erasure`), 'phase');
   }
 
   /** Has the node send an alert and its end to its webhook. Resolves with the reason if that fails. */
   async sendTestAlert(): Promise<string | undefined> {
-    const answer = await this.#requests.ask('POST', '/admin/test-alert', undefined, { waitMs: TEST_ALERT_WAIT_MS });
+    const answer = await this.#requests.ask('POST', path`/admin/test-alert`, undefined, { waitMs: TEST_ALERT_WAIT_MS });
     return this.#requests.withField<{ readonly problem: string | null }>(answer, 'problem').problem ?? undefined;
   }
 
   /** The slowest operations on keys of the last quarter of an hour at this node, the slowest first. */
   async slowRequests(): Promise<readonly Api.SlowRequest[]> {
-    return this.#list('/admin/requests', 'requests');
+    return this.#list(path`/admin/requests`, 'requests');
   }
 
   /** The figures of the last hour at this node, and its recent events. Nodes before 0.4.0 do not support it. */
   async history(): Promise<Api.NodeHistory> {
-    return this.#requests.withList<Api.NodeHistory>(await this.#requests.ask('GET', '/admin/history'), 'periods');
+    return this.#requests.withList<Api.NodeHistory>(await this.#requests.ask('GET', path`/admin/history`), 'periods');
   }
 
   /** What this client may do. */
   async grants(): Promise<readonly Api.Grant[]> {
-    return this.#list('/admin/grants', 'grants');
+    return this.#list(path`/admin/grants`, 'grants');
   }
 
   async tokens(): Promise<readonly Api.TokenInfo[]> {
-    return this.#list('/admin/tokens', 'tokens');
+    return this.#list(path`/admin/tokens`, 'tokens');
   }
 
   /** Creates an API token with these roles. Without `ttlSeconds`, it never expires. */
@@ -205,32 +217,39 @@ export class ClusterClient {
   ): Promise<Api.NewToken> {
     const { roles, ...ttlFields } = optionsOf('createToken', options, writing(['roles', 'ttlSeconds', 'ttl']));
     return this.#requests.withField<Api.NewToken>(
-      await this.#requests.ask('POST', '/admin/tokens', { name, roles, ttl: ttlOf(ttlFields) ?? null }),
+      await this.#requests.ask(
+        'POST',
+        path`/admin/tokens`,
+        bodyOf({ name: taken('name', name, TEXT), roles, ttl: ttlOf(ttlFields) ?? null }),
+      ),
       'token',
     );
   }
 
   /** Within 5 seconds, the token stops working in every region that can be reached. */
   async revokeToken(id: string): Promise<void> {
-    await this.#requests.ask('DELETE', `/admin/tokens/${encodeURIComponent(id)}`);
+    await this.#requests.ask('DELETE', path`/admin/tokens/${segment('id', id)}`);
   }
 
   async roles(): Promise<readonly Api.RoleInfo[]> {
-    return this.#list('/admin/roles', 'roles');
+    return this.#list(path`/admin/roles`, 'roles');
   }
 
   /** Creates a role, or replaces all its grants. */
   async putRole(name: string, grants: readonly Api.Grant[]): Promise<Api.RoleInfo> {
-    const answer = await this.#requests.ask('PUT', `/admin/roles/${encodeURIComponent(name)}`, { grants });
+    const answer = await this.#requests.ask('PUT', path`/admin/roles/${segment('name', name)}`, bodyOf({ grants }));
     return this.#requests.withField<Api.RoleInfo>(answer, 'grants');
   }
 
   async deleteRole(name: string): Promise<void> {
-    await this.#requests.ask('DELETE', `/admin/roles/${encodeURIComponent(name)}`);
+    await this.#requests.ask('DELETE', path`/admin/roles/${segment('name', name)}`);
   }
 
   async upgradeStatus(): Promise<Api.UpgradeStatus> {
-    return this.#requests.withField<Api.UpgradeStatus>(await this.#requests.ask('GET', '/admin/upgrade'), 'isFinished');
+    return this.#requests.withField<Api.UpgradeStatus>(
+      await this.#requests.ask('GET', path`/admin/upgrade`),
+      'isFinished',
+    );
   }
 
   /**
@@ -238,13 +257,15 @@ export class ClusterClient {
    * @throws MeridianRequestError UPGRADE_NOT_READY while a node runs the previous release or cannot be reached
    */
   async finishUpgrade(): Promise<Api.UpgradeStatus> {
-    const answer = await this.#requests.ask('POST', '/admin/upgrade', { action: 'finish' }, { repeated: 'same' });
+    const answer = await this.#requests.ask('POST', path`/admin/upgrade`, bodyOf({ action: 'finish' }), {
+      repeated: 'same',
+    });
     return this.#requests.withField<Api.UpgradeStatus>(answer, 'isFinished');
   }
 
   /** The layout that the nodes agreed on. */
   async layout(): Promise<Api.LayoutInfo> {
-    return this.#requests.withList<Api.LayoutInfo>(await this.#requests.ask('GET', '/admin/layout'), 'regions');
+    return this.#requests.withList<Api.LayoutInfo>(await this.#requests.ask('GET', path`/admin/layout`), 'regions');
   }
 
   /**
@@ -252,7 +273,12 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the store is up, or has the only replica of some keys
    */
   async retireStore(store: string): Promise<Api.LayoutInfo> {
-    const answer = await this.#requests.ask('POST', '/admin/layout', { action: 'retire', store }, { repeated: 'same' });
+    const answer = await this.#requests.ask(
+      'POST',
+      path`/admin/layout`,
+      bodyOf({ action: 'retire', store: taken('store', store, TEXT) }),
+      { repeated: 'same' },
+    );
     return this.#requests.withList<Api.LayoutInfo>(answer, 'regions');
   }
 
@@ -261,7 +287,9 @@ export class ClusterClient {
    * known, as after all disks were put back, it raises the versions of all strong namespaces.
    */
   async acceptLoss(): Promise<Api.AcceptedLoss> {
-    const answer = await this.#requests.ask('POST', '/admin/loss', { action: 'accept' }, { repeated: 'same' });
+    const answer = await this.#requests.ask('POST', path`/admin/loss`, bodyOf({ action: 'accept' }), {
+      repeated: 'same',
+    });
     return this.#requests.withList<Api.AcceptedLoss>(answer, 'stores');
   }
 
@@ -271,7 +299,9 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, with the reason
    */
   async planLayout(layout?: Api.WantedLayout): Promise<Api.LayoutPlan> {
-    const answer = await this.#requests.ask('POST', '/admin/rebalance', { dryRun: true, layout }, { repeated: 'same' });
+    const answer = await this.#requests.ask('POST', path`/admin/rebalance`, bodyOf({ dryRun: true, layout }), {
+      repeated: 'same',
+    });
     return this.#requests.withList<Api.LayoutPlan>(answer, 'moves');
   }
 
@@ -282,13 +312,16 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, or the layout has changed since
    */
   async changeLayout(layout: Api.WantedLayout | undefined, version: number): Promise<Api.LayoutChange> {
-    const answer = await this.#requests.ask('POST', '/admin/rebalance', { dryRun: false, version, layout });
+    const answer = await this.#requests.ask('POST', path`/admin/rebalance`, bodyOf({ dryRun: false, version, layout }));
     return this.#requests.withList<Api.LayoutChange>(answer, 'waitingFor');
   }
 
   /** How far the change of the layout is, and what it waits for. */
   async layoutChange(): Promise<Api.LayoutChange> {
-    return this.#requests.withList<Api.LayoutChange>(await this.#requests.ask('GET', '/admin/rebalance'), 'waitingFor');
+    return this.#requests.withList<Api.LayoutChange>(
+      await this.#requests.ask('GET', path`/admin/rebalance`),
+      'waitingFor',
+    );
   }
 
   /**
@@ -296,22 +329,27 @@ export class ClusterClient {
    * @throws MeridianRequestError LAYOUT_CONFLICT if it is too late to cancel
    */
   async steerLayoutChange(action: 'pause' | 'resume' | 'cancel'): Promise<Api.LayoutChange> {
-    const answer = await this.#requests.ask('POST', '/admin/rebalance', { action }, { repeated: 'same' });
+    const answer = await this.#requests.ask(
+      'POST',
+      path`/admin/rebalance`,
+      bodyOf({ action: taken('action', action, TEXT) }),
+      { repeated: 'same' },
+    );
     return this.#requests.withList<Api.LayoutChange>(answer, 'waitingFor');
   }
 
   /** Shows which stores hold the replicas of a key, and why. */
   async ring(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RingAnswer> {
     const namespace = this.#requests.namespaceOf(optionsOf('ring', options, RING));
-    const query = new URLSearchParams({ key, namespace });
+    const query = { key: taken('key', key, TEXT), namespace: taken('namespace', namespace, TEXT) };
     return this.#requests.withList<Api.RingAnswer>(
-      await this.#requests.ask('GET', `/admin/ring?${query.toString()}`),
+      await this.#requests.ask('GET', path`/admin/ring`, undefined, { query }),
       'preferenceList',
     );
   }
 
   async metrics(): Promise<unknown> {
-    return this.#requests.ask('GET', '/admin/metrics');
+    return this.#requests.ask('GET', path`/admin/metrics`);
   }
 
   /**
@@ -319,13 +357,14 @@ export class ClusterClient {
    * `--wan-lab`.
    */
   async wan(change?: Api.WanChange): Promise<Api.WanStatus> {
-    const asked = change ? this.#requests.ask('POST', '/admin/wan', change) : this.#requests.ask('GET', '/admin/wan');
+    const body = wholeBody('change', change ?? undefined);
+    const asked = this.#requests.ask(body ? 'POST' : 'GET', path`/admin/wan`, body);
     return this.#requests.withList<Api.WanStatus>(await asked, 'regions');
   }
 
   /** The last backup of each store since its node started. */
   async backups(): Promise<Api.BackupStatus> {
-    return this.#requests.withList<Api.BackupStatus>(await this.#requests.ask('GET', '/admin/backups'), 'stores');
+    return this.#requests.withList<Api.BackupStatus>(await this.#requests.ask('GET', path`/admin/backups`), 'stores');
   }
 
   /**
@@ -343,8 +382,8 @@ export class ClusterClient {
     const { publicKey, takeOver } = optionsOf('startBackup', options, accepted);
     const answer = await this.#requests.ask(
       'POST',
-      '/admin/backups',
-      { target, publicKey, takeOver },
+      path`/admin/backups`,
+      bodyOf({ target: taken('target', target, TEXT), publicKey, takeOver }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.BackupStatus>(answer, 'stores');
@@ -362,8 +401,11 @@ export class ClusterClient {
       readonly formerIds?: readonly string[];
     } = {},
   ): Promise<string> {
-    const path = `/admin/restore/${encodeURIComponent(name)}`;
-    const answer = await this.#requests.ask('POST', path, settings);
+    const answer = await this.#requests.ask(
+      'POST',
+      path`/admin/restore/${segment('name', name)}`,
+      wholeBody('settings', settings),
+    );
     return this.#requests.withField<{ readonly id: string }>(answer, 'id').id;
   }
 
@@ -379,8 +421,8 @@ export class ClusterClient {
     const { replace = false, repeated } = optionsOf('restoreRecords', options, writing(['replace', 'repeated']));
     const answer = await this.#requests.ask(
       'POST',
-      '/admin/restore',
-      { into, replace, repeated, records },
+      path`/admin/restore`,
+      bodyOf({ into: taken('into', into, TEXT), replace, repeated, records }),
       { repeated: 'same' },
     );
     return this.#requests.withField<Api.RestoreCounts>(answer, 'written');
@@ -388,35 +430,52 @@ export class ClusterClient {
 
   /** Adds the roles and tokens of a backup, and returns how many were new. A role that exists keeps its rights. */
   async restoreAccess(access: Api.RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }> {
-    const answer = await this.#requests.ask('POST', '/admin/restore-access', access, { repeated: 'same' });
+    const answer = await this.#requests.ask('POST', path`/admin/restore-access`, wholeBody('access', access), {
+      repeated: 'same',
+    });
     return this.#requests.withField<{ readonly roles: number; readonly tokens: number }>(answer, 'tokens');
   }
 
   /** A page of what the store of this node has changed in a namespace after a sequence. Fails with `CHANGES_FORGOTTEN` if that is too long ago. */
   async changes(namespace: string, since: number): Promise<Api.ChangePage> {
-    const query = new URLSearchParams({ namespace, since: String(since), limit: '1000' });
-    const answer = await this.#requests.ask('GET', `/replicate/changes?${query.toString()}`);
+    const query = {
+      namespace: taken('namespace', namespace, TEXT),
+      since: taken('since', since, NUMBER),
+      limit: 1_000,
+    };
+    const answer = await this.#requests.ask('GET', path`/replicate/changes`, undefined, { query });
     return this.#requests.withList<Api.ChangePage>(answer, 'changes');
   }
 
   /** Merges versioned records, as replication does. Can be repeated safely. */
   async replicate(records: readonly unknown[]): Promise<Api.ReplicateAnswer> {
     return this.#requests.withField<Api.ReplicateAnswer>(
-      await this.#requests.ask('POST', '/replicate', { records }, { repeated: 'same' }),
+      await this.#requests.ask('POST', path`/replicate`, bodyOf({ records }), { repeated: 'same' }),
       'applied',
     );
   }
 
   /** Compares the store with one region or all, and repairs differences in both directions. */
   async sync(what: { region?: string; namespace?: string } = {}): Promise<Api.SyncAnswer> {
-    const answer = await this.#requests.ask('POST', '/replicate/sync', what, { waitMs: SYNC_WAIT_MS });
+    const answer = await this.#requests.ask('POST', path`/replicate/sync`, wholeBody('what', what), {
+      waitMs: SYNC_WAIT_MS,
+    });
     return this.#requests.withField<Api.SyncAnswer>(answer, 'partitionsCompared');
   }
 
   /** The list in this field of the answer. */
-  async #list<Item>(path: string, field: string): Promise<readonly Item[]> {
-    return this.#requests.listIn(await this.#requests.ask('GET', path), field);
+  async #list<Item>(route: Path, field: string): Promise<readonly Item[]> {
+    return this.#requests.listIn(await this.#requests.ask('GET', route), field);
   }
+}
+
+function bodyOf(members: object): Json {
+  return jsonObject(argumentTexts(members));
+}
+
+/** For an argument that is the body. */
+function wholeBody(name: string, given: unknown): Json | undefined {
+  return given === undefined ? undefined : argumentText(name, given);
 }
 
 /** A node of a closed cluster tells other clients only its `status`. */

@@ -19,6 +19,7 @@ export interface WriteConditions {
   readonly idempotencyKey?: string | undefined;
 }
 
+const QUOTED_TAGS = /^[ ,]*(?:(?:W\/)?"[^"]*"[ ,]*)+$/i;
 const IDEMPOTENCY_KEY = /^[!-~]([ -~]{0,254}[!-~])?$/;
 
 /** @throws MeridianRequestError INVALID_PARAMETER for an idempotency key that a header cannot carry unchanged */
@@ -50,6 +51,10 @@ function tagsOf(text: string): string {
     throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter: 'If-Match' });
   }
   if (text.trim() === '*') return text;
+  if (text.includes('"') && !QUOTED_TAGS.test(text)) {
+    const detail = '`ifMatch` must be an entity tag, or several in quotes with commas between them.';
+    throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter: 'If-Match' });
+  }
   const tags = text.includes('"') ? tagsIn(text) : [text];
   return tags.map((tag) => `"${versionTagOf(tag)}"`).join(', ');
 }

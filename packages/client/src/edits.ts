@@ -1,5 +1,5 @@
 import type { HttpAnswer } from './connection.ts';
-import { parseExact } from './exact-json.ts';
+import { exactTextOf, parseExact } from './exact-json.ts';
 import { refusal } from './given-options.ts';
 import { TextDecoder } from './platform.ts';
 
@@ -58,9 +58,4 @@ export function sumsOf(steps: Fields, value: unknown, parse: Parse): Fields {
 function exactSum(text: string, parse: Parse): unknown {
   if (!WHOLE.test(text)) return parse(text);
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
-}
-
-function exactTextOf(value: unknown): string | undefined {
-  const text = (value as { readonly rawJSON?: unknown } | null | undefined)?.rawJSON;
-  return typeof text === 'string' ? text : undefined;
 }

@@ -1,7 +1,17 @@
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
 import { refusal, warnOnce, withOwnTtl } from './given-options.ts';
-import { jsonText } from './json-text.ts';
+import {
+  argumentText,
+  argumentTexts,
+  invalid,
+  type Json,
+  type JsonMembers,
+  jsonObject,
+  jsonText,
+} from './json-text.ts';
+import { HEADER, taken } from './kinds.ts';
+import { plainOptions } from './option-kinds.ts';
 import type { PutOptions, WriteOptions } from './options.ts';
 import { TextEncoder } from './platform.ts';
 import type { BatchOperation } from './types.ts';
@@ -9,33 +19,18 @@ import { contextOfWinner } from './values.ts';
 
 const PART_BYTES = 8_192;
 
-export interface EnvelopeTexts {
-  readonly key?: string;
-  readonly value: string;
-  readonly encoding?: string;
-  readonly contentType?: string;
-  readonly ttl?: number | null | undefined;
-  readonly expiresAt?: string;
-}
-
-/** Builds an envelope from JSON texts, so that a value is sent with its exact text. */
-export function envelope(fields: EnvelopeTexts): string {
-  const members = Object.entries(fields).filter(([, text]) => text !== undefined);
-  return `{${members.map(([name, text]) => `"${name}":${text}`).join(',')}}`;
-}
-
 const BYTES_MEDIA = 'application/octet-stream';
 const BYTES_WARNING =
   'The value is bytes, which `get` reads back as a string, in base64 unless they are text. Use `putRaw` or `createRaw`, and `getRaw`.';
 
 /** Like `contentFields`, and reads a `Blob`. */
-export async function contentOf(value: unknown, options: PutOptions = {}, digits?: Digits): Promise<EnvelopeTexts> {
+export async function contentOf(value: unknown, options: PutOptions = {}, digits?: Digits): Promise<JsonMembers> {
   if (!isBlob(value)) return contentFields(value, options, digits);
   return bytesFields(new Uint8Array(await value.arrayBuffer()), options.contentType ?? (value.type || BYTES_MEDIA));
 }
 
 /** Bytes are stored as bytes, all else as JSON or text. @throws MeridianRequestError INVALID_BODY like `jsonText` */
-function contentFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): EnvelopeTexts {
+function contentFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
   const bytes = bytesIn(value);
   if (bytes) return bytesFields(bytes, contentType ?? BYTES_MEDIA);
   // Nodes of earlier releases accept text as base64 only.
@@ -45,54 +40,83 @@ function contentFields(value: unknown, { contentType, encoding }: PutOptions, di
     typeof value === 'string' &&
     valueForm(contentType) === 'text'
   )
-    return bytesFields(new TextEncoder().encode(value), contentType);
-  return {
-    value: jsonText(value, digits, true),
-    ...(encoding === undefined ? {} : { encoding: JSON.stringify(encoding) }),
-    ...(contentType === undefined ? {} : { contentType: JSON.stringify(contentType) }),
-  };
+    return bytesFields(utf8Of('value', value), contentType);
+  return { value: jsonText(value, digits, true), ...argumentTexts({ encoding, contentType }) };
 }
 
-export function ttlFields(options: WriteOptions): Pick<EnvelopeTexts, 'ttl' | 'expiresAt'> {
+export function ttlFields(options: WriteOptions): JsonMembers {
   const ttl = ttlOf(options);
-  if (ttl !== undefined || options.expiresAt === undefined) return { ttl };
-  return { expiresAt: JSON.stringify(options.expiresAt) };
+  if (ttl !== undefined) return { ttl: argumentText('ttl', ttl) };
+  return options.expiresAt === undefined ? {} : { expiresAt: argumentText('expiresAt', options.expiresAt) };
 }
 
 export function ttlOf({ ttlSeconds, ttl }: Pick<WriteOptions, 'ttlSeconds' | 'ttl'>): number | null | undefined {
   return ttlSeconds === undefined ? ttl : ttlSeconds;
 }
 
+/** The members of a change in place. A merge is refused without its fields, because the rest would be another change. */
+export function editFields(change: Edit, isMerge: boolean, digits?: Digits): JsonMembers {
+  const { increment, merge, ...others } = change;
+  return {
+    increment: increment === undefined ? undefined : jsonText(increment, digits, false, 'increment'),
+    merge: isMerge || merge !== undefined ? jsonText(merge, digits, true, 'merge') : undefined,
+    ...argumentTexts(others),
+  };
+}
+
+export interface Edit {
+  readonly increment?: unknown;
+  readonly merge?: unknown;
+  readonly ttl?: unknown;
+}
+
+/** The fields of an operation that the client reads itself. The node checks all others, and refuses those that it does not know. */
+const PUT_OPTIONS = ['ttlSeconds', 'ttl', 'expiresAt', 'encoding', 'contentType', 'siblings'] as const;
+const EDIT_OPTIONS = ['ttlSeconds', 'ttl'] as const;
+
 /** The JSON text of an operation of a batch or a transaction. */
-export function operationText(given: BatchOperation, digits?: Digits): string {
-  // The node refuses all other fields that it does not know.
-  const operation = withOwnTtl(given, given.op === 'put' ? ['ttlSeconds', 'expiresAt'] : ['ttlSeconds']);
+export function operationText(given: BatchOperation, digits?: Digits): Json {
+  const operation = withOwnTtl(given, given.op === 'put' ? PUT_OPTIONS : EDIT_OPTIONS);
   if (operation.op === 'increment' || operation.op === 'touch' || operation.op === 'merge') {
-    const { ttlSeconds, ttl, ...others }: Pick<WriteOptions, 'ttlSeconds' | 'ttl'> = operation;
-    return jsonText({ ...others, ttl: ttlOf({ ttlSeconds, ttl }) }, digits, operation.op === 'merge');
+    const { ttlSeconds: _ttlSeconds, ...others }: Pick<WriteOptions, 'ttlSeconds' | 'ttl'> = operation;
+    const head = argumentTexts({ op: operation.op, key: operation.key });
+    return jsonObject({
+      ...head,
+      ...editFields({ ...others, ttl: ttlOf(plainOptions(operation, EDIT_OPTIONS)) }, operation.op === 'merge', digits),
+    });
   }
-  if (operation.op !== 'put') return jsonText(operation);
+  if (operation.op !== 'put') return argumentText('operations', operation);
   const { value, encoding, contentType, ttl, ttlSeconds, expiresAt, context, siblings, ...others } = operation;
-  return envelope({
-    ...mapped({ ...others, context: contextOfWinner({ siblings }) ?? context }),
-    ...contentFields(value, { encoding, contentType }, digits),
-    ...ttlFields({ ttl, ttlSeconds, expiresAt }),
+  const options: PutOptions = plainOptions(
+    { encoding, contentType, ttl, ttlSeconds, expiresAt, siblings },
+    PUT_OPTIONS,
+  );
+  return jsonObject({
+    ...argumentTexts({ ...others, context: contextOfWinner(options) ?? context }),
+    ...contentFields(value, options, digits),
+    ...ttlFields(options),
   });
 }
 
-function mapped(fields: object): Record<string, string> {
-  const sent = Object.entries(fields).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(sent.map(([name, value]) => [name, JSON.stringify(value)]));
+/** @throws MeridianRequestError INVALID_PARAMETER unless a header can carry it */
+export function mediaTypeOf(contentType: unknown): string {
+  if (typeof contentType !== 'string')
+    throw refusal('contentType', "The media type, such as 'image/png', comes after the bytes and before the options.");
+  return taken('contentType', contentType, HEADER);
+}
+
+function utf8Of(name: string, text: string): Uint8Array {
+  if (!text.isWellFormed())
+    throw invalid(name, `The text in \`${name}\` is not valid Unicode, so UTF-8 cannot hold it.`);
+  return new TextEncoder().encode(text);
 }
 
 /**
  * The bytes of a raw value. Plain JavaScript may pass any kind of buffer, a `Blob` or a text.
- * @throws MeridianRequestError INVALID_PARAMETER for anything else, and without a media type
+ * @throws MeridianRequestError INVALID_PARAMETER for anything else
  */
-export async function rawBytesOf(value: unknown, contentType: unknown): Promise<Uint8Array> {
-  if (typeof contentType !== 'string')
-    throw refusal('contentType', "The media type, such as 'image/png', comes after the bytes and before the options.");
-  if (typeof value === 'string') return new TextEncoder().encode(value);
+export async function rawBytesOf(value: unknown): Promise<Uint8Array> {
+  if (typeof value === 'string') return utf8Of('bytes', value);
   const bytes = bytesIn(isBlob(value) ? await value.arrayBuffer() : value);
   if (!bytes)
     throw refusal('bytes', 'A raw value must be bytes, such as a Uint8Array. For JSON, use `put` or `create`.');
@@ -113,8 +137,8 @@ function bytesIn(value: unknown): Uint8Array | undefined {
   return value instanceof ArrayBuffer ? new Uint8Array(value) : undefined;
 }
 
-export function bytesFields(bytes: Uint8Array, contentType: string): EnvelopeTexts {
-  return { value: JSON.stringify(base64Of(bytes)), encoding: '"base64"', contentType: JSON.stringify(contentType) };
+export function bytesFields(bytes: Uint8Array, contentType: string): JsonMembers {
+  return argumentTexts({ value: base64Of(bytes), encoding: 'base64', contentType });
 }
 
 /** Like `toBase64` of newer platforms. Works in parts, because a call takes a limited number of arguments. */

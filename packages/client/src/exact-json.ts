@@ -16,9 +16,15 @@ export class ExactNumber {
   }
 }
 
-const { rawJSON = (text: string): unknown => new ExactNumber(text) } = JSON as {
+const { rawJSON = (text: string): unknown => new ExactNumber(text), isRawJSON = () => false } = JSON as {
   readonly rawJSON?: (text: string) => unknown;
+  readonly isRawJSON?: (value: unknown) => boolean;
 };
+
+/** The text of a number of `parseExact`. `undefined` for all else, also for a program's own object with a field `rawJSON`. */
+export function exactTextOf(value: unknown): string | undefined {
+  return value instanceof ExactNumber || isRawJSON(value) ? (value as ExactNumber).rawJSON : undefined;
+}
 
 const NUMBERS = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 /** Shorter integers are exact in JavaScript. */

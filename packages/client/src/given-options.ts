@@ -1,5 +1,8 @@
 import { type Accepted, type Advice, HINTS } from './accepted-options.ts';
-import { MeridianRequestError } from './errors.ts';
+import { isRecord, refusal } from './kinds.ts';
+import { plainOptions } from './option-kinds.ts';
+
+export { refusal };
 
 type Given = Readonly<Record<string, unknown>>;
 
@@ -47,9 +50,9 @@ const WARNINGS_MAX = 100;
 const warned = new Set<string>();
 
 /**
- * Checks the options of a call, which no compiler has done for plain JavaScript. Translates the TTLs of other clients, and warns
- * once of each option that is ignored.
- * @throws MeridianRequestError INVALID_PARAMETER if ignoring an option could change the outcome
+ * Checks the options of a call, which no compiler has done for plain JavaScript, and returns them as plain values of their kinds.
+ * Translates the TTLs of other clients, and warns once of each option that is ignored.
+ * @throws MeridianRequestError INVALID_PARAMETER for a value of another kind, or if ignoring an option could change the outcome
  */
 export function optionsOf<Options extends object>(
   method: string,
@@ -59,12 +62,22 @@ export function optionsOf<Options extends object>(
   if (given === undefined || given === null) return {} as Options;
   if (Object(given)['~standard'])
     throw refusal('options', `\`${method}\` takes a schema as an option: \`{ schema }\`.`);
-  if (typeof given !== 'object' || Array.isArray(given)) {
+  if (!isRecord(given)) {
     checkOtherArgument(method, given, accepted);
     return {} as Options;
   }
-  const { names, refused } = accepted;
-  if (Object.keys(given).every((name) => names.includes(name))) return given;
+  const names: readonly string[] = accepted.names;
+  const isKnown = Object.keys(given).every((name) => names.includes(name));
+  const options = plainOptions(
+    isKnown ? given : withOthersChecked(method, given, names, accepted.refused),
+    accepted.names,
+  );
+  // Options that only the client itself and the command line pass, such as `TURN`.
+  for (const own of Object.getOwnPropertySymbols(given)) options[own] = Reflect.get(given, own);
+  return options as Options;
+}
+
+function withOthersChecked(method: string, given: Given, names: readonly string[], refused: Advice): Given {
   const options = withOwnTtl(given, names);
   const isAnswer = 'value' in options || ('context' in options && names.includes('context'));
   for (const [name, value] of Object.entries(options)) {
@@ -148,11 +161,6 @@ function plain(name: string): string {
 
 function adviceFor(name: string, advice: Advice): string | undefined {
   return advice.find(([names]) => names.test(plain(name)))?.[1];
-}
-
-/** The error for an argument that is refused before anything is sent. */
-export function refusal(parameter: string, detail: string): MeridianRequestError {
-  return new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter });
 }
 
 /** Warns once in a process for each `subject`. */

@@ -1,11 +1,52 @@
+// All JSON text that the client sends is made or checked here, and joined only here. So no input can end its own value and begin another.
+
 import { MeridianRequestError } from './errors.ts';
 import { type Digits, ExactNumber } from './exact-json.ts';
 import { warnOnce } from './given-options.ts';
+import { ownTextOf, tagOf } from './kinds.ts';
+import { TextDecoder } from './platform.ts';
 
-/** Deeper values are left to `JSON.stringify`, which refuses circles. */
+declare const IS_JSON: unique symbol;
+/** The text of exactly one JSON value. */
+export type Json = string & { readonly [IS_JSON]: true };
+export type JsonMembers = Readonly<Record<string, Json | undefined>>;
+
+/** Deeper values are left to `JSON.stringify`, which finds circles. */
 const DEPTH_MAX = 500;
 /** Objects that JSON writes as the plain value that they hold. */
 const BOXES: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigInt']);
+
+/** Leaves out the members that are `undefined`. */
+export function jsonObject(members: JsonMembers): Json {
+  let text = '';
+  for (const [name, member] of Object.entries(members))
+    if (member !== undefined) text += `${text && ','}${JSON.stringify(name)}:${member}`;
+  return `{${text}}` as Json;
+}
+
+export function jsonArray(items: readonly Json[]): Json {
+  return `[${items.join(',')}]` as Json;
+}
+
+/**
+ * JSON text that a program has written itself, unchanged. Plain JavaScript may pass the bytes of a file, or a number.
+ * @throws MeridianRequestError INVALID_BODY unless it is exactly one JSON value
+ */
+export function checkedJson(name: string, given: unknown): Json {
+  try {
+    const text = textOf(given) ?? '';
+    JSON.parse(text);
+    if (text.isWellFormed()) return text as Json;
+  } catch {
+    // The error of the parser would quote the text.
+  }
+  throw invalid(name, `\`${name}\` must be the text of exactly one JSON value, in valid Unicode.`);
+}
+
+function textOf(given: unknown): string | undefined {
+  if (typeof given !== 'object' || given === null || given instanceof String) return String(given);
+  return given instanceof Uint8Array ? new TextDecoder('utf-8', { fatal: true }).decode(given) : ownTextOf(given);
+}
 
 /**
  * The JSON text of a value. A `bigint`, numbers of `parseExact`, and integers that were rounded when the key was read get all their
@@ -15,61 +56,98 @@ const BOXES: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigI
  * @throws MeridianRequestError INVALID_BODY for what JSON cannot hold, and `JSON.stringify` would replace without a word: `undefined`,
  * `NaN`, a promise, a map, a set, bytes inside of a value
  */
-export function jsonText(value: unknown, digits?: Digits, isStored = false): string {
-  const found = { isExact: true, digits, isStored };
-  check(value, '', 0, found);
-  return (found.isExact ? JSON.stringify(value) : stringifyExactly(value, digits)) ?? refuse('', 'undefined');
+export function jsonText(value: unknown, digits?: Digits, isStored = false, name = 'value'): Json {
+  return written(value, { name, digits, isStored, isArgument: false, isPlain: true });
 }
 
-interface Found {
-  isExact: boolean;
-  readonly isStored: boolean;
+/** Like `jsonText`, for what is never read back, such as settings. It refuses a member that would be left out, and warns of nothing. */
+export function argumentText(name: string, value: unknown): Json {
+  return written(value, { name, digits: undefined, isStored: false, isArgument: true, isPlain: true });
+}
+
+/** The `argumentText` of each member that is not `undefined`. */
+export function argumentTexts(members: object): JsonMembers {
+  const given = Object.entries(members).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(given.map(([name, value]) => [name, argumentText(name, value)]));
+}
+
+interface Writing {
+  /** That of the argument. */
+  readonly name: string;
   readonly digits: Digits | undefined;
+  readonly isStored: boolean;
+  readonly isArgument: boolean;
+  /** Whether all of it was checked, and `JSON.stringify` writes it exactly. */
+  isPlain: boolean;
 }
 
-function check(value: unknown, path: string, depth: number, found: Found): void {
-  if (typeof value === 'string' || typeof value === 'boolean' || value === null || depth > DEPTH_MAX) return;
-  if (typeof value === 'number') {
-    if (!Number.isFinite(value)) refuse(path, String(value));
-    if (Math.abs(value) <= Number.MAX_SAFE_INTEGER) return;
-    if (!found.digits?.has(value)) return;
-    if (found.digits.get(value) === undefined)
-      refuse(path, `${value}, to which several integers of this key were rounded`, ROUNDED);
-    found.isExact = false;
+function written(value: unknown, writing: Writing): Json {
+  check(value, '', 0, writing);
+  const text = writing.isPlain ? JSON.stringify(value) : stringifyWithCare(value, writing);
+  return (text ?? refuse(writing, '', 'undefined')) as Json;
+}
+
+function check(value: unknown, path: string, depth: number, writing: Writing): void {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return;
+  if (typeof value === 'number') checkNumber(value, path, writing);
+  else if (typeof value === 'bigint' || value instanceof BigInt || value instanceof ExactNumber) {
+    if (typeof value === 'bigint' && writing.isStored) warn(writing, path, BIGINT);
+    writing.isPlain = false;
+  } else if (typeof value !== 'object') refuse(writing, path, value === undefined ? 'undefined' : `a ${typeof value}`);
+  else if (depth > DEPTH_MAX) checkDeep(value, path, writing);
+  else checkObject(value, path, depth, writing);
+}
+
+function checkNumber(value: number, path: string, writing: Writing): void {
+  if (!Number.isFinite(value)) refuse(writing, path, String(value));
+  if (Math.abs(value) <= Number.MAX_SAFE_INTEGER || !writing.digits?.has(value)) return;
+  if (writing.digits.get(value) === undefined)
+    refuse(writing, path, `${value}, to which several integers of this key were rounded`, ROUNDED);
+  writing.isPlain = false;
+}
+
+/** At once, because a walk through an object that contains itself twice would never end. */
+function checkDeep(value: object, path: string, writing: Writing): void {
+  writing.isPlain = false;
+  try {
+    stringifyWithCare(value, writing);
+  } catch (error) {
+    if (error instanceof MeridianRequestError) throw error;
+    refuse(writing, path.replace(/[.[].*/s, ''), 'circular, or nested too deeply');
+  }
+}
+
+function checkObject(value: object, path: string, depth: number, writing: Writing): void {
+  const lost = lostBy(value);
+  if (lost !== undefined) refuse(writing, path, lost);
+  const change = writing.isArgument ? undefined : changeOf(value);
+  if (change !== undefined) warn(writing, path, change);
+  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') {
+    writing.isPlain &&= value instanceof Date;
     return;
   }
-  if (typeof value === 'bigint' || value instanceof ExactNumber) {
-    if (typeof value === 'bigint' && found.isStored) warn(path, BIGINT);
-    found.isExact = false;
-    return;
-  }
-  if (typeof value !== 'object') refuse(path, value === undefined ? 'undefined' : `a ${typeof value}`);
-  const lost = lostBy(value as object);
-  if (lost !== undefined) refuse(path, lost);
-  const change = changeOf(value as object);
-  if (change !== undefined) warn(path, change);
-  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return;
   if (Array.isArray(value)) {
-    for (let at = 0; at < value.length; at++) check(value[at], `${path}[${at}]`, depth + 1, found);
+    for (let at = 0; at < value.length; at++) check(value[at], `${path}[${at}]`, depth + 1, writing);
     return;
   }
-  for (const name of Object.keys(value as object)) {
+  for (const name of Object.keys(value)) {
     const member = (value as Record<string, unknown>)[name];
     if (member === undefined) continue;
     const inner = path === '' ? name : `${path}.${name}`;
-    if (typeof member === 'function' || typeof member === 'symbol')
-      warn(inner, `a ${typeof member}, which is left out.`);
-    else check(member, inner, depth + 1, found);
+    if (!writing.isArgument && (typeof member === 'function' || typeof member === 'symbol'))
+      warn(writing, inner, `a ${typeof member}, which is left out.`);
+    else check(member, inner, depth + 1, writing);
   }
 }
 
 /** The name of an object whose content `JSON.stringify` would drop. */
 function lostBy(value: object): string | undefined {
   if (typeof (value as { then?: unknown }).then === 'function') return 'a promise: use `await` before it';
-  const kind = kindOf(value);
+  const kind = tagOf(value);
   if (kind === 'Object' || kind === 'Array') return undefined;
   if (kind === 'Date') return Number.isNaN((value as Date).getTime()) ? 'an invalid date' : undefined;
   if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return undefined;
+  if (kind === 'Number' && !Number.isFinite(Number(value))) return String(Number(value));
   if (BOXES.has(kind)) return undefined;
   const isLost = kind === 'Error' || ArrayBuffer.isView(value) || Object.keys(value).length === 0;
   return isLost ? `an object of type ${kind}` : undefined;
@@ -82,7 +160,7 @@ function changeOf(value: object): string | undefined {
   if (Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null) return undefined;
   if (ArrayBuffer.isView(value))
     return "a Buffer, which is read back as an object with a list of numbers. Store `toString('base64')` of it, or give the bytes a key of their own.";
-  const kind = kindOf(value);
+  const kind = tagOf(value);
   if (kind === 'Date') return 'a Date, which is read back as a string. If you mean that, store `toISOString()` of it.';
   if (kind === 'URL' || kind.startsWith('Temporal.'))
     return `a ${kind}, which is read back as a string. If you mean that, store \`toString()\` of it.`;
@@ -91,32 +169,43 @@ function changeOf(value: object): string | undefined {
   return 'an object with getters or hidden content, of which only the public fields are stored. Give its class a `toJSON` method.';
 }
 
-function kindOf(value: object): string {
-  return Object.prototype.toString.call(value).slice(8, -1);
-}
-
-function placeOf(path: string): string {
+function placeOf({ name }: Writing, path: string): string {
+  if (name !== 'value') return path === '' ? `\`${name}\`` : `"${path}" in \`${name}\``;
   return path === '' ? 'The value' : `"${path}" in the value`;
 }
 
-function warn(path: string, what: string): void {
-  warnOnce(what, `${placeOf(path)} is ${what}`);
+function warn(writing: Writing, path: string, what: string): void {
+  warnOnce(what, `${placeOf(writing, path)} is ${what}`);
 }
 
 const BIGINT = 'a bigint, which is read back as a number, and rounded beyond 2^53. Store `toString()` of it.';
 const ROUNDED = 'Read with the option `parse: parseExact` to tell them apart.';
 
-function refuse(path: string, what: string, advice = 'JSON cannot hold that.'): never {
-  throw new MeridianRequestError(400, 'INVALID_BODY', `${placeOf(path)} is ${what}. ${advice} Nothing was written.`);
+function refuse(writing: Writing, path: string, what: string, advice = 'JSON cannot hold that.'): never {
+  throw invalid(writing.name, `${placeOf(writing, path)} is ${what}. ${advice}`);
 }
 
-/** Writes exact numbers as strings with a mark, and then removes the mark and the quotes. */
-function stringifyExactly(value: unknown, digits: Digits | undefined): string | undefined {
+/** With the code that a node has for such a body. */
+export function invalid(parameter: string, problem: string): MeridianRequestError {
+  return new MeridianRequestError(400, 'INVALID_BODY', `${problem} Nothing was written.`, { parameter });
+}
+
+/**
+ * Writes exact numbers as strings with a mark, and then removes the mark and the quotes. It also sees what a `toJSON` returns, and refuses
+ * what would become `null` there.
+ */
+function stringifyWithCare(value: unknown, writing: Writing): string | undefined {
+  const { digits } = writing;
   const mark = `${Math.random()}:`;
   const text = JSON.stringify(value, function (this: Record<string, unknown>, name, member: unknown) {
     const original = this[name];
     if (original instanceof ExactNumber) return mark + original.rawJSON;
-    if (typeof member === 'bigint') return mark + String(member);
+    if (typeof member === 'bigint' || member instanceof BigInt) return mark + String(member);
+    if (typeof member === 'number' && !Number.isFinite(member)) refuse(writing, name, String(member));
+    if (member === null && original instanceof Date) refuse(writing, name, 'an invalid date');
+    const isLeftOut = member === undefined || typeof member === 'function' || typeof member === 'symbol';
+    if (isLeftOut && (Array.isArray(this) || (writing.isArgument && original !== undefined)))
+      refuse(writing, name, 'undefined in JSON');
     const source = typeof member === 'number' ? digits?.get(member) : undefined;
     return source === undefined ? member : mark + source;
   }) as string | undefined;

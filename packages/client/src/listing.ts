@@ -1,5 +1,6 @@
 import { LIST, LIST_RANGE } from './accepted-options.ts';
 import { optionsOf, refusal } from './given-options.ts';
+import { isRecord } from './kinds.ts';
 import type { ReadOptions } from './options.ts';
 import type { ListAllRange, ListRange } from './types.ts';
 
@@ -25,16 +26,17 @@ type Given = ListRange &
  * @throws MeridianRequestError INVALID_PARAMETER
  */
 export function listingOf(method: string, range: ListRange | undefined, options: ReadOptions | undefined): Listing {
-  if (typeof (range ?? {}) !== 'object' || Array.isArray(range))
-    throw refusal('range', `\`${method}\` takes a range, such as \`{ prefix: 'user:' }\`.`);
+  if (!isRecord(range ?? {})) throw refusal('range', `\`${method}\` takes a range, such as \`{ prefix: 'user:' }\`.`);
   const first = optionsOf<Given>(method, range, LIST_RANGE);
   const second = optionsOf<Given>(method, options, LIST);
   const given = <Name extends keyof Given>(name: Name): Given[Name] => second[name] ?? first[name] ?? undefined;
-  for (const name of ['prefix', 'start', 'end'] as const) checkBound(name, given(name) ?? '');
   // Deno KV has its `limit` in the second argument, where it ends the listing. In the range it is the size of a page.
-  const maxItems = Number(given('maxItems') ?? second.limit ?? Number.POSITIVE_INFINITY);
+  const maxItems = given('maxItems') ?? second.limit ?? Number.POSITIVE_INFINITY;
   if (!(maxItems >= 0 && Math.floor(maxItems) === maxItems))
-    throw refusal('maxItems', 'The number of keys to list must be a whole number, 0 or more.');
+    throw refusal(
+      given('maxItems') === undefined ? 'limit' : 'maxItems',
+      'The number of keys to list must be a whole number, 0 or more.',
+    );
   return {
     range: {
       prefix: given('prefix'),
@@ -51,8 +53,8 @@ export function listingOf(method: string, range: ListRange | undefined, options:
       signal: given('signal'),
       maxStalenessMs: given('maxStalenessMs'),
     },
-    cursor: given('cursor') || undefined,
-    pageSize: given('pageSize') ?? given('batchSize') ?? given('count') ?? first.limit ?? undefined,
+    cursor: given('cursor'),
+    pageSize: given('pageSize') ?? given('batchSize') ?? given('count') ?? first.limit,
     maxItems,
   };
 }
@@ -60,10 +62,4 @@ export function listingOf(method: string, range: ListRange | undefined, options:
 /** The size of the next page, which has no more keys than the caller wants. `undefined` leaves it to the node. */
 export function pageSizeOf({ pageSize, maxItems }: Listing): number | undefined {
   return Number.isFinite(maxItems) ? Math.min(pageSize ?? PAGE_SIZE_MAX, maxItems) : pageSize;
-}
-
-/** @throws MeridianRequestError INVALID_PARAMETER for what would become a text that the caller did not mean, such as "null" */
-export function checkBound(name: string, bound: unknown): void {
-  if (typeof bound === 'string' || typeof bound === 'number') return;
-  throw refusal(name, `\`${name}\` must be a string. Join the parts of a key yourself, as in 'users/7/'.`);
 }

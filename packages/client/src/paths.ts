@@ -1,41 +1,60 @@
 import { MeridianRequestError } from './errors.ts';
+import { refusal, TEXT, tagOf, taken } from './kinds.ts';
 import { TextEncoder } from './platform.ts';
 
 export const DEFAULT_NAMESPACE = 'default';
 /** The longest key, in UTF-8 bytes. */
 export const KEY_BYTES_MAX = 1_024;
 
+declare const IS_PATH: unique symbol;
+/** A path in which each name that a program has given is exactly one segment. */
+export type Path = string & { readonly [IS_PATH]: true };
+
+/** The tag for a path. Only other paths can be put into it, such as a `segment`. */
+export function path(fixed: TemplateStringsArray, ...parts: readonly Path[]): Path {
+  return fixed.reduce((text, next, at) => `${text}${parts[at - 1]}${next}`) as Path;
+}
+
+/** `fetch` would remove these from a path, and the request would go to another route. */
+const NO_SEGMENTS = ['', '.', '..'];
+
+/** @throws MeridianRequestError INVALID_PARAMETER */
+export function segment(name: string, given: unknown): Path {
+  const text = taken(name, given, TEXT);
+  if (NO_SEGMENTS.includes(text)) throw refusal(name, `\`${name}\` cannot be "${text}".`);
+  return encodeURIComponent(text) as Path;
+}
+
 /** The path of a namespace's keys, with its trailing slash. */
-export function keysPath(namespace: string): string {
-  return namespace === DEFAULT_NAMESPACE ? '/kv/' : `${namespacePath(namespace)}/kv/`;
+export function keysPath(namespace: string): Path {
+  return path`${basePath(namespace)}/kv/`;
 }
 
-export function watchPath(namespace: string): string {
-  return namespace === DEFAULT_NAMESPACE ? '/watch' : `${namespacePath(namespace)}/watch`;
+export function watchPath(namespace: string): Path {
+  return path`${basePath(namespace)}/watch`;
 }
 
-export function transactionPath(namespace: string): string {
-  return namespace === DEFAULT_NAMESPACE ? '/transaction' : `${namespacePath(namespace)}/transaction`;
+export function transactionPath(namespace: string): Path {
+  return path`${basePath(namespace)}/transaction`;
 }
 
-export function namespacePath(namespace: string): string {
-  if (typeof namespace !== 'string' || ['', '.', '..'].includes(namespace) || !namespace.isWellFormed()) {
-    throw new MeridianRequestError(
-      400,
-      'INVALID_NAMESPACE',
-      `${JSON.stringify(namespace)} cannot be the name of a namespace.`,
-    );
+function basePath(namespace: string): Path {
+  return namespace === DEFAULT_NAMESPACE ? path`` : namespacePath(namespace);
+}
+
+/** @throws MeridianRequestError INVALID_NAMESPACE */
+export function namespacePath(namespace: string): Path {
+  if (typeof namespace !== 'string' || NO_SEGMENTS.includes(namespace) || !namespace.isWellFormed()) {
+    const what = typeof namespace === 'string' ? JSON.stringify(namespace) : `A value of type ${tagOf(namespace)}`;
+    throw new MeridianRequestError(400, 'INVALID_NAMESPACE', `${what} cannot be the name of a namespace.`);
   }
-  return `/namespaces/${encodeURIComponent(namespace)}`;
+  return path`/namespaces/${segment('namespace', namespace)}`;
 }
 
-/**
- * The path of one key. Refuses invalid keys before they are sent, with the server's error code. `fetch` would remove
- * `.` and `..` from the path, and the request would go to another key.
- */
-export function keyPath(namespace: string, key: string): string {
+/** The path of one key. Refuses invalid keys before they are sent, with the server's error code. */
+export function keyPath(namespace: string, key: string): Path {
   checkKey(key);
-  return keysPath(namespace) + encodeURIComponent(key);
+  return path`${keysPath(namespace)}${segment('key', key)}`;
 }
 
 /** @throws MeridianRequestError INVALID_KEY */

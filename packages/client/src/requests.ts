@@ -5,10 +5,11 @@ import { senderTo } from './endpoints.ts';
 import { foreign, MeridianRequestError, problemOf } from './errors.ts';
 import { fetchOverTls } from './fetch-over-tls.ts';
 import { optionsOf } from './given-options.ts';
+import type { Json } from './json-text.ts';
 import { withDoubtsNamed } from './lost-answers.ts';
 import type { ClientOptions, ClusterOptions, RequestOptions } from './options.ts';
 import { parseJson } from './parse-json.ts';
-import { DEFAULT_NAMESPACE } from './paths.ts';
+import { DEFAULT_NAMESPACE, type Path } from './paths.ts';
 import { withPatience } from './patience.ts';
 import { platformFetch, TextDecoder } from './platform.ts';
 import { Session } from './session.ts';
@@ -17,6 +18,12 @@ import { TURN, type WithTurn } from './turn.ts';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 export const JSON_BODY = { 'content-type': 'application/json' };
+
+/** A request whose path and body cannot be pasted together from strings. */
+export interface SafeRequest extends HttpRequest {
+  readonly path: Path;
+  readonly body?: Json | Uint8Array;
+}
 
 /** Sends the requests of a client with its options and session, and reads the answers. Refuses those of other servers. */
 export class Requests {
@@ -27,16 +34,14 @@ export class Requests {
   readonly #namespace: string;
   readonly #carriesSession: boolean;
 
-  constructor(options: ClientOptions | ClusterOptions) {
-    // JavaScript programs may pass anything.
-    const { endpoint, endpoints = [], timeoutMs, ...rest }: Partial<ClusterOptions> = options ?? {};
-    if (!Array.isArray(endpoints)) throw new TypeError('The option `endpoints` must be an array of URLs.');
+  constructor(given: ClientOptions | ClusterOptions) {
+    const options = checkedOptions(given);
+    const { endpoint, endpoints = [], timeoutMs, ...rest }: Partial<ClusterOptions> = options;
     const sender = senderTo(
       endpoint === undefined ? endpoints : [endpoint, ...endpoints],
       timeoutMs ?? TIMEOUT_MS_DEFAULT,
       fetchFor(rest),
     );
-    checkOptions(options);
     this.connection = withPatience(withToken(withDoubtsNamed(sender), rest.token), timeoutMs ?? TIMEOUT_MS_DEFAULT);
     this.#namespace = options.namespace ?? DEFAULT_NAMESPACE;
     this.options = options;
@@ -52,21 +57,21 @@ export class Requests {
 
   async ask(
     method: HttpRequest['method'],
-    path: string,
-    body?: unknown,
-    more: Pick<HttpRequest, 'waitMs' | 'repeated'> = {},
+    path: Path,
+    body?: Json,
+    more: Pick<HttpRequest, 'waitMs' | 'repeated' | 'query'> = {},
   ): Promise<unknown> {
-    const json = body === undefined ? {} : { body: JSON.stringify(body), headers: JSON_BODY };
+    const json = body === undefined ? {} : { body, headers: JSON_BODY };
     const answer = ensureSuccess(await this.connection.send({ method, path, ...more, ...json }));
     return answer.bytes.length === 0 ? undefined : this.json(answer);
   }
 
-  async send(request: HttpRequest, options: RequestOptions): Promise<HttpAnswer> {
+  async send(request: SafeRequest, options: RequestOptions): Promise<HttpAnswer> {
     return ensureSuccess(await this.answer(request, options));
   }
 
   /** Updates the session whatever the status is, because the session must also remember that a key was not found. */
-  async answer(request: HttpRequest, options: RequestOptions & WithTurn): Promise<HttpAnswer> {
+  async answer(request: SafeRequest, options: RequestOptions & WithTurn): Promise<HttpAnswer> {
     const { receipt: wanted = false } = this.options;
     const session = this.session.toSend;
     const isWhole = session === this.session.text;
@@ -143,9 +148,9 @@ export class Requests {
 }
 
 /** @throws TypeError, like all mistakes in the options of a client */
-function checkOptions(options: ClientOptions | ClusterOptions): void {
+function checkedOptions(options: ClientOptions | ClusterOptions): ClientOptions | ClusterOptions {
   try {
-    optionsOf('new MeridianClient', options, CLIENT);
+    return optionsOf('new MeridianClient', options, CLIENT);
   } catch (error) {
     throw error instanceof MeridianRequestError ? new TypeError(error.detail) : error;
   }

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { checked, checkedEntry } from './schema.ts';
+import { MeridianClient } from './client.ts';
+import { checkedEntry } from './schema.ts';
 import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
 
@@ -22,5 +23,9 @@ it('names the first issues of a sibling that does not fit', async () => {
 });
 
 it('refuses what is no schema', async () => {
-  await expect(checked({} as Schema, 1, 'k', true)).rejects.toThrow('must be a Standard Schema');
+  await expect(
+    new MeridianClient({ endpoint: 'http://a', fetch: () => expect.unreachable() }).put('k', 1, {
+      schema: {} as Schema,
+    }),
+  ).rejects.toThrow('must be a Standard Schema');
 });

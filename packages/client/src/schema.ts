@@ -1,5 +1,4 @@
 import { MeridianRequestError } from './errors.ts';
-import { refusal } from './given-options.ts';
 import type { Schema } from './standard-schema.ts';
 import type { Entry } from './types.ts';
 
@@ -18,8 +17,6 @@ export async function checked<Value>(
   isWrite: boolean,
   subject = 'the value',
 ): Promise<Value> {
-  if (typeof schema['~standard']?.validate !== 'function')
-    throw refusal('schema', '`schema` must be a Standard Schema, as Zod and Valibot make them.');
   const result = await schema['~standard'].validate(value);
   if (!result.issues) return result.value;
   const issues = result.issues.map(({ message, path = [] }) => {

@@ -3,7 +3,6 @@ import { isOfEventualNamespace } from './answers.ts';
 import { changesBetween, type FieldChanges, type Fields, overwritesSibling, storedFields } from './changed-fields.ts';
 import { MeridianRequestError } from './errors.ts';
 import type { Digits } from './exact-json.ts';
-import { refusal } from './given-options.ts';
 import type { MergeOptions, PutOptions, RequestOptions, UpdateOptions, WriteOptions } from './options.ts';
 import { pause } from './patience.ts';
 import type { RetryQueue } from './retry-queue.ts';
@@ -46,14 +45,6 @@ export async function update<Value>(
   options: UpdateOptions<Value>,
 ): Promise<Updated<Value>> {
   const { namespace, signal } = options;
-  for (const name of ['whole', 'create'] as const)
-    if (typeof (options[name] ?? false) !== 'boolean')
-      throw refusal(name, `The option \`${name}\` must be true or false.`);
-  if (options.merge && typeof options.merge !== 'function')
-    throw refusal(
-      'merge',
-      'The option `merge` must be a function that combines siblings. To keep the other fields, return them too: `(old) => ({ ...old, ...fields })`.',
-    );
   const run = new Update(client, key, change, options);
   const compete = async (): Promise<Updated<Value>> => {
     const giveUpMs = performance.now() + COMPETE_MS_MAX;

@@ -1,6 +1,7 @@
 import { backoffMs } from '../../../core/src/base/backoff.ts';
 import type { HttpAnswer } from '../connection.ts';
 import { MeridianRequestError, MeridianUnreachableError, problemOf } from '../errors.ts';
+import { argumentText } from '../json-text.ts';
 import { pause } from '../patience.ts';
 import { outcomeOfAnswer, outcomeOfError } from '../retries.ts';
 import type { Step, TransactionRequests } from './request.ts';
@@ -71,7 +72,7 @@ export class Commits<Result> {
       { op: 'check', key, ifMatch: '*' },
       { op: 'put', key, value: 0, ifNoneMatch: '*' },
     ];
-    const steps = operations.map((operation) => ({ text: JSON.stringify(operation), isWrite: false }));
+    const steps = operations.map((operation) => ({ text: argumentText('operation', operation), isWrite: false }));
     const problem = problemOf(await this.#requests.send(steps, this.#options));
     if (!['CONDITION_FAILED', 'FORBIDDEN', 'QUOTA_EXCEEDED'].includes(problem.code)) throw problem;
   }

@@ -1,6 +1,7 @@
 import type { HttpAnswer } from '../connection.ts';
 import { foreign, MeridianRequestError } from '../errors.ts';
 import { type Digits, digitsIn } from '../exact-json.ts';
+import { argumentText } from '../json-text.ts';
 import { TextDecoder } from '../platform.ts';
 import type { ValueSeen } from '../types.ts';
 import type { Step, TransactionRequests } from './request.ts';
@@ -136,7 +137,7 @@ function isReadResult({ status, etag }: TransactionResult): boolean {
 }
 
 function readingStep(operation: object): Step {
-  return { text: JSON.stringify(operation), isWrite: false };
+  return { text: argumentText('operation', operation), isWrite: false };
 }
 
 /** Whether the error means that a key has changed since it was read. The first `checks` operations of the request check for that. */

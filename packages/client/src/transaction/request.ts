@@ -1,6 +1,7 @@
 import { ensureSuccess } from '../answers.ts';
 import { conditionHeaders } from '../conditions.ts';
 import type { HttpAnswer } from '../connection.ts';
+import { argumentTexts, type Json, jsonArray, jsonObject } from '../json-text.ts';
 import { transactionPath } from '../paths.ts';
 import { JSON_BODY, type Requests } from '../requests.ts';
 import { randomHex } from '../runtimes.ts';
@@ -12,7 +13,7 @@ const IDEMPOTENCY_KEY_BYTES = 16;
 
 /** An operation that has been serialized to JSON. */
 export interface Step {
-  readonly text: string;
+  readonly text: Json;
   readonly isWrite: boolean;
 }
 
@@ -51,13 +52,13 @@ export class TransactionRequests {
 
   /** Returns the answer, whatever its status. Steps that write need an idempotency key. For `onDoubt`, see `HttpRequest`. */
   send(steps: readonly Step[], options: TransactOptions, onDoubt?: () => void): Promise<HttpAnswer> {
-    const operations = steps.map(({ text }) => text).join(',');
+    const operations = jsonArray(steps.map(({ text }) => text));
     return this.#requests.answer(
       {
         method: 'POST',
         path: transactionPath(this.#requests.namespaceOf(options)),
         headers: { ...JSON_BODY, ...conditionHeaders({ idempotencyKey: options.idempotencyKey }) },
-        body: `{"operations":[${operations}]${options.forUpdate ? ',"forUpdate":true' : ''}}`,
+        body: jsonObject({ operations, ...argumentTexts({ forUpdate: options.forUpdate || undefined }) }),
         repeated: steps.some(({ isWrite }) => isWrite) ? 'same' : 'none',
         isAlwaysStrong: true,
         onDoubt,

@@ -1,6 +1,8 @@
 import { operationText } from '../envelopes.ts';
 import { adviceFor, problemOf } from '../errors.ts';
 import { refusal } from '../given-options.ts';
+import { checkedJson } from '../json-text.ts';
+import { isRecord } from '../kinds.ts';
 import type { BatchOperation } from '../types.ts';
 import { outcomeUnknown } from './commits.ts';
 import { newIdempotencyKey, type Step, type TransactionRequests } from './request.ts';
@@ -16,7 +18,7 @@ export async function transact(
 ): Promise<Transacted> {
   if (!Array.isArray(operations as unknown))
     throw refusal('operations', `${EXAMPLE} For a function, use \`transaction\`.`);
-  const steps = operations.map(stepOf);
+  const steps = Array.from(operations, stepOf);
   const isWrite = steps.some((step) => step.isWrite);
   const options = { ...given, idempotencyKey: given.idempotencyKey ?? (isWrite ? newIdempotencyKey() : undefined) };
   given.signal?.throwIfAborted();
@@ -33,7 +35,7 @@ export async function transact(
 
 function stepOf(given: TransactionOperation | string, index: number): Step {
   const operation = typeof given === 'string' ? parsed(given) : given;
-  if (typeof operation !== 'object' || operation === null) throw refusal('operations', EXAMPLE);
+  if (!isRecord(operation)) throw refusal('operations', EXAMPLE);
   // An undefined `ifMatch` usually comes from a read that found nothing. JSON would drop it, and leave the operation unconditional.
   if ('ifMatch' in operation && operation.ifMatch === undefined)
     throw refusal(
@@ -41,7 +43,7 @@ function stepOf(given: TransactionOperation | string, index: number): Step {
       `\`ifMatch\` of operations[${index}] is undefined, so it would have no condition. Nothing was written. Use \`ifNoneMatch: '*'\` if the key had no value, or leave \`ifMatch\` out.`,
     );
   return {
-    text: typeof given === 'string' ? given : operationText(operation as BatchOperation),
+    text: typeof given === 'string' ? checkedJson('operations', given) : operationText(operation as BatchOperation),
     isWrite: operation.op !== 'get' && operation.op !== 'check',
   };
 }

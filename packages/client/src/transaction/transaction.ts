@@ -80,10 +80,10 @@ async function runOnce<Result>(
   }
 }
 
-function checkArguments(work: unknown, { retryForMs }: TransactionOptions): void {
+function checkArguments(work: unknown, { retryForMs = 0 }: TransactionOptions): void {
   if (typeof work !== 'function')
     throw refusal('work', '`transaction` takes a function, and then its options. For a list, use `transact`.');
-  if (!(typeof (retryForMs ?? 0) === 'number' && (retryForMs ?? 0) >= 0))
+  if (retryForMs < 0)
     throw refusal('retryForMs', 'The option `retryForMs` must be a number of milliseconds, 0 or more.');
 }
 

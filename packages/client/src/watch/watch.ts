@@ -1,6 +1,6 @@
 import { WATCH } from '../accepted-options.ts';
 import { optionsOf, refusal, warnOnce } from '../given-options.ts';
-import { checkBound } from '../listing.ts';
+import { isRecord } from '../kinds.ts';
 import type { Requests } from '../requests.ts';
 import { EventOrder } from './event-order.ts';
 import { sentEvents } from './stream.ts';
@@ -14,11 +14,7 @@ export function watchedIn(
   [target, given, third]: readonly unknown[],
   accepted = WATCH,
 ): readonly [Watched, WatchOptions] {
-  if (
-    Array.isArray(target) ||
-    target instanceof RegExp ||
-    (typeof (target ?? '') !== 'string' && typeof target !== 'object')
-  )
+  if (typeof (target ?? '') !== 'string' && !isRecord(target))
     throw refusal(
       'prefix',
       `\`${method}\` takes one prefix, such as 'flags/', or \`{ key }\`. For several keys, use a prefix that they share.`,
@@ -28,24 +24,26 @@ export function watchedIn(
       'options',
       `\`${method}\` takes no callback. Use \`for await\` with a watch, or \`onChange\` of a mirror.`,
     );
-  const first: Given =
-    typeof target === 'string' ? { prefix: target } : optionsOf(method, target as Given | undefined, accepted);
+  const first = optionsOf(
+    method,
+    typeof target === 'string' ? { prefix: target } : (target as Given | undefined),
+    accepted,
+  );
   const { prefix, key, ...options } = { ...first, ...optionsOf(method, given as Given | undefined, accepted) };
   if (key !== undefined && prefix !== undefined)
     throw refusal('key', `\`${method}\` takes either \`key\` or \`prefix\`.`);
   if (key === undefined && prefix === undefined && Object.hasOwn(target ?? {}, 'key'))
     throw refusal('key', `The \`key\` of \`${method}\` is undefined. For all keys, pass the prefix ''.`);
-  if (String(prefix).endsWith('*'))
+  if (prefix?.endsWith('*'))
     warnOnce(`${method} *`, `\`${method}\` takes a prefix, not a pattern, so \`*\` is part of it.`);
-  checkBound(key === undefined ? 'prefix' : 'key', key ?? prefix ?? '');
-  return [key === undefined ? { prefix: String(prefix ?? '') } : { key: String(key) }, options];
+  return [key === undefined ? { prefix: prefix ?? '' } : { key }, options];
 }
 
 /** See `MeridianClient.watch`. */
 export function watch<Value>(requests: Requests, watched: Watched, options: WatchOptions): Watch<Value> {
   const closing = new AbortController();
   const signal = options.signal ? AbortSignal.any([options.signal, closing.signal]) : closing.signal;
-  const cursor = options.cursor || undefined;
+  const cursor = options.cursor;
   async function* events(): AsyncGenerator<WatchEvent<Value>, undefined> {
     const order = new EventOrder<Value>(requests.parse, cursor);
     try {

@@ -1,0 +1,176 @@
+// What arguments and options may be. No compiler has checked them if they come from plain JavaScript or from parsed JSON.
+
+import { MeridianRequestError } from './errors.ts';
+import { exactTextOf } from './exact-json.ts';
+
+const WRONG: unique symbol = Symbol('wrong');
+
+export interface Kind<Value> {
+  /** Completes "It must be". */
+  readonly what: string;
+  /** The plain value that `given` stands for. */
+  readonly take: (given: unknown) => Value | typeof WRONG;
+}
+
+/** @throws MeridianRequestError INVALID_PARAMETER with the name. It never quotes the value, which may be a secret. */
+export function taken<Value>(name: string, given: unknown, { what, take }: Kind<Value>): Value {
+  const value = take(given);
+  if (value === WRONG) throw refusal(name, `\`${name}\` must be ${what}`);
+  return value;
+}
+
+/** The error for an argument that is refused before anything is sent. */
+export function refusal(parameter: string, detail: string): MeridianRequestError {
+  return new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter });
+}
+
+/** A kind whose values are taken as they are. */
+export function fitting<Value>(what: string, fits: (given: unknown) => boolean): Kind<Value> {
+  return { what, take: (given) => (fits(given) ? (given as Value) : WRONG) };
+}
+
+/** `null` means that the value is not given, and so do `others`. */
+export function optional<Value>({ what, take }: Kind<Value>, ...others: readonly unknown[]): Kind<Value | undefined> {
+  const isMissing = (given: unknown) => given === undefined || given === null || others.includes(given);
+  return { what, take: (given) => (isMissing(given) ? undefined : take(given)) };
+}
+
+const DECIMAL = /^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i;
+
+/** Also as text, because that is what an environment variable gives. Whether it is in range is for the node to say. */
+export const NUMBER: Kind<number> = {
+  what: 'a number.',
+  take: (given) => {
+    const value = unwrapped(given);
+    if (typeof value === 'number') return Number.isFinite(value) ? value : WRONG;
+    const isNumeric = typeof value === 'bigint' || (typeof value === 'string' && DECIMAL.test(value));
+    return isNumeric && Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? Number(value) : WRONG;
+  },
+};
+
+export const LIMIT: Kind<number> = {
+  what: 'a number, or Infinity for no limit.',
+  take: (given) => (given === Number.POSITIVE_INFINITY ? given : NUMBER.take(given)),
+};
+
+/** As text, `null` is the word, like in a query. */
+export const TTL: Kind<number | null> = {
+  what: 'a number of seconds, or null for a value that never expires.',
+  take: (given) => (given === null || given === 'null' ? null : NUMBER.take(given)),
+};
+
+/** UTF-8 cannot hold a lone surrogate, so another character would arrive in its place. */
+export const TEXT: Kind<string> = {
+  what: 'a string of valid Unicode.',
+  take: (given) => {
+    const value = unwrapped(given);
+    if (typeof value === 'string') return value.isWellFormed() ? value : WRONG;
+    return typeof value === 'bigint' || Number.isFinite(value) ? String(value) : WRONG;
+  },
+};
+
+/** A prefix, or an end of a range. The text of an object would choose keys that the caller did not mean. */
+export const BOUND: Kind<string> = {
+  what: "a string of valid Unicode. Join the parts of a key yourself, as in 'users/7/'.",
+  take: (given) => (typeof given === 'object' ? WRONG : TEXT.take(given)),
+};
+
+export const TIME: Kind<string | null> = {
+  what: 'a valid Date, a time such as 2026-11-23T05:47:04Z, or null for never.',
+  take: (given) => (given === null ? null : TEXT.take(given)),
+};
+
+const LATIN_1_LINE = /^[\t -~\u0080-\u00ff]*$/;
+/** `fetch` drops these around the value of a header, such as the line break after a token that was read from a file. */
+const BLANKS = '\t\n\r ';
+
+export const HEADER: Kind<string> = {
+  what: 'a string that a header can carry: one line of Latin-1 characters.',
+  take: (given) => {
+    const text = TEXT.take(given);
+    if (text === WRONG) return WRONG;
+    let [start, end] = [0, text.length];
+    while (start < end && BLANKS.includes(text.charAt(start))) start++;
+    while (start < end && BLANKS.includes(text.charAt(end - 1))) end--;
+    return LATIN_1_LINE.test(text.slice(start, end)) ? text.slice(start, end) : WRONG;
+  },
+};
+
+const YES = /^(?:true|1|yes|on)$/i;
+const NO = /^(?:false|0|no|off|)$/i;
+
+/** Not whatever is truthy, because `purge: 'false'` must not purge. */
+export const FLAG: Kind<boolean> = {
+  what: 'true or false.',
+  take: (given) => {
+    if (typeof given === 'boolean') return given;
+    if (typeof given !== 'string' && typeof given !== 'number') return WRONG;
+    return YES.test(String(given)) || (NO.test(String(given)) ? false : WRONG);
+  },
+};
+
+/** For the options that have never taken a word. */
+export const BOOLEAN: Kind<boolean> = {
+  what: FLAG.what,
+  take: (given) => (given && given !== true ? WRONG : FLAG.take(given)),
+};
+
+export const SESSION: Kind<boolean | string> = {
+  what: 'true, false or the `session` of another client.',
+  take: (given) => (typeof given === 'string' ? HEADER.take(given) : FLAG.take(given)),
+};
+
+export const RECEIPT: Kind<unknown> = {
+  what: 'true, false or a function.',
+  take: (given) => (typeof given === 'function' ? given : FLAG.take(given)),
+};
+
+/** After a `?` or `#`, the path of a request would become part of the query, or be dropped. */
+export const ENDPOINT: Kind<string> = {
+  what: 'one URL without a query, such as http://127.0.0.1:8001. Name several nodes in `endpoints`.',
+  take: (given) => {
+    const text = unwrapped(given);
+    return typeof text === 'string' && !/[?#]/.test(text) ? TEXT.take(text) : WRONG;
+  },
+};
+
+export const ENDPOINTS: Kind<readonly string[]> = {
+  what: 'an array of URLs without a query.',
+  take: (given) => {
+    const urls = Array.isArray(given) ? Array.from(given, ENDPOINT.take) : [WRONG];
+    return urls.every((url) => typeof url === 'string') ? urls : WRONG;
+  },
+};
+
+/** The context of the first one is sent. */
+export const SIBLINGS = fitting<unknown>('the `siblings` of an entry that was read.', (given) => {
+  if (!Array.isArray(given) || !given.every(isRecord)) return false;
+  const context: unknown = given[0]?.valueContext ?? '';
+  return HEADER.take(context) === context;
+});
+
+/** Whether it is an object of fields, unlike an array, a date, a map or a promise. */
+export function isRecord(given: unknown): given is Readonly<Record<string, unknown>> {
+  return typeof given === 'object' && ['Object', 'Module'].includes(tagOf(given));
+}
+
+export function tagOf(given: unknown): string {
+  return Object.prototype.toString.call(given).slice(8, -1);
+}
+
+/** What an object says that it stands for: a number of `parseExact`, a `Date`, a `URL`, a decimal or an id of some library. */
+function unwrapped(given: unknown): unknown {
+  if (typeof given !== 'object' || given === null) return given;
+  const exact = exactTextOf(given);
+  if (exact !== undefined) return exact.startsWith('"') ? JSON.parse(exact) : DECIMAL.test(exact) && exact;
+  const { toJSON } = given as { readonly toJSON?: unknown };
+  if (typeof toJSON === 'function') return toJSON.call(given);
+  return ['Number', 'String'].includes(tagOf(given)) ? given.valueOf() : ownTextOf(given);
+}
+
+/** The result of a `toString` that a program has given to an object. */
+export function ownTextOf(given: unknown): string | undefined {
+  if (!isRecord(given) || typeof given.toString !== 'function') return undefined;
+  const text: unknown = (given as { toString(): unknown }).toString();
+  return typeof text === 'string' && !text.startsWith('[object ') ? text : undefined;
+}

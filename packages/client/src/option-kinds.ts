@@ -1,0 +1,125 @@
+import {
+  BOOLEAN,
+  BOUND,
+  ENDPOINT,
+  ENDPOINTS,
+  FLAG,
+  fitting,
+  HEADER,
+  isRecord,
+  type Kind,
+  LIMIT,
+  NUMBER,
+  optional,
+  RECEIPT,
+  SESSION,
+  SIBLINGS,
+  TEXT,
+  TIME,
+  TTL,
+  taken,
+} from './kinds.ts';
+
+const isFunction = (given: unknown): boolean => typeof given === 'function';
+const FUNCTION = fitting('a function.', isFunction);
+const COMBINER = fitting(
+  'a function that combines siblings. To keep the other fields, return them too: `(old) => ({ ...old, ...fields })`.',
+  isFunction,
+);
+const SIGNAL = fitting('the `signal` of an AbortController.', (given) => isFunction(Object(given).throwIfAborted));
+const SCHEMA = fitting('a Standard Schema, as Zod and Valibot make them.', (given) =>
+  isFunction(Object(given)['~standard']?.validate),
+);
+const isPem = (given: unknown): boolean => typeof given === 'string' || ArrayBuffer.isView(given);
+const ROOTS = fitting('the PEM text of a certificate, or an array of them.', (given) => [given].flat().every(isPem));
+/** The one place that uses it refuses it by its name, with an error of its own. */
+const CHECKED_IN_USE = fitting('anything.', () => true);
+
+/**
+ * The kind of each option, which is the same in every call that takes it. A condition or a bound is not `optional`, because a `null` there
+ * usually comes from a read that found nothing, and the write must not go ahead without it. `false` is what `isWanted && option` leaves.
+ */
+const KINDS = {
+  endpoint: optional(ENDPOINT),
+  endpoints: optional(ENDPOINTS),
+  token: CHECKED_IN_USE,
+  session: optional(SESSION),
+  receipt: optional(RECEIPT),
+  parse: optional(FUNCTION),
+  fetch: optional(FUNCTION),
+  ca: optional(ROOTS),
+  clientCertificate: optional(fitting('`{ certificate, key }`, both as PEM text.', isRecord)),
+
+  namespace: CHECKED_IN_USE,
+  consistency: optional(TEXT),
+  timeoutMs: optional(NUMBER),
+  signal: optional(SIGNAL),
+  maxStalenessMs: optional(NUMBER),
+  schema: optional(SCHEMA, false),
+
+  ttlSeconds: TTL,
+  ttl: TTL,
+  expiresAt: TIME,
+  contentType: optional(TEXT),
+  encoding: optional(TEXT),
+  context: HEADER,
+  valueContext: optional(HEADER),
+  siblings: optional(SIBLINGS, false),
+  overlap: optional(HEADER),
+  ifMatch: TEXT,
+  ifNoneMatch: HEADER,
+  idempotencyKey: optional(TEXT),
+  min: NUMBER,
+  max: NUMBER,
+  create: optional(BOOLEAN),
+  whole: optional(BOOLEAN),
+  merge: optional(COMBINER, false),
+
+  key: BOUND,
+  prefix: optional(BOUND),
+  start: optional(BOUND),
+  end: optional(BOUND),
+  // A scan of Redis begins at 0.
+  cursor: optional(TEXT, '', 0, false),
+  reverse: optional(FLAG),
+  values: optional(FLAG),
+  conflicts: optional(FLAG),
+  pageSize: optional(LIMIT),
+  batchSize: optional(LIMIT),
+  count: optional(LIMIT),
+  limit: optional(LIMIT),
+  maxItems: optional(LIMIT),
+  dryRun: optional(FLAG),
+  onProgress: optional(FUNCTION, false),
+
+  forUpdate: optional(FLAG),
+  readOnly: optional(FLAG),
+  retryForMs: optional(LIMIT),
+  waitMs: optional(LIMIT),
+  progressMs: optional(NUMBER),
+  onError: optional(FUNCTION, false),
+
+  roles: CHECKED_IN_USE,
+  purge: optional(FLAG),
+  replace: optional(FLAG),
+  repeated: optional(FLAG),
+  publicKey: TEXT,
+  takeOver: optional(FLAG),
+} satisfies Record<string, Kind<unknown>>;
+
+export type OptionName = keyof typeof KINDS;
+
+/** @throws MeridianRequestError INVALID_PARAMETER if it is of another kind */
+export function option(name: OptionName, given: unknown): unknown {
+  return given === undefined ? undefined : taken<unknown>(name, given, KINDS[name]);
+}
+
+/**
+ * A copy of the named options as plain values, so that what was checked is what is sent.
+ * @throws MeridianRequestError INVALID_PARAMETER for one of another kind
+ */
+export function plainOptions(given: object, names: readonly OptionName[]): Record<string | symbol, unknown> {
+  const options: Record<string, unknown> = {};
+  for (const name of names) if (name in given) options[name] = option(name, Reflect.get(given, name));
+  return options;
+}
