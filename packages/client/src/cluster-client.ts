@@ -1,5 +1,6 @@
 import { NO_OPTIONS, RING, writing } from './accepted-options.ts';
 import { ensureSuccess } from './answers.ts';
+import { createNamespace } from './create-namespace.ts';
 import { ttlOf } from './envelopes.ts';
 import { foreign, MeridianRequestError } from './errors.ts';
 import { expectNoOptions, optionsOf } from './given-options.ts';
@@ -46,6 +47,7 @@ export class ClusterClient {
       namespaceId: 1,
     });
     expectNoOptions(ClusterClient.prototype, writing([]), {
+      createNamespace: 2,
       putNamespace: 2,
       revokeToken: 1,
       putRole: 2,
@@ -83,6 +85,16 @@ export class ClusterClient {
     return this.#requests.withField<{ readonly id: string }>(answer, 'id').id;
   }
 
+  /**
+   * Creates a namespace. Of several calls for one name, in any regions, only one succeeds. The name of a dropped namespace is free.
+   * @throws MeridianRequestError CONDITION_FAILED if the namespace exists. NAMESPACE_CONFLICT if a node before 0.8.0 has found it created
+   * at the same moment, and may have changed its settings.
+   */
+  async createNamespace(name: string, settings: Api.NamespaceSettings = {}): Promise<Api.NamespaceInfo> {
+    return createNamespace(this.#requests, name, settings);
+  }
+
+  /** Creates a namespace, or changes the given settings of the one that exists. Another `placement` moves its data. */
   async putNamespace(name: string, settings: Api.NamespaceSettings): Promise<Api.NamespaceInfo> {
     return this.#requests.withField<Api.NamespaceInfo>(
       await this.#requests.ask('PUT', namespacePath(name), wholeBody('settings', settings)),

@@ -89,7 +89,11 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
     (['namespace', 'dropNamespace', 'createToken', 'revokeToken', 'deleteRole'] as const).map((one) => [one, 'a']),
     (['retireStore', 'beginErasure', 'steerLayoutChange', 'startBackup'] as const).map((one) => [one, 'a']),
     (['planLayout', 'restoreAccess', 'wan', 'replicate', 'sync'] as const).map((one) => [one, {}]),
-    (['putNamespace', 'putRole', 'prepareRestore', 'restoreRecords'] as const).map((one) => [one, 'a', []]),
+    (['createNamespace', 'putNamespace', 'putRole', 'prepareRestore', 'restoreRecords'] as const).map((one) => [
+      one,
+      'a',
+      [],
+    ]),
     [
       ['isReady', 1_000],
       ['namespaceId', 'a'],

@@ -32,7 +32,8 @@ interface Recipes {
   setName(userId: string, name: string): Promise<boolean>;
   order(customer: string, items: string[]): Promise<void>;
   tenant(name: string): { namespace: string };
-  placeTenant(name: string, region: string): Promise<void>;
+  signUp(name: string, region: string): Promise<boolean>;
+  moveTenant(name: string, region: string): Promise<void>;
   lead(work: (fence: number, signal: AbortSignal) => Promise<void>): Promise<void>;
 }
 
@@ -138,14 +139,15 @@ const RACES: Readonly<Record<string, () => Promise<void>>> = {
   },
   'Tenants that each live in one region': async () => {
     const acme = us.tenant('acme');
-    await Promise.all([us.placeTenant('acme', 'us'), eu.placeTenant('other', 'eu')]);
+    expect(await Promise.all([us.signUp('acme', 'us'), eu.signUp('other', 'eu')])).toEqual([true, true]);
+    expect(await eu.signUp('acme', 'eu')).toBe(false);
     await eu.nearby.put('plan', 'gold', acme);
     let isMoving = true;
-    const move = eu.placeTenant('acme', 'ap').finally(() => {
+    const move = eu.moveTenant('acme', 'ap').finally(() => {
       isMoving = false;
     });
     await eventually(async () => (await us.nearby.health()).layout.phase !== 'stable', { what: 'the move' });
-    await expect(us.placeTenant('other', 'us')).rejects.toThrow('LAYOUT_CONFLICT');
+    await expect(us.moveTenant('other', 'us')).rejects.toThrow('LAYOUT_CONFLICT');
     let visits = 0;
     for (; isMoving; visits += 3) await everywhere(({ nearby }) => nearby.increment('visits', 1, acme));
     await move;

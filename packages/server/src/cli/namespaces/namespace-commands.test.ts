@@ -73,7 +73,7 @@ describe('meridian namespace', () => {
     await createShop();
     const refused = await meridian('create', 'shop', '--default-ttl', 'null', '--json');
     expect([refused.code, JSON.parse(refused.err).code]).toEqual([4, 'NAMESPACE_CONFLICT']);
-    expect(node.requests.map(({ method }) => method)).toEqual(['GET']);
+    expect(node.requests.filter(({ method }) => method !== 'GET')).toEqual([]);
     // Someone who got no answer to the first command sends it again.
     const repeated = await meridian('create', 'shop', '--mode', SHOP.mode);
     expect([repeated.code, repeated.err]).toEqual([

@@ -1,4 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { MeridianClient } from '@meridian/client/client';
+import { MeridianRequestError } from '@meridian/client/errors';
 import { bytesText, durationText, momentText } from '@meridian/client/reports/figures';
 import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
 import { type ClientFlags, clientOf, endpointOf, findNamespace } from '../connection/client.ts';
@@ -51,15 +53,8 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
     ...(localReads === undefined ? {} : { localReads: localReadsOf(localReads) }),
     ...(flags.atomicOnly === undefined ? {} : { atomicOnly: flags.atomicOnly }),
   };
-  const before = await findNamespace(client, name);
-  if (before && !flags.update) {
-    // Whoever got no answer to the first command learns from this that it was done.
-    const isDone = isDeepStrictEqual({ ...before, ...settings }, before);
-    const more = isDone ? ' already, as you want it.' : '. Add --update to change its settings.';
-    const detail = `The namespace ${JSON.stringify(name)} exists${more}`;
-    throw new CommandFailure(EXIT.conflict, detail, { code: 'NAMESPACE_CONFLICT' });
-  }
-  const after = await client.putNamespace(name, settings);
+  const before = flags.update ? await findNamespace(client, name) : undefined;
+  const after = await (flags.update ? client.putNamespace(name, settings) : createNew(client, name, settings));
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests are served: see "meridian status".' : '';
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, after, flags, dependencies);
@@ -67,6 +62,20 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
   const layout = flags.json ? undefined : await client.layout().catch(() => undefined);
   for (const { line } of layout ? survivalOf(layout.regions, [after]) : [])
     await printLine(dependencies.stderr, `${line}.`);
+}
+
+async function createNew(client: MeridianClient, name: string, settings: NamespaceSettings): Promise<NamespaceInfo> {
+  try {
+    return await client.createNamespace(name, settings);
+  } catch (error) {
+    if (!(error instanceof MeridianRequestError) || error.code !== 'CONDITION_FAILED') throw error;
+    const found = await findNamespace(client, name);
+    // Whoever got no answer to the first command learns from this that it was done.
+    const isDone = isDeepStrictEqual({ ...found, ...settings }, found);
+    const more = isDone ? ' already, as you want it.' : '. Add --update to change its settings.';
+    const detail = `The namespace ${JSON.stringify(name)} exists${more}`;
+    throw new CommandFailure(EXIT.conflict, detail, { code: 'NAMESPACE_CONFLICT' });
+  }
 }
 
 export async function list(flags: ClientFlags & { dropped?: boolean }, dependencies: Dependencies): Promise<void> {

@@ -29,6 +29,11 @@ function notFoundDetail(name: string, restorable: readonly DroppedNamespace[]): 
   return `The namespace "${name}" was dropped. It can be restored with: meridian namespace restore ${name}`;
 }
 
+export function namespaceExists(name: string): MeridianError {
+  const detail = `The namespace "${name}" exists already, and was not changed. If this is a retry, the first try may have created it.`;
+  return new MeridianError('CONDITION_FAILED', detail, figuresOf(name));
+}
+
 export function cannotDropDefault(): MeridianError {
   const detail = `The namespace "${DEFAULT_NAMESPACE}" cannot be dropped. Its keys can be deleted, but only a backup could bring them back.`;
   return new MeridianError('NAMESPACE_CONFLICT', detail, figuresOf(DEFAULT_NAMESPACE));

@@ -18,7 +18,7 @@ import { NotAtomic } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
-import { invalidName, isNamespaceName, namespaceNotFound } from './namespace-errors.ts';
+import { invalidName, isNamespaceName, namespaceExists, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement'>;
@@ -120,11 +120,37 @@ export class Namespaces implements NamespaceService {
     return learned;
   }
 
+  async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
+    this.#check(name, settings);
+    if (name === DEFAULT_NAMESPACE) throw namespaceExists(name);
+    const definition = await this.#definitions.change(name, options, (found) => {
+      if (found && !found.isDropped) throw namespaceExists(name);
+      return this.#created(found, settings);
+    });
+    return this.#context.catalog.placed(namespaceOf(name, definition));
+  }
+
   async put(
     name: string,
     change: NamespaceChange,
     options: RequestOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }> {
+    const { catalog } = this.#context;
+    this.#check(name, change);
+    if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);
+    if (change.placement !== undefined) await this.#movePlacement(name, change, options);
+    let isNew = false;
+    const definition = await this.#definitions.change(name, options, (found) => {
+      const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
+      isNew = !former || former.isDropped;
+      if (!former || former.isDropped) return this.#created(former, change);
+      refuseMove(catalog.placed(namespaceOf(name, former)), change);
+      return changed(former, change);
+    });
+    return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
+  }
+
+  #check(name: string, change: NamespaceChange): void {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (change.placement !== undefined) ensurePlacement(change.placement, this.#context);
     checkSeconds('defaultTtl', change.defaultTtlSeconds);
@@ -133,24 +159,17 @@ export class Namespaces implements NamespaceService {
     checkQuota(change.quotaBytes);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
-    if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);
-    const partitionBy = change.partitionBy === 'key' ? undefined : (change.partitionBy ?? 'tag');
-    if (change.placement !== undefined) await this.#movePlacement(name, change, options);
-    let isNew = false;
-    const definition = await this.#definitions.change(name, options, (found) => {
-      const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
-      isNew = !former || former.isDropped;
-      if (former && !former.isDropped) refuseMove(this.#context.catalog.placed(namespaceOf(name, former)), change);
-      const definition = changed(former, {
-        ...change,
-        partitionBy,
-        placement: change.placement ?? this.#default.placement,
-      });
-      if (isNew) ensureLasting(definition.placement, this.#context);
-      return isNew ? this.#aboveEarlierVersions(definition, former) : definition;
+  }
+
+  /** The definition of a new namespace. `dropped` is that of the last one with this name. */
+  #created(dropped: Definition | undefined, settings: NamespaceChange): Definition {
+    const definition = changed(dropped, {
+      ...settings,
+      partitionBy: settings.partitionBy === 'key' ? undefined : (settings.partitionBy ?? 'tag'),
+      placement: settings.placement ?? this.#default.placement,
     });
-    const { catalog } = this.#context;
-    return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
+    ensureLasting(definition.placement, this.#context);
+    return this.#aboveEarlierVersions(definition, dropped);
   }
 
   /**

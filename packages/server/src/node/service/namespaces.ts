@@ -13,6 +13,11 @@ export interface NamespaceService {
    * @throws NAMESPACE_NOT_FOUND, QUORUM_UNAVAILABLE
    */
   find(name: string, options: RequestOptions): Promise<Namespace>;
+  /**
+   * Creates a namespace. Of several calls for one name, in any regions, only one succeeds. The name of a dropped namespace is free.
+   * @throws CONDITION_FAILED if the namespace exists, also if an earlier try of this call has created it
+   */
+  create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace>;
   /** Creates a namespace, or changes its settings. */
   put(
     name: string,
@@ -42,6 +47,7 @@ export interface NonAtomic {
 export const NAMESPACE_RIGHTS: Rights<NamespaceService> = {
   all: ofSeenNamespaces,
   find: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
+  create: onNamespace('set namespace'),
   put: onNamespace('set namespace'),
   permitNonAtomic: { check: (guard, caller, name: string) => guard.checkAnythingIn(name, caller) },
   nonAtomic: onCluster('monitor'),

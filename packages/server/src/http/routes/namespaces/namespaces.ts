@@ -1,4 +1,4 @@
-import { invalidBody } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
 import type { NamespaceChange } from '../../../node/service/namespaces.ts';
@@ -37,6 +37,13 @@ export const NamespaceBody = strictModel('NamespaceChange', {
   localReads: Type.Optional(LocalReads),
   keepDeletedSeconds: Type.Optional(KeepDeletedSeconds),
   atomicOnly: Type.Optional(AtomicOnly),
+});
+
+const PutHeaders = Type.Object({
+  ...OptionsHeaders.properties,
+  'If-None-Match': Type.Optional(
+    Type.String({ description: 'Only `*`: creates the namespace, or answers `412` and changes nothing if it exists.' }),
+  ),
 });
 
 const ListQuery = strictObject({
@@ -97,12 +104,13 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       description: 'Missing fields keep their value, or get their default in a new namespace. The body may be empty.',
       params: NamespaceParams,
       querystring: NoQuery,
-      headers: OptionsHeaders,
+      headers: PutHeaders,
       body: NamespaceBody,
       response: operationResponses(
         { 200: jsonAnswer('Changed.', NamespaceJson), 201: jsonAnswer('Created.', NamespaceJson) },
         [
           ...(['INVALID_NAMESPACE', 'NAMESPACE_CONFLICT', 'LAYOUT_CONFLICT', 'UPGRADE_NOT_READY'] as const),
+          'CONDITION_FAILED',
           ...WRITE_ERRORS,
         ],
       ),
@@ -120,8 +128,17 @@ async function putNamespace(service: Service, options: RequestOptions, request: 
       'The "name" in the body is not the name in the path. A namespace cannot be renamed. Check which one you want to set, and name it in both.';
     throw invalidBody(detail, { name });
   }
+  if (createsOnly(request))
+    return { status: 201, body: renderNamespace(await service.namespaces.create(name, changeOf(sent), options)) };
   const { namespace, isNew } = await service.namespaces.put(name, changeOf(sent), options);
   return { status: isNew ? 201 : 200, body: renderNamespace(namespace) };
+}
+
+/** @throws INVALID_PARAMETER */
+function createsOnly({ headers: { 'if-none-match': tags } }: FastifyRequest): boolean {
+  if (tags === undefined || tags === '*') return tags === '*';
+  const detail = 'A namespace has no entity tags, so "If-None-Match" can only be "*". Nothing was changed.';
+  throw new MeridianError('INVALID_PARAMETER', detail, { parameter: 'If-None-Match' });
 }
 
 export function changeOf(sent: Static<typeof NamespaceBody>): NamespaceChange {

@@ -1,0 +1,34 @@
+import { ensureSuccess } from './answers.ts';
+import { MeridianRequestError, problemOf } from './errors.ts';
+import { namespacePath } from './paths.ts';
+import { JSON_BODY, type Requests } from './requests.ts';
+import type { NamespaceInfo, NamespaceSettings } from './types.ts';
+
+/**
+ * Nodes before 0.8.0 ignore `If-None-Match` here, and any request may reach one during an upgrade. So the name is looked up first, and a
+ * change that slips in between is reported.
+ */
+export async function createNamespace(
+  requests: Requests,
+  name: string,
+  settings: NamespaceSettings,
+): Promise<NamespaceInfo> {
+  const path = namespacePath(name);
+  const body = JSON.stringify(settings);
+  const found = await requests.connection.send({ method: 'GET', path });
+  if (problemOf(found).code !== 'NAMESPACE_NOT_FOUND') {
+    requests.withField<NamespaceInfo>(requests.json(ensureSuccess(found)), 'mode');
+    const detail = `The namespace "${name}" exists already, and was not changed.`;
+    throw new MeridianRequestError(412, 'CONDITION_FAILED', detail, { namespace: name });
+  }
+  const headers = { ...JSON_BODY, 'if-none-match': '*' };
+  const answer = ensureSuccess(await requests.connection.send({ method: 'PUT', path, headers, body }));
+  const namespace = requests.withField<NamespaceInfo>(requests.json(answer), 'mode');
+  if (answer.status === 201) return namespace;
+  throw new MeridianRequestError(
+    409,
+    'NAMESPACE_CONFLICT',
+    `Another request has created the namespace "${name}" at the same moment, and a node before 0.8.0 has given it your settings. Check its settings and placement.`,
+    { namespace: name },
+  );
+}

@@ -1,0 +1,45 @@
+import { MeridianClient } from '@meridian/client/client';
+import { expect, it } from 'vitest';
+import { ServedNode } from '../served-node.testing.ts';
+
+const node = ServedNode.forEachTest();
+const client = () => new MeridianClient({ endpoint: node.endpoint });
+const EXISTS = { status: 412, code: 'CONDITION_FAILED', figures: { namespace: 'acme' } };
+
+/** Somebody else creates `acme` just before the node gets a `PUT`. */
+function withRival(): void {
+  node.intercept = async (method) => {
+    if (method === 'PUT') await node.putNamespace('acme', { defaultTtlSeconds: 60 });
+    return undefined;
+  };
+}
+
+it('creates a namespace, and sends no write for one that exists, which an older node would apply', async () => {
+  expect(await client().createNamespace('acme', { mode: 'strong' })).toMatchObject({ name: 'acme', mode: 'strong' });
+  await expect(client().createNamespace('acme', { defaultTtl: 5 })).rejects.toMatchObject(EXISTS);
+  expect(node.requests.map(({ method }) => method)).toEqual(['GET', 'PUT', 'GET']);
+});
+
+it('leaves a namespace alone that is created at the same moment', async () => {
+  withRival();
+  await expect(client().createNamespace('acme', { defaultTtl: 5 })).rejects.toMatchObject(EXISTS);
+  expect((await client().namespace('acme')).defaultTtl).toBe(60);
+});
+
+it('does the same for `meridian namespace create`', async () => {
+  withRival();
+  const { code, err } = await node.run('namespace create acme --default-ttl 5');
+  expect([code, err]).toEqual([4, expect.stringContaining('exists. Add --update')]);
+  expect((await client().namespace('acme')).defaultTtl).toBe(60);
+});
+
+it('fails if an older node has changed a namespace that was created at the same moment', async () => {
+  node.intercept = (method) => (method === 'PUT' ? { status: 200, body: { name: 'acme', mode: 'strong' } } : undefined);
+  await expect(client().createNamespace('acme')).rejects.toMatchObject({ code: 'NAMESPACE_CONFLICT' });
+});
+
+it('sends no write if it cannot find out whether the namespace exists', async () => {
+  node.intercept = () => ({ status: 403, body: { code: 'FORBIDDEN', detail: 'No.' } });
+  await expect(client().createNamespace('acme')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  expect(node.requests.map(({ method }) => method)).toEqual(['GET']);
+});
