@@ -27,6 +27,7 @@ import { guardedFromOtherSites } from './other-sites.ts';
 import { limitedByAddress, limitedByToken } from './rate-limiting.ts';
 import { installBodyParsers } from './request/body-parser.ts';
 import { ClientAddresses, RequestIds } from './request/client.ts';
+import { refuseIgnoredConditions } from './request/ignored-conditions.ts';
 import { fromProxySafeForm } from './request/proxy-safe-form.ts';
 import { compileValidator, parseQuery } from './request/validators.ts';
 import { RequestSpans } from './request-spans.ts';
@@ -200,6 +201,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   const paths = new PathMethods();
   const app = newApp(http, options.allowedHosts ?? ['*']);
   app.addHook('onRoute', ({ url, method }) => paths.add(url, method));
+  app.addHook('onRoute', refuseIgnoredConditions);
   await installOpenApi(app, version);
   installBodyParsers(app, http);
   installFailures(app, http, paths);

@@ -20,11 +20,11 @@ const ENVELOPE_MEMBERS = new Map<string, Shape>([
   ['siblings', SIBLINGS],
 ]);
 export const ENVELOPE: Parts = { members: ENVELOPE_MEMBERS };
-/** Fields by which a client means to hold a `DELETE` back. They do not belong in its body, and must not be ignored there. */
-export const DELETE_GUARDS = ['dryRun', 'dry_run', 'dry-run', 'dryrun', 'limit'];
+/** These and `limit` are meant to hold a `DELETE` back. They do not belong in its body, and must not be ignored there. */
+export const DRY_RUN_FIELDS = ['dryRun', 'dry_run', 'dry-run', 'dryrun'];
 /** The body of a `DELETE`, such as the answer to a read or one of its siblings. */
 export const CONTEXT: Parts = {
-  members: new Map([...plain('context', 'valueContext', ...DELETE_GUARDS), ['siblings', SIBLINGS]]),
+  members: new Map([...plain('context', 'valueContext', 'limit', ...DRY_RUN_FIELDS), ['siblings', SIBLINGS]]),
   others: 'sent',
 };
 

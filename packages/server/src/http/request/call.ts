@@ -215,10 +215,6 @@ export function refuseRewrittenKey(request: FastifyRequest): void {
       'The path ends in a slash. A request for the key ".." arrives like this, and ".." is not a key. Without the slash, the request changes or drops the whole namespace.',
     );
   }
-  for (const name of ['if-match', 'meridian-context']) {
-    if (request.headers[name] !== undefined)
-      throw new MeridianError('INVALID_REQUEST', `"${name}" is for writes of a key, but this path names a namespace.`);
-  }
 }
 
 /** The path with its query. A client may send a whole URL (RFC 9112, 3.2.2). */

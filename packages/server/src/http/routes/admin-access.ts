@@ -82,7 +82,7 @@ function restoreRoute(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/restore-access',
-    config: { body: 'access' },
+    config: { body: 'access', isIdempotent: true },
     schema: {
       tags,
       operationId: 'restoreAccess',
@@ -157,6 +157,7 @@ function tokenRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'DELETE',
     url: '/admin/tokens/:id',
+    config: { body: 'context', isIdempotent: true },
     schema: {
       tags,
       operationId: 'revokeToken',
@@ -210,7 +211,7 @@ function roleRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'PUT',
     url: '/admin/roles/:name',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'putRole',
@@ -232,6 +233,7 @@ function roleRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'DELETE',
     url: '/admin/roles/:name',
+    config: { body: 'context', isIdempotent: true },
     schema: {
       tags,
       operationId: 'deleteRole',

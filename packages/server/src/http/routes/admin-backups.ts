@@ -45,7 +45,7 @@ export function backupRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/backups',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'startBackup',

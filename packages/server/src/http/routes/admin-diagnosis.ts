@@ -60,6 +60,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/test-alert',
+    config: { body: 'context' },
     schema: {
       tags,
       operationId: 'sendTestAlert',

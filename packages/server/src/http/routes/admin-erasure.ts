@@ -40,7 +40,7 @@ export function erasureRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/erasure',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'beginErasure',

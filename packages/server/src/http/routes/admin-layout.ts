@@ -79,7 +79,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/layout',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'retireStore',
@@ -105,7 +105,7 @@ function lossRoute(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/loss',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'acceptLoss',
@@ -129,7 +129,7 @@ function changeRoute(app: App, http: HttpContext): void {
   app.route({
     method: 'PUT',
     url: '/admin/layout',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'putLayout',

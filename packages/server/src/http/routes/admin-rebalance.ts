@@ -87,7 +87,7 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/rebalance',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     preValidation: allowNoBody,
     schema: {
       tags,

@@ -143,7 +143,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/restore',
-    config: { body: 'restore' },
+    config: { body: 'restore', isIdempotent: true },
     schema: {
       tags,
       operationId: 'restoreRecords',

@@ -32,7 +32,7 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/upgrade',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'finishUpgrade',

@@ -68,7 +68,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/admin/wan',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     schema: {
       tags,
       operationId: 'changeLinks',

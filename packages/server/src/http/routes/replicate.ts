@@ -40,7 +40,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/replicate/',
-    config: { body: 'records' },
+    config: { body: 'records', isIdempotent: true },
     validatorCompiler: compileExceptRecords,
     preValidation: ({ body }, _reply, done) =>
       done(
@@ -74,7 +74,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/replicate/sync',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     preValidation: allowNoBody,
     schema: {
       tags,

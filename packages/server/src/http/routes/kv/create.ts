@@ -17,7 +17,7 @@ export function createValueRoute(app: App, http: HttpContext, base: Base): void 
   app.route({
     method: 'POST',
     url: `${base}/kv/`,
-    config: { body: 'envelope' },
+    config: { body: 'envelope', keepsUnseenWrites: true },
     schema: {
       tags: ['Keys and values'],
       operationId: 'createValue',

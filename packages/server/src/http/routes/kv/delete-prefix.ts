@@ -5,7 +5,6 @@ import type { DeletedPage, KeyRange } from '../../../node/service/key-values.ts'
 import { hasLeft } from '../../connection/closing.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_MAX } from '../../limits.ts';
-import { DELETE_GUARDS } from '../../request/body-shapes.ts';
 import { checkBound, countOperations, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
 import { inQuery, namesIn, UnknownNameError } from '../../request/unknown-names.ts';
 import { sessionHeader } from '../../response/envelope.ts';
@@ -30,7 +29,7 @@ export function deletePrefixRoute(app: App, http: HttpContext, base: Base): void
   app.route({
     method: 'DELETE',
     url: `${base}/kv/`,
-    config: { body: 'context' },
+    config: { body: 'context', isIdempotent: ({ query }) => (query as Static<typeof DeleteQuery>).limit === undefined },
     schema: {
       tags: ['Keys and values'],
       operationId: 'deletePrefix',
@@ -56,7 +55,7 @@ async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: F
       { parameter: 'prefix' },
     );
   checkBound('prefix', prefix);
-  refuseMisplacedGuards(request);
+  refuseMisplacedLimit(request);
   const service = serviceOf(http, request);
   const options = optionsOf(http, request);
   const namespace = namespaceOf(request);
@@ -84,21 +83,12 @@ async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: F
   send(http, reply.raw, 200, headers, JSON.stringify({ deleted, more: page.cursor !== undefined }));
 }
 
-/** Any other body is ignored, as is a guard that stands in the query too. @throws INVALID_BODY, INVALID_PARAMETER */
-function refuseMisplacedGuards({ body, headers, query }: FastifyRequest): void {
-  const isSet = (part: unknown, name: string): boolean =>
-    Boolean((part as Record<string, unknown> | undefined)?.[name]);
-  if (isSet(query, 'dryRun')) return;
-  if ((headers['meridian-dry-run'] ?? headers['meridian-dryrun'] ?? 'false') !== 'false')
-    throw new MeridianError(
-      'INVALID_PARAMETER',
-      'A dry run cannot be asked for in a header. Nothing was deleted. Send it as "dryRun" in the query.',
-      { parameter: 'dryRun' },
-    );
-  const name = DELETE_GUARDS.find((guard) => isSet(body, guard) && !isSet(query, guard));
-  if (name === undefined) return;
-  const problem = `The body has the field "${name}". Nothing was deleted.`;
-  throw new UnknownNameError({ kind: 'field', name, known: [], problem }, [inQuery(namesIn(DeleteQuery))]);
+/** A `limit` in the body is ignored only if the query has one too, or asks for a dry run. @throws INVALID_BODY */
+function refuseMisplacedLimit({ body, query }: FastifyRequest): void {
+  const { limit, dryRun } = query as Static<typeof DeleteQuery>;
+  if (limit || dryRun || !(body as { limit?: unknown } | null | undefined)?.limit) return;
+  const problem = 'The body has the field "limit". Nothing was deleted.';
+  throw new UnknownNameError({ kind: 'field', name: 'limit', known: [], problem }, [inQuery(namesIn(DeleteQuery))]);
 }
 
 /** The same error, which also says how many keys were deleted before. */

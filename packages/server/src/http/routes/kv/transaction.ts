@@ -1,4 +1,4 @@
-import { invalidBody, MeridianError } from '@meridian/core/base/errors';
+import { invalidBody } from '@meridian/core/base/errors';
 import {
   TRANSACTION_BYTES_MAX,
   TRANSACTION_KEYS_MAX,
@@ -11,7 +11,7 @@ import { checkKey } from '../../../admission/check-key.ts';
 import type { KeyOperation, OperationAnswer } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { JsonWriter } from '../../json/writer.ts';
-import { contextOf, countOperations, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
+import { countOperations, namespaceOf, serviceOf, writeOptionsOf } from '../../request/call.ts';
 import { contextOfEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sessionHeader, versionText, writeEnvelope, writtenText } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
@@ -67,11 +67,14 @@ const Headers = Type.Object({
   ),
 });
 
+const CONDITION_ADVICE =
+  'A transaction takes its conditions in its operations, as "ifMatch", "ifNoneMatch" and "context", and not in headers.';
+
 export function transactionRoute(app: App, http: HttpContext, base: Base): void {
   app.route({
     method: 'POST',
     url: `${base}/transaction`,
-    config: { body: 'transaction' },
+    config: { body: 'transaction', keepsUnseenWrites: true, conditionAdvice: CONDITION_ADVICE },
     schema: {
       tags: ['Keys and values'],
       operationId: 'transaction',
@@ -97,11 +100,6 @@ export function transactionRoute(app: App, http: HttpContext, base: Base): void 
 async function transaction(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const { operations: sent, forUpdate } = request.body as { operations: readonly Sent[]; forUpdate?: boolean };
   const options = writeOptionsOf(http, request);
-  if ((options.conditions?.ifMatch ?? options.conditions?.ifNoneMatch ?? contextOf(request)) !== undefined)
-    throw new MeridianError(
-      'INVALID_PARAMETER',
-      'A transaction takes its conditions in its operations, as "ifMatch", "ifNoneMatch" and "context", and not in headers.',
-    );
   const service = serviceOf(http, request);
   countOperations(http, service, options, sent.length);
   const operations: KeyOperation[] = [];

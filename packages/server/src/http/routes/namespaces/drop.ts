@@ -42,6 +42,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'DELETE',
     url: '/namespaces/:ns',
+    config: { body: 'context', isIdempotent: true },
     schema: {
       tags: ['Namespaces'],
       operationId: 'dropNamespace',
@@ -63,7 +64,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'POST',
     url: '/namespaces/:ns/restore',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: true },
     preValidation: allowNoBody,
     schema: {
       tags: ['Namespaces'],

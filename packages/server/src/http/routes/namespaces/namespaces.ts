@@ -95,7 +95,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'PUT',
     url: '/namespaces/:ns',
-    config: { body: 'json' },
+    config: { body: 'json', isIdempotent: ({ headers }) => headers['if-none-match'] === undefined },
     preValidation: allowNoBody,
     schema: {
       tags,

@@ -1,0 +1,84 @@
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
+import type { FastifyContextConfig, FastifyRequest, RouteOptions } from 'fastify';
+import { DRY_RUN_FIELDS } from './body-shapes.ts';
+import { namesIn } from './unknown-names.ts';
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** Whether a repeat of the request is as good as the first, so that an `Idempotency-Key` has nothing to prevent. */
+    isIdempotent?: boolean | ((request: FastifyRequest) => boolean);
+    /** Set if a write with a context never replaces what its client has not seen, so that `Meridian-Overlap` has nothing to prevent. */
+    keepsUnseenWrites?: boolean;
+    /** Tells where the route takes conditions, if not in headers. */
+    conditionAdvice?: string;
+  }
+}
+
+/** Whether a route may ignore a header with this value. */
+type IsHarmless = (value: unknown, request: FastifyRequest, config: FastifyContextConfig) => boolean;
+
+const never: IsHarmless = () => false;
+
+/** The headers by which clients hold a write back. */
+const CONDITIONS: Readonly<Record<string, IsHarmless>> = {
+  'If-Match': never,
+  'If-None-Match': never,
+  // `If-Match` takes its place (RFC 9110, 13.1.4).
+  'If-Unmodified-Since': (_time, { headers }) => headers['if-match'] !== undefined,
+  'Meridian-Context': never,
+  'Meridian-Overlap': (overlap, _request, { keepsUnseenWrites = false }) => overlap === 'keep' || keepsUnseenWrites,
+  'Idempotency-Key': (_key, request, { isIdempotent = false }) =>
+    typeof isIdempotent === 'boolean' ? isIdempotent : isIdempotent(request),
+};
+const DRY_RUN_HEADERS = ['meridian-dry-run', 'meridian-dryrun', 'dry-run', 'x-dry-run'];
+const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
+
+/**
+ * Makes a route that writes refuse each condition that its schema does not name, and a dry run that it would not notice. Schemas refuse
+ * unknown parameters and fields, but must let unknown headers pass.
+ */
+export function refuseIgnoredConditions(route: RouteOptions): void {
+  if ([route.method].flat().every((method) => READING.has(method))) return;
+  const { handler, schema, config = {} } = route;
+  const honoured = namesIn(schema?.headers);
+  const ignored = Object.entries(CONDITIONS)
+    .filter(([name]) => !honoured.includes(name))
+    .map(([name, isHarmless]) => ({ name, header: name.toLowerCase(), isHarmless }));
+  const advice = dryRunAdvice(route);
+  // The schemas of such bodies may let unknown fields pass.
+  const isLoose = config.body === 'context' || config.body === 'json';
+  const fields = isLoose ? DRY_RUN_FIELDS.filter((name) => !namesIn(schema?.body).includes(name)) : [];
+  route.handler = function (request, reply) {
+    for (const { name, header, isHarmless } of ignored) {
+      const value = request.headers[header];
+      if (value !== undefined && !isHarmless(value, request, config)) throw notSupported(name, config);
+    }
+    refuseMisplacedDryRun(request, fields, advice);
+    return handler.call(this, request, reply);
+  };
+}
+
+function notSupported(parameter: string, { conditionAdvice }: FastifyContextConfig): MeridianError {
+  const detail = `This request cannot have the header "${parameter}". Nothing was changed.`;
+  return new MeridianError('INVALID_PARAMETER', conditionAdvice ? `${detail} ${conditionAdvice}` : detail, {
+    parameter,
+  });
+}
+
+function dryRunAdvice({ schema }: RouteOptions): string {
+  if (namesIn(schema?.querystring).includes('dryRun')) return 'Send it as "dryRun" in the query.';
+  return namesIn(schema?.body).includes('dryRun') ? 'Send it as "dryRun" in the body.' : 'This call has none.';
+}
+
+/** @throws INVALID_PARAMETER, INVALID_BODY */
+function refuseMisplacedDryRun(request: FastifyRequest, fields: readonly string[], advice: string): void {
+  const { headers } = request;
+  const body = request.body as Readonly<Record<string, unknown>> | null | undefined;
+  const header = DRY_RUN_HEADERS.find((name) => (headers[name] ?? 'false') !== 'false');
+  const field = fields.find((name) => body?.[name]);
+  if ((header ?? field) === undefined || (request.query as { dryRun?: boolean }).dryRun) return;
+  const detail = `A dry run cannot be asked for in ${header ? 'a header' : 'the body'}. Nothing was changed. ${advice}`;
+  throw header
+    ? new MeridianError('INVALID_PARAMETER', detail, { parameter: 'dryRun' })
+    : invalidBody(detail, { field: String(field) });
+}
