@@ -60,7 +60,7 @@ export function jsonText(value: unknown, digits?: Digits, isStored = false, name
   return written(value, { name, digits, isStored, isArgument: false, isPlain: true });
 }
 
-/** Like `jsonText`, for what is never read back, such as settings. It refuses a member that would be left out, and warns of nothing. */
+/** Like `jsonText`, for what is never read back, such as settings. It refuses a member that would be left out. */
 export function argumentText(name: string, value: unknown): Json {
   return written(value, { name, digits: undefined, isStored: false, isArgument: true, isPlain: true });
 }
@@ -120,9 +120,10 @@ function checkDeep(value: object, path: string, writing: Writing): void {
 function checkObject(value: object, path: string, depth: number, writing: Writing): void {
   const lost = lostBy(value);
   if (lost !== undefined) refuse(writing, path, lost);
-  const change = writing.isArgument ? undefined : changeOf(value);
+  const hasOwnForm = typeof (value as { toJSON?: unknown }).toJSON === 'function';
+  const change = writing.isArgument && hasOwnForm ? undefined : changeOf(value);
   if (change !== undefined) warn(writing, path, change);
-  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') {
+  if (hasOwnForm) {
     writing.isPlain &&= value instanceof Date;
     return;
   }

@@ -48,7 +48,7 @@ const KINDS = {
   parse: optional(FUNCTION),
   fetch: optional(FUNCTION),
   ca: optional(ROOTS),
-  clientCertificate: optional(fitting('`{ certificate, key }`, both as PEM text.', isRecord)),
+  clientCertificate: optional(fitting('`{ certificate, key }`, both as PEM text.', isRecord), false),
 
   namespace: CHECKED_IN_USE,
   consistency: optional(TEXT),
