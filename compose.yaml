@@ -18,7 +18,8 @@ x-node: &node
     test: [CMD, node, /opt/meridian/deploy/health-check.mjs, ready]
     interval: 10s
     timeout: 5s
-    start_period: 30s
+    # Six nodes and three new databases start at once, which takes long on a small machine.
+    start_period: 120s
     retries: 3
 
 x-variables: &variables
