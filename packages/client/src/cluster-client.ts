@@ -91,7 +91,7 @@ export class ClusterClient {
    * at the same moment, and may have changed its settings.
    */
   async createNamespace(name: string, settings: Api.NamespaceSettings = {}): Promise<Api.NamespaceInfo> {
-    return createNamespace(this.#requests, name, settings);
+    return createNamespace(this.#requests, name, argumentText('settings', settings));
   }
 
   /** Creates a namespace, or changes the given settings of the one that exists. Another `placement` moves its data. */

@@ -1,20 +1,16 @@
 import { ensureSuccess } from './answers.ts';
 import { MeridianRequestError, problemOf } from './errors.ts';
+import type { Json } from './json-text.ts';
 import { namespacePath } from './paths.ts';
 import { JSON_BODY, type Requests } from './requests.ts';
-import type { NamespaceInfo, NamespaceSettings } from './types.ts';
+import type { NamespaceInfo } from './types.ts';
 
 /**
  * Nodes before 0.8.0 ignore `If-None-Match` here, and any request may reach one during an upgrade. So the name is looked up first, and a
  * change that slips in between is reported.
  */
-export async function createNamespace(
-  requests: Requests,
-  name: string,
-  settings: NamespaceSettings,
-): Promise<NamespaceInfo> {
+export async function createNamespace(requests: Requests, name: string, body: Json): Promise<NamespaceInfo> {
   const path = namespacePath(name);
-  const body = JSON.stringify(settings);
   const found = await requests.connection.send({ method: 'GET', path });
   if (problemOf(found).code !== 'NAMESPACE_NOT_FOUND') {
     requests.withField<NamespaceInfo>(requests.json(ensureSuccess(found)), 'mode');
