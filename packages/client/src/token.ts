@@ -1,6 +1,8 @@
 import { isBearerToken } from '../../core/src/base/bearer-token.ts';
 import type { Sender } from './connection.ts';
 
+export { isBearerToken };
+
 /** The text of an API token or a JWT, or a function that returns it. */
 export type Token = string | (() => string | Promise<string>);
 

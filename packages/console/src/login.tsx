@@ -1,3 +1,4 @@
+import { isBearerToken } from '@meridian/client/token';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 
@@ -10,13 +11,14 @@ interface LoginProps {
 export function Login({ isRefused, onToken }: LoginProps): VNode {
   const [token, setToken] = useState('');
   const input = useRef<HTMLInputElement>(null);
+  const text = token.trim();
   useEffect(() => input.current?.focus(), []);
   return (
     <form
       class="login"
       onSubmit={(event) => {
         event.preventDefault();
-        if (token.trim() !== '') onToken(token.trim());
+        if (isBearerToken(text)) onToken(text);
       }}
     >
       <h2>This cluster asks who you are</h2>
@@ -30,6 +32,7 @@ export function Login({ isRefused, onToken }: LoginProps): VNode {
           onInput={({ currentTarget }) => setToken(currentTarget.value)}
         />
       </label>
+      {text !== '' && !isBearerToken(text) && <p class="failure">Enter one token, and nothing else.</p>}
       {isRefused && <p class="failure">The node does not accept this token.</p>}
       <p class="buttons">
         <button type="submit" class="main">

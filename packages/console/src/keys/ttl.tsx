@@ -50,15 +50,17 @@ function Countdown({ expiresAt }: { readonly expiresAt: string }): VNode {
 }
 
 /** `onDone` gets the new TTL in seconds, `null` for no expiry, or `undefined` if the user cancels. */
-function TtlForm({ onDone }: { readonly onDone: (seconds?: number | null) => void }): VNode {
+export function TtlForm({ onDone }: { readonly onDone: (seconds?: number | null) => void }): VNode {
   const [amount, setAmount] = useState('1');
   const [unit, setUnit] = useState<Unit>('hours');
+  const seconds = Number(amount) * UNIT_SECONDS[unit];
+  const isValid = Number.isSafeInteger(seconds) && seconds > 0;
   return (
     <form
       class="buttons ttl"
       onSubmit={(event) => {
         event.preventDefault();
-        onDone(Number(amount) * UNIT_SECONDS[unit]);
+        if (isValid) onDone(seconds);
       }}
     >
       Expire in
@@ -75,7 +77,7 @@ function TtlForm({ onDone }: { readonly onDone: (seconds?: number | null) => voi
           <option key={name}>{name}</option>
         ))}
       </select>
-      <button type="submit" class="main">
+      <button type="submit" class="main" disabled={!isValid}>
         Set
       </button>
       <button type="button" onClick={() => onDone(null)}>
