@@ -24,8 +24,8 @@ export async function increment(
   const options = {
     ...conditionsOf(flags),
     ...ttlOf(flags),
-    min: flags.min === undefined ? undefined : Number(wholeNumber('--min', flags.min)),
-    max: flags.max === undefined ? undefined : Number(wholeNumber('--max', flags.max)),
+    min: flags.min === undefined ? undefined : boundIn('--min', flags.min),
+    max: flags.max === undefined ? undefined : boundIn('--max', flags.max),
   };
   const step = stepIn(by);
   const { value, receipt } = await withClient(
@@ -51,7 +51,10 @@ function stepIn(text: string): unknown {
   );
 }
 
-function wholeNumber(name: string, text: string): bigint {
-  if (/^[+-]?\d+$/.test(text)) return BigInt(text);
-  throw new SettingError(name, `expected a whole number such as 5 or -1, found '${text}'`);
+function boundIn(flag: string, text: string): number {
+  if (!/^[+-]?\d+$/.test(text))
+    throw new SettingError(flag, `expected a whole number such as 5 or -1, found '${text}'`);
+  const bound = Number(text);
+  if (Number.isFinite(bound) && BigInt(bound) === BigInt(text)) return bound;
+  throw new SettingError(flag, `'${text}' has too many digits, and would be rounded`);
 }

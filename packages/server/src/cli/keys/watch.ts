@@ -25,6 +25,7 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
   const note = (text: string): Promise<void> => printNote(stderr, text, flags);
   if (prefix?.endsWith('*'))
     await note(`A prefix needs no "*": meridian watch ${shellWord(prefix.replace(/\*+$/, ''))}`);
+  if (cursor === '') await note('The cursor is empty, so the watch begins with the present keys.');
   let isCutOff = false;
   const onError = ({ message }: Error): void => {
     if (!isCutOff) void note(`${message.replace(/\.?$/, '.')} Trying again.`);
@@ -35,7 +36,12 @@ export async function watch(prefix: string | undefined, flags: WatchFlags, depen
     flags,
     dependencies,
     async (client) => {
-      for await (const event of client.watch(watched, { cursor, values, progressMs: PROGRESS_MS, onError })) {
+      for await (const event of client.watch(watched, {
+        cursor: cursor || undefined,
+        values,
+        progressMs: PROGRESS_MS,
+        onError,
+      })) {
         if (!isOpen(stdout)) return;
         const hasMajority = 'stalenessMs' in event && (event.reach ?? 1) > 0.5;
         if (isCutOff && hasMajority) await note('Connected again.');

@@ -38,3 +38,8 @@ it.each([
 ])('reads the TTL "%s" and the end "%s" as %j', (ttl, end, fields) => {
   expect(rowTtl(ttl, end)).toEqual(fields);
 });
+
+it.each(['key', 'k\\u0065y', '\\u006Bey'])('keeps a row under the prefix if it has a second "%s"', (name) => {
+  const { operation } = parseRow(`{"key":"a","value":1,"${name}":"b"}`, 'tenant/') as { operation: string };
+  expect(JSON.parse(operation)).toEqual({ op: 'put', key: 'tenant/b', value: 1 });
+});

@@ -158,8 +158,8 @@ export function rowText({ operation }: Row): string {
 function prefixed(row: Record<string, unknown>, text: string, prefix: string): string {
   const start = /^\s*\{\s*"key"\s*:\s*("(?:[^"\\]|\\.)*")/.exec(text);
   const rest = start?.[0] === undefined ? undefined : text.slice(start[0].length);
-  // In JSON, a second "key" later in the row would win over the first.
-  if (rest !== undefined && !rest.includes('"key"'))
+  // In JSON, a second "key" later in the row would win over the first. Its letters may be written as escapes.
+  if (rest !== undefined && !/"key"|\\u00(?:6b|65|79)/i.test(rest))
     return `${OPERATION}"key":${JSON.stringify(prefix + row.key)}${rest}`;
   return JSON.stringify({ op: 'put', ...(parseExact(text) as object), key: prefix + row.key });
 }
