@@ -102,6 +102,21 @@ describe('a request to a closed cluster', () => {
     await new RawClient(port).send(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`).until(/^HTTP\/1.1 [234]0[04] /);
   });
 
+  it.each(['/', '/health', '/health/ready', '/health/live', '/health/cluster'])(
+    'needs none for OPTIONS %s, as HAProxy sends it',
+    async (path) => {
+      await new RawClient(port).send(`OPTIONS ${path} HTTP/1.0\r\n\r\n`).until(/^HTTP\/1.1 200 .*{"status":"ok"}$/s);
+    },
+  );
+
+  it('learns from OPTIONS that the node is not ready, and nothing at other paths', async () => {
+    const options = (path: string) => new RawClient(port).send(`OPTIONS ${path} HTTP/1.0\r\n\r\n`);
+    await closed.node.onCluster((cluster) => cluster.node('us-east-1').leave());
+    for (const path of ['/', '/health/', '/health/ready']) await options(path).until(/^HTTP\/1.1 503 /);
+    await options('/health/live').until(/^HTTP\/1.1 200 /);
+    await options('/kv/a').until(problem(401, 'UNAUTHENTICATED'));
+  });
+
   it('gets from / what everybody gets, which says nothing about the node', async () => {
     const get = (accept: string) => new RawClient(port).send(`GET / HTTP/1.1\r\nHost: a\r\nAccept: ${accept}\r\n\r\n`);
     const { text } = await get('*/*').until(/^HTTP\/1.1 200 .*\}$/s);

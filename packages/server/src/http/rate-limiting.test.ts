@@ -107,6 +107,7 @@ describe('a batch', () => {
 it('answers health checks however many there are', async () => {
   for (const path of ['/health/live', '/health/ready', '/health/cluster', '/health/'])
     expect(new Set(await statuses(12, `GET ${path}`))).toEqual(new Set([200]));
+  expect(new Set(await statuses(12, 'OPTIONS /'))).toEqual(new Set([200]));
   expect((await ask('GET /kv/a', bearer('mrd_shop'))).status).toBe(404);
 });
 

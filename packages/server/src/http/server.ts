@@ -27,6 +27,7 @@ import { guardedFromOtherSites } from './other-sites.ts';
 import { limitedByAddress, limitedByToken } from './rate-limiting.ts';
 import { installBodyParsers } from './request/body-parser.ts';
 import { ClientAddresses, RequestIds } from './request/client.ts';
+import { withOptionsAsHealthCheck } from './request/health-options.ts';
 import { refuseIgnoredConditions } from './request/ignored-conditions.ts';
 import { fromProxySafeForm } from './request/proxy-safe-form.ts';
 import { compileValidator, parseQuery } from './request/validators.ts';
@@ -218,7 +219,7 @@ function newApp(http: HttpContext, allowedHosts: readonly string[]): App {
       const authentic = authenticated(http, limitedByToken(http, handle));
       const { onConnection, onRequest } = queued(http, limitedByAddress(http, authentic));
       const guarded = guardedFromOtherSites(http, allowedHosts, onRequest);
-      return createListener(http, fromProxySafeForm(guarded)).on('connection', onConnection);
+      return createListener(http, withOptionsAsHealthCheck(fromProxySafeForm(guarded))).on('connection', onConnection);
     },
     // Fastify would create a logger for each request. `response/` logs slow and failed ones itself.
     logger: false,
