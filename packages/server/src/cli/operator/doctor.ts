@@ -9,8 +9,9 @@ import { digestOfSecrets } from '../../config/file-digests.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
-import { type ClientFlags, clientAt, clientOf } from '../connection/client.ts';
+import { type ClientFlags, clientOf } from '../connection/client.ts';
 import { clusterFileHere } from '../connection/cluster-folder.ts';
+import { clientsOfNodes } from '../connection/node-clients.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
@@ -31,9 +32,8 @@ const CHECK_WIDTH = 14;
 export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Promise<void> {
   const { stdout, stderr, folder, version } = dependencies;
   const file = clusterFileHere(flags, dependencies);
-  const clientFor = (endpoint: string): MeridianClient => clientAt(endpoint, flags, dependencies);
   const client = clientOf(flags, dependencies);
-  const seen = await examine(client, clientFor, typeof file === 'string' ? undefined : file);
+  const seen = await examine(client, typeof file === 'string' ? undefined : file, flags, dependencies);
   const findings = findingsIn(seen).filter(({ check }) => !(flags.testAlert && check === 'alerts'));
   if (typeof file === 'string')
     findings.push({
@@ -60,8 +60,9 @@ export async function doctor(flags: DoctorFlags, dependencies: Dependencies): Pr
 
 async function examine(
   client: MeridianClient,
-  clientFor: (endpoint: string) => MeridianClient,
   file: ClusterFile | undefined,
+  flags: DoctorFlags,
+  dependencies: Dependencies,
 ): Promise<Examination> {
   const [regions, health, agreed] = await Promise.all([
     client.regions(),
@@ -75,9 +76,8 @@ async function examine(
   const { protocol } = new URL(client.endpoint);
   // The file has the newer address of a node that has moved.
   const all = regions.flatMap(({ nodes }) => nodes).map((node) => (file && findNode(file, node.name)?.node) ?? node);
-  const nodes = await Promise.all(
-    all.map(({ name, http }) => examineNode(name, name === health.node ? client : clientFor(`${protocol}//${http}`))),
-  );
+  const clients = await clientsOfNodes(all, health.node, flags, dependencies);
+  const nodes = await Promise.all(clients.map((node) => examineNode(node.name, node.client)));
   const isRemote = all.some(({ http }) => !isLoopback(new URL(`http://${http}`).hostname.replace(/^\[|\]$/g, '')));
   return {
     health,

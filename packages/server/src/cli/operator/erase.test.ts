@@ -53,6 +53,21 @@ describe('meridian erase', () => {
   });
 
   it.each([
+    ['at its own address, because the endpoint may be a load balancer', 'us-east-1', 0],
+    ['at the endpoint, if its address leads elsewhere', 'stranger', 2],
+  ])('asks the node that has answered %s', async (_where, found, stepsAtEndpoint) => {
+    const nodes = ['us-east-1', 'second'].map((name) => ({ name, http: other.address }));
+    node.intercept = (_method, { pathname }) => {
+      if (pathname === '/admin/regions') return { status: 200, body: { regions: [{ nodes }] } };
+      return pathname === '/admin/erasure' ? ended() : undefined;
+    };
+    other.intercept = (_method, { pathname }) =>
+      pathname === '/health' ? { status: 200, body: { node: found } } : ended();
+    expect((await node.run('erase --yes')).code).toBe(0);
+    expect(node.requests.filter(({ path }) => path === '/admin/erasure')).toHaveLength(stepsAtEndpoint);
+  });
+
+  it.each([
     ['has missed the first step', REFUSED, ended(), 'No. (FORBIDDEN)'],
     ['has missed the second step', ended(), REFUSED, 'No. (FORBIDDEN)'],
     ['has restarted', ended(), ended({ phase: 'none' }), 'the node has restarted'],

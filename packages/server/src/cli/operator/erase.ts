@@ -2,7 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { plural } from '@meridian/client/reports/figures';
 import type { ErasureStatus } from '@meridian/client/types';
-import { type ClientFlags, clientAt, clientOf } from '../connection/client.ts';
+import { type ClientFlags, clientOf } from '../connection/client.ts';
+import { clientsOfNodes } from '../connection/node-clients.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
@@ -32,15 +33,10 @@ export async function erase(flags: ClientFlags & ConfirmFlags, dependencies: Dep
   const client = clientOf(flags, dependencies);
   const [regions, health, dropped] = await Promise.all([client.regions(), client.health(), client.droppedNamespaces()]);
   await confirm(QUESTION, flags, dependencies);
-  const { protocol } = new URL(client.endpoint);
-  const nodes = regions
-    .flatMap((region) => region.nodes)
-    .map(({ name, http }) => ({
-      name,
-      at: name === health.node ? client : clientAt(`${protocol}//${http}`, flags, dependencies),
-    }));
+  const listed = regions.flatMap((region) => region.nodes);
+  const nodes = await clientsOfNodes(listed, health.node, flags, dependencies);
   const everywhere = (step: 'remove' | 'erase') =>
-    Promise.all(nodes.map(({ name, at }) => run(at, step, (line) => say(`${name}: ${line}`))));
+    Promise.all(nodes.map(({ name, client: at }) => run(at, step, (line) => say(`${name}: ${line}`))));
   await say('Waiting until every node has removed the deleted and expired keys.');
   const removed = await everywhere('remove');
   await say('Rewriting the stores.');
