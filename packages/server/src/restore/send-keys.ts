@@ -1,5 +1,6 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
+import { inFittingParts } from '../bulk/fitting-parts.ts';
 import { sendChunks } from '../bulk/send-chunks.ts';
 import type { BackupKey } from './merged-rows.ts';
 
@@ -23,11 +24,12 @@ export async function sendKeys(
   const chunks = chunksOf(keys);
   const stop = await sendChunks(chunks, {
     async send(records) {
-      const { written, kept, expired, postponed: left = 0 } = await write(records);
-      postponed += left;
-      sum.written += written;
-      sum.kept += kept;
-      sum.expired += expired;
+      for (const counts of await inFittingParts(records, async (part) => [await write(part)])) {
+        postponed += counts.postponed ?? 0;
+        sum.written += counts.written;
+        sum.kept += counts.kept;
+        sum.expired += counts.expired;
+      }
       onSent(sum.written + sum.kept + sum.expired + postponed);
     },
     inFlightMax: () => CHUNKS_IN_FLIGHT_MAX,

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
-import type { BatchResult, Entry } from '@meridian/client/types';
+import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types';
+import { inFittingParts } from '../../bulk/fitting-parts.ts';
 import { isTemporary, patiently } from '../../bulk/retry-policy.ts';
 import type { AnsweredValue } from '../../restore/compare-reads.ts';
 import type { LiveKey, RunningCluster, RunningStore } from '../../restore/running-cluster.ts';
@@ -87,8 +88,9 @@ export function readValues(
     if (status === 404) return [];
     throw new MeridianRequestError(status, code, `The key ${keys[at]} of ${namespace} cannot be read: ${detail}`);
   };
-  const reads = keys.map((key) => ({ op: 'get', key }) as const);
-  return retrying(async () => (await client.batch(reads, { namespace, consistency: 'eventual' })).map(valuesIn));
+  const reads: readonly BatchOperation[] = keys.map((key) => ({ op: 'get', key }) as const);
+  const read = (part: typeof reads) => client.batch(part, { namespace, consistency: 'eventual' });
+  return retrying(async () => (await inFittingParts(reads, read)).map(valuesIn));
 }
 
 function valuesOf(entry: Partial<Entry>): readonly AnsweredValue[] {

@@ -2,6 +2,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { problemOf } from '@meridian/client/errors';
 import { pause } from '@meridian/client/patience';
 import type { BatchResult } from '@meridian/client/types';
+import { inFittingParts } from '../../bulk/fitting-parts.ts';
 import { isTemporary, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { keyOf, type Records } from './records.ts';
 
@@ -50,7 +51,7 @@ async function writeBatch(client: MeridianClient, puts: readonly string[], signa
   let left = puts;
   for (;;) {
     try {
-      const results = await client.batchTexts(left, { signal });
+      const results = await inFittingParts(left, (part) => client.batchTexts(part, { signal }));
       left = left.filter((_, at) => (results[at] as BatchResult).status >= 300);
       return throwFirstFailure(results);
     } catch (error) {
@@ -71,7 +72,7 @@ export async function untilArrived(client: MeridianClient, loading: Loading): Pr
   let missing = keysOf(Math.max(0, count - BATCHES_IN_FLIGHT * batchSizeOf(loading)), count);
   while (performance.now() < deadlineMs) {
     const gets = missing.map((key) => ({ op: 'get', key }) as const);
-    const results = await client.batch(gets, { signal, consistency: 'eventual' });
+    const results = await inFittingParts(gets, (part) => client.batch(part, { signal, consistency: 'eventual' }));
     throwFirstFailure(results.filter(({ status }) => status === 401 || status === 403));
     missing = missing.filter((_, at) => results[at]?.status !== 200);
     if (missing.length === 0) return true;

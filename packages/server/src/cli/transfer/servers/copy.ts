@@ -1,5 +1,6 @@
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
+import { inFittingParts } from '../../../bulk/fitting-parts.ts';
 import { patiently } from '../../../bulk/retry-policy.ts';
 import { sendChunks } from '../../../bulk/send-chunks.ts';
 import { type Chunk, chunksOf, type PlacedRow } from '../chunks.ts';
@@ -71,7 +72,9 @@ export async function compare(copying: Copying, onProgress: (compared: number) =
         const unlike = async (there: MeridianClient, rows: Chunk['rows']): Promise<Chunk['rows']> => {
           const reads = rows.map(({ key }) => ({ op: 'get', key }) as const);
           const options = there === client ? {} : ({ consistency: 'eventual' } as const);
-          const results = await patiently(() => there.batch(reads, options), sending.pause);
+          const results = await inFittingParts(reads, (part) =>
+            patiently(() => there.batch(part, options), sending.pause),
+          );
           return rows.filter(({ line }, at) => !isSame(items[line] as Item, results[at] as BatchResult));
         };
         const check = async ({ rows }: Chunk): Promise<void> => {
