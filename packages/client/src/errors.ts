@@ -122,6 +122,21 @@ export function adviceFor(status: number, code: string): RetryAdvice {
 
 const STANDARD_MEMBERS = new Set(['type', 'title', 'status', 'code', 'detail', 'instance', 'requestId']);
 
+/** A node explains each of its errors, so an answer without an explanation is most likely that of a proxy. */
+const CAUSES_AT_PROXIES: Readonly<Record<number, string>> = {
+  413: 'limits the size of bodies. Raise that limit, which is `client_max_body_size` in nginx',
+  414: 'limits the length of URLs. Raise that limit, or use shorter keys',
+  431: 'limits the size of headers. Raise that limit',
+  502: 'has reached no node, or has lost or refused its answer',
+  503: 'has found no node that is ready',
+  504: 'has stopped waiting for the answer',
+};
+
+function unexplained(status: number): string {
+  const cause = CAUSES_AT_PROXIES[status];
+  return `The server answered with status ${status}.${cause ? ` Probably a proxy in front of the nodes ${cause}.` : ''}`;
+}
+
 /** Reads a problem document. For other answers, such as a proxy's page, only the status is known. */
 export function problemOf({
   status,
@@ -135,7 +150,7 @@ export function problemOf({
   const problem = parseObject(new TextDecoder().decode(bytes));
   const code = typeof problem.code === 'string' ? problem.code : `HTTP_${status}`;
   const text = problem.detail ?? problem.title;
-  const detail = typeof text === 'string' ? text : `The server answered with status ${status}.`;
+  const detail = typeof text === 'string' ? text : unexplained(status);
   const figures = Object.fromEntries(Object.entries(problem).filter(([name]) => !STANDARD_MEMBERS.has(name)));
   const requestId = typeof problem.requestId === 'string' ? problem.requestId : undefined;
   return new MeridianRequestError(status, code, detail, figures as Figures, doubt, requestId);
