@@ -80,8 +80,6 @@ interface Unchecked {
 const KEYS_WITH_DIGITS_MAX = 10_000;
 /** Keys that one request deletes, so that it is answered soon. */
 const DELETED_AT_ONCE = 1_000;
-/** To count millions of keys takes a while. */
-const COUNT_WAIT_MS = 600_000;
 const ROUNDING_WARNING =
   'A value has an integer beyond 2^53, which was rounded when it was read. To see all its digits, give the client `parse: parseExact`.';
 const LIMIT_WARNING =
@@ -344,14 +342,9 @@ export class MeridianClient extends ClusterClient {
    */
   async deletePrefix(prefix: string, given?: DeletePrefixOptions): Promise<number> {
     const options = optionsOf('deletePrefix', given, Accepted.DELETE_PREFIX);
-    const { dryRun = false, onProgress } = options;
-    const limits = dryRun ? { dryRun } : { limit: DELETED_AT_ONCE };
-    const waitMs = dryRun ? COUNT_WAIT_MS : BATCH_WAIT_MS;
-    const request = {
-      path: this.#keysPath(options),
-      query: { prefix: taken('prefix', prefix, BOUND), ...limits },
-      waitMs,
-    } as const;
+    const { dryRun = false, onProgress, ...others } = options;
+    const query = { prefix: taken('prefix', prefix, BOUND), limit: DELETED_AT_ONCE, ...(dryRun && { dryRun }) };
+    const request = { path: this.#keysPath(options), query, waitMs: BATCH_WAIT_MS } as const;
     for (let sum = 0; ; ) {
       const answer = await this.#requests.send({ method: 'DELETE', ...request }, options);
       type Deleted = { readonly deleted: number; readonly more: boolean };
@@ -359,8 +352,16 @@ export class MeridianClient extends ClusterClient {
       // `parseExact` makes objects of numbers.
       sum += Number(deleted);
       if (!more) return sum;
+      if (dryRun) return this.#count(prefix, others);
       onProgress?.(sum);
     }
+  }
+
+  /** One request could count millions of keys, but a proxy would take its long silence for a failed node. */
+  async #count(prefix: string, options: RequestOptions): Promise<number> {
+    let count = 0;
+    for await (const _key of this.list({ prefix, values: false, pageSize: DELETED_AT_ONCE }, options)) count += 1;
+    return count;
   }
 
   /** Lists the keys of a range, sorted by their UTF-8 bytes: all of them, or the first `maxItems`. Fetches one page at a time. */

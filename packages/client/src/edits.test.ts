@@ -190,8 +190,16 @@ describe('deletePrefix', () => {
   });
 
   it('counts before', async () => {
-    answer = '{"deleted":2000000,"more":false}';
-    expect(await client.deletePrefix('cart:', { dryRun: true })).toBe(2_000_000);
-    expect(sent[0]?.path).toBe('/kv/?prefix=cart%3A&dryRun=true');
+    answer = '{"deleted":20,"more":false}';
+    expect(await client.deletePrefix('cart:', { dryRun: true })).toBe(20);
+    expect(sent.map(({ path }) => path)).toEqual(['/kv/?prefix=cart%3A&limit=1000&dryRun=true']);
+  });
+
+  it('counts many keys in pages, so that no request takes long', async () => {
+    answer = '{"deleted":1000,"more":true}';
+    answerOfRead = JSON.stringify({ items: Array.from({ length: 1_001 }, (_none, at) => ({ key: `cart:${at}` })) });
+    expect(await client.deletePrefix('cart:', { dryRun: true })).toBe(1_001);
+    expect(sent.map(({ method }) => method)).toEqual(['DELETE', 'GET']);
+    expect(sent[1]?.path).toContain('prefix=cart%3A&values=false');
   });
 });
