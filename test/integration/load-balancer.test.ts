@@ -1,102 +1,231 @@
 // @module-tag ci
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
-import { type Cluster, newCluster } from '../support/cluster.ts';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { AnswerCutter } from '../proxies/answer-cutter.ts';
+import * as calls from '../proxies/client-calls.ts';
+import {
+  APACHE_OF_MANUAL,
+  CONFIGURATIONS,
+  HAPROXY_DEFAULTS,
+  HAPROXY_OF_MANUAL,
+  NGINX_DEFAULTS,
+  NGINX_OF_MANUAL,
+  OF_MANUAL,
+} from '../proxies/configurations.ts';
+import { AUTHORIZED, clientAt, freshName, ProxiedCluster, STRONG } from '../proxies/proxied-cluster.ts';
+import { startProxy } from '../proxies/proxy.ts';
+import { SINGLE_WRITES, type SingleWrite, Trial } from '../proxies/single-writes.ts';
 import { eventually } from '../support/eventually.ts';
 import { ask } from '../support/http.ts';
+import { Watching } from '../support/watching.ts';
 
-/** Longer than this test. A second signal ends the delay. */
-const STOP_DELAY_MS = 300_000;
+/** 1,024 bytes, which take three times as many in a URL. */
+const longKey = (beginning: string) =>
+  beginning + '€'.repeat(341).slice(beginning.length) + '"'.repeat(1 + 2 * beginning.length);
+const ODD_KEYS = [
+  'a/b',
+  'a//b',
+  '/a',
+  'a/',
+  '../a',
+  './a',
+  'a/../b',
+  'a\\b',
+  '-',
+  'batch',
+  'a b+c',
+  'a?b#c;d&e=f',
+  '%2F',
+  '%',
+  'ü/€',
+];
+const LARGE_VALUE = 'x'.repeat(2 * 1024 * 1024);
 /** Signals that come closer together count as one. */
 const BETWEEN_SIGNALS_MS = 1_100;
-const CLIENTS = 8;
-const LOOK_MS = 50;
 
-let cluster: Cluster | undefined;
+const nodes = new ProxiedCluster();
+// A lock warns if its proxy has gone while it still settles a doubt.
+beforeAll(() => void vi.spyOn(console, 'warn').mockReturnValue());
 
-afterEach(async () => {
-  await cluster?.remove();
-  cluster = undefined;
-});
+const clientsAt = (url: string) => (namespace: string) => clientAt(url, { namespace });
 
-/** Clients that write without a pause, in turn to each node that was ready when last checked. */
-class BalancedClients {
-  readonly #urls: readonly string[];
-  readonly #ready: Set<string>;
-  readonly #running: Promise<unknown>;
-  readonly failures: unknown[] = [];
-  /** The number of started requests, and of those in flight, by node. */
-  readonly begun = new Map<string, number>();
-  readonly underWay = new Map<string, number>();
-  #isOver = false;
-
-  constructor(urls: readonly string[]) {
-    this.#urls = urls;
-    this.#ready = new Set(urls);
-    const clients = Array.from({ length: CLIENTS }, (_none, at) => this.#write(at));
-    this.#running = Promise.all([this.#look(), ...clients]);
-  }
-
-  isSentTo(url: string): boolean {
-    return this.#ready.has(url) || (this.underWay.get(url) ?? 0) > 0;
-  }
-
-  async stop(): Promise<void> {
-    this.#isOver = true;
-    await this.#running;
-  }
-
-  async #look(): Promise<void> {
-    while (!this.#isOver) {
-      for (const url of this.#urls) {
-        const isReady = await ask(`${url}/health/ready`).then(
-          ({ status }) => status === 200,
-          () => false,
-        );
-        if (isReady) this.#ready.add(url);
-        else this.#ready.delete(url);
-      }
-      await sleep(LOOK_MS);
-    }
-  }
-
-  async #write(client: number): Promise<void> {
-    for (let turn = client; !this.#isOver; turn++) {
-      const ready = [...this.#ready];
-      const url = ready[turn % ready.length];
-      if (url === undefined) {
-        await sleep(LOOK_MS);
-        continue;
-      }
-      this.begun.set(url, (this.begun.get(url) ?? 0) + 1);
-      this.underWay.set(url, (this.underWay.get(url) ?? 0) + 1);
-      await ask(`${url}/kv/client-${client}`, { method: 'PUT', body: { value: turn } }).then(
-        ({ status, body }) => status < 300 || this.failures.push([status, body]),
-        (error: unknown) => this.failures.push(error),
-      );
-      this.underWay.set(url, (this.underWay.get(url) ?? 0) - 1);
-    }
-  }
+async function breachesOf(trials: readonly Trial[]): Promise<readonly string[]> {
+  const [breaches, { direct }] = [[] as (string | undefined)[], nodes];
+  for (const trial of trials) breaches.push(await trial.breach(direct));
+  return breaches.filter((breach) => breach !== undefined);
 }
 
-describe('a node behind a load balancer', () => {
-  it('stops without a failed request: it reports that it is not ready, and serves until clients have left', async () => {
-    const started = await newCluster({ 'us-east': ['us-1'], 'eu-central': ['eu-1'], 'ap-northeast': ['ap-1'] });
-    cluster = started;
-    await started.startAll({ args: ['--stop-delay-ms', String(STOP_DELAY_MS)] });
-    const [url, node] = [started.url('eu-1'), started.process('eu-1')];
-    const clients = new BalancedClients(started.nodes.map((name) => started.url(name)));
-    await eventually(async () => (clients.begun.get(url) ?? 0) > CLIENTS, { what: 'requests to the node' });
+describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
+  it('every call of the client works', async () => {
+    await using proxy = await nodes.behind(configuration);
+    const called = new Set<string>();
+    const client = calls.noting(clientAt(proxy.url), called);
+    await calls.callsOnKeys(client);
+    await calls.callsOnStrongKeys(client);
+    await calls.callsOnNamespaces(client);
+    await calls.callsOnAccess(client);
+    await calls.callsOfOperators(client, nodes.cluster.folder);
+    expect(calls.callsOfClient().filter((name) => !called.has(name))).toEqual([]);
+  });
+
+  it('odd and long keys arrive unchanged', async () => {
+    await using proxy = await nodes.behind(configuration);
+    const namespace = freshName();
+    await nodes.direct.putNamespace(namespace, { mode: 'strong' });
+    const client = clientAt(proxy.url, { namespace, receipt: true });
+    for (const key of [...ODD_KEYS, longKey(''), longKey('//')]) {
+      await client.create(key, 0);
+      await client.put(key, 1);
+      await client.increment(key);
+      expect([key, (await client.get(key))?.value]).toEqual([key, 2]);
+      expect((await nodes.direct.listPage({}, undefined, { namespace })).items).toMatchObject([{ key }]);
+      expect((await client.delete(key)).existed).toBe(true);
+    }
+  });
+
+  it('the longest session that the client sends passes, beside a long key', async () => {
+    await using proxy = await nodes.behind(configuration);
+    const [{ direct }, key] = [nodes, longKey(`${freshName()}//`)];
+    let session = '';
+    while (session.length < 8_192) {
+      await direct.increment(key, 1, { consistency: 'session' });
+      session += `${direct.session},`;
+    }
+    const client = clientAt(proxy.url, { session, consistency: 'session' });
+    expect((await client.get(key))?.value).toBe(session.split(',').length - 1);
+  });
+
+  it('a call is applied once and answered truly, whichever of its answers is lost', async () => {
+    using cutter = await AnswerCutter.before(nodes.addresses);
+    const trials: Trial[] = [];
+    for (const write of SINGLE_WRITES)
+      for (let passed = 0; passed === 0 || cutter.hasCut; passed++) {
+        // A proxy remembers a failure, and would soon have no node left.
+        await using proxy = await startProxy(configuration, cutter.addresses);
+        const trial = new Trial(write);
+        await trial.prepare(clientsAt(nodes.cluster.url('us-1')));
+        cutter.cutAfter(passed);
+        await trial.run(clientsAt(proxy.url));
+        expect(cutter.hasCut || (passed > 0 && trial.error === undefined), write.name).toBe(true);
+        trials.push(trial);
+      }
+    expect(await breachesOf(trials)).toEqual([]);
+  });
+});
+
+describe('the limits of proxies', () => {
+  const bounds = { prefix: longKey(''), start: longKey(''), end: longKey('') };
+
+  it('are named as the likely cause', async () => {
+    await using proxy = await nodes.behind(NGINX_DEFAULTS);
+    await expect(clientAt(proxy.url).put('large', LARGE_VALUE)).rejects.toThrow(/HTTP_413.* a proxy .* bodies/);
+    await expect(clientAt(proxy.url).listPage(bounds)).rejects.toThrow(/HTTP_414.* a proxy .* URLs/);
+  });
+
+  it.each([...OF_MANUAL, APACHE_OF_MANUAL])('are wide enough in $name, also for other clients', async (wide) => {
+    await using proxy = await nodes.behind(wide);
+    const [client, key] = [clientAt(proxy.url), `${freshName()}//../a`];
+    await client.put(key, LARGE_VALUE);
+    expect((await client.listPage(bounds)).items).toEqual([]);
+    const url = `${proxy.url}/kv/${encodeURIComponent(key)}?consistency=quorum`;
+    expect((await ask(url, { headers: AUTHORIZED })).body?.value === LARGE_VALUE).toBe(true);
+    expect((await ask(url, { method: 'PUT', headers: AUTHORIZED, body: { value: 1 } })).status).toBe(200);
+    expect((await client.get(key))?.value).toBe(1);
+  });
+});
+
+describe('a plain PUT whose answer is lost', () => {
+  it.each([
+    { ...NGINX_DEFAULTS, status: 412, outcome: 'fails on its own first copy' },
+    { ...NGINX_OF_MANUAL, status: 502, outcome: 'is not repeated' },
+    { ...HAPROXY_OF_MANUAL, status: 502, outcome: 'is not repeated' },
+  ])('$outcome behind $name', async (configuration) => {
+    using cutter = await AnswerCutter.before(nodes.addresses);
+    await using proxy = await startProxy(configuration, cutter.addresses);
+    cutter.cutAfter(0);
+    const answer = await fetch(`${proxy.url}/namespaces/${STRONG}/kv/${freshName()}`, {
+      method: 'PUT',
+      headers: { ...AUTHORIZED, 'if-none-match': '*' },
+      body: 'text',
+    });
+    expect(answer.status).toBe(configuration.status);
+  });
+});
+
+describe('behind all proxies at once', () => {
+  it('calls are applied once and answered truly, and watches miss nothing, while each node is killed', async () => {
+    await using running = new AsyncDisposableStack();
+    const [trials, successes, prefix] = [[] as Trial[], new Map<string, number>(), `${freshName()}/`];
+    const watchers: Watching[] = [];
+    let isOver = false;
+    // The calls rest while a node starts, which would take long beside them.
+    let restart: Promise<void> | undefined;
+    const work = async (url: string, first: number): Promise<void> => {
+      for (let turn = first; !isOver; turn++) {
+        await restart;
+        const trial = new Trial(SINGLE_WRITES[turn % SINGLE_WRITES.length] as SingleWrite);
+        try {
+          await trial.prepare(clientsAt(url));
+        } catch {
+          await sleep(100);
+          continue;
+        }
+        await trial.run(clientsAt(url));
+        trials.push(trial);
+        if (trial.error === undefined) successes.set(url, (successes.get(url) ?? 0) + 1);
+      }
+    };
+    const working: Promise<void>[] = [];
+    for (const configuration of CONFIGURATIONS) {
+      const { url } = running.use(await nodes.behind(configuration));
+      watchers.push(running.use(new Watching(clientAt(url).watch(prefix, { onError: () => undefined }))));
+      working.push(work(url, 0), work(url, SINGLE_WRITES.length / 2));
+    }
+    const stopWork = async () => {
+      isOver = true;
+      await Promise.all(working);
+    };
+    running.defer(stopWork);
+    const untilAllSucceed = () => {
+      successes.clear();
+      const haveAll = async () => [...successes.values()].filter((count) => count >= 4).length === watchers.length;
+      return eventually(haveAll, { what: 'calls that succeed behind each proxy' });
+    };
+    for (const node of nodes.cluster.nodes) {
+      await untilAllSucceed();
+      await nodes.cluster.process(node).kill();
+      await untilAllSucceed();
+      restart = nodes.start(node);
+      await restart;
+      await nodes.direct.put(prefix + node, 1);
+    }
+    await untilAllSucceed();
+    await stopWork();
+    expect(await breachesOf(trials)).toEqual([]);
+    await eventually(async () => watchers.every(({ state }) => state.size === 3), { what: 'complete watches' });
+  });
+});
+
+describe.each([HAPROXY_DEFAULTS, HAPROXY_OF_MANUAL])('$name', (configuration) => {
+  it('leaves a node that stops, and no request fails', async () => {
+    await using proxy = await nodes.behind(configuration);
+    const [client, node] = [clientAt(proxy.url), nodes.cluster.process('eu-1')];
+    const regionsThatServe = async () => {
+      const writes = await Promise.all(Array.from({ length: 9 }, () => client.put(freshName(), 1)));
+      return new Set(writes.map(({ head }) => head.region));
+    };
+    expect(await regionsThatServe()).toContain('eu-central');
     const ended = node.stop();
-    await eventually(async () => !clients.isSentTo(url), { what: 'a load balancer that has left the node' });
-    expect((await ask(`${url}/health/`)).body?.status).toBe('stopping');
-    expect((await ask(`${url}/health/live`)).status).toBe(200);
-    expect((await ask(`${url}/kv/late?consistency=quorum`, { method: 'PUT', body: { value: 1 } })).status).toBe(201);
+    // Not `eventually`, which would hide a failed request.
+    while ((await regionsThatServe()).has('eu-central')) await sleep(100);
+    expect((await ask(`${nodes.cluster.url('eu-1')}/health/`)).body?.status).toBe('stopping');
+    expect((await ask(`${nodes.cluster.url('eu-1')}/health/live`)).status).toBe(200);
+    expect((await clientAt(nodes.cluster.url('eu-1')).put(freshName(), 1)).isNew).toBe(true);
     await sleep(BETWEEN_SIGNALS_MS);
     node.signal('SIGTERM');
     expect(await ended).toEqual({ code: 0, signal: null });
-    await clients.stop();
-    expect(clients.failures).toEqual([]);
+    expect((await regionsThatServe()).size).toBe(2);
+    await nodes.start('eu-1');
   });
 });

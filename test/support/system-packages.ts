@@ -19,11 +19,13 @@ interface Source {
 /** Programs that the tests need, and where they come from. */
 const PROGRAMS = {
   age: { debian: ['age'] },
+  apache2: { debian: ['apache2-bin'] },
   chromium: { debian: ['chromium'], mustBeInstalled: true },
   curl: { debian: ['curl'] },
   etcd: { debian: ['etcd-server'], conda: 'etcd' },
   faketime: { debian: ['faketime'], mustBeInstalled: true, needsLinux: true },
   go: { debian: ['golang-go'] },
+  haproxy: { debian: ['haproxy'] },
   ip: { debian: ['iproute2'], needsLinux: true },
   jq: { debian: ['jq'], conda: 'jq' },
   nginx: { debian: ['nginx'] },
@@ -123,7 +125,7 @@ function condaPrograms(...packages: readonly string[]): string {
 function canRun(program: string): boolean {
   const version = /\bgo$/.test(program)
     ? 'version'
-    : program.endsWith('nginx')
+    : /(?:nginx|haproxy|apache2)$/.test(program)
       ? '-v'
       : /\bip$/.test(program)
         ? '-V'

@@ -1,0 +1,77 @@
+import { Section } from '../support/manual.ts';
+
+export interface Place {
+  /** Where the proxy listens, as `host:port`. */
+  readonly front: string;
+  readonly nodes: readonly string[];
+}
+
+export interface Configuration {
+  readonly name: string;
+  readonly program: 'nginx' | 'haproxy' | 'apache2';
+  text(place: Place): string;
+}
+
+/** The block of the manual, with other addresses and no other change. */
+function fromManual(heading: string, language: string, { front, nodes }: Place): string {
+  const [block = ''] = new Section('operations/load-balancer.md', heading).blocks(language);
+  return block
+    .replace(/(?<=listen |bind ):?8000/, front)
+    .replaceAll(/10\.0\.0\.(\d):8001/g, (_address, number: string) => nodes[Number(number) - 1] as string);
+}
+
+export const NGINX_DEFAULTS: Configuration = {
+  name: 'nginx with its defaults',
+  program: 'nginx',
+  text: ({ front, nodes }) => `events {}
+    http {
+      upstream nodes { ${nodes.map((node) => `server ${node};`).join(' ')} }
+      server { listen ${front}; location / { proxy_pass http://nodes; } }
+    }`,
+};
+
+export const HAPROXY_DEFAULTS: Configuration = {
+  name: 'HAProxy with its defaults',
+  program: 'haproxy',
+  text: ({ front, nodes }) => `listen meridian
+    mode http
+    bind ${front}
+    option httpchk
+    ${nodes.map((node, at) => `server node-${at} ${node} check`).join('\n')}\n`,
+};
+
+export const APACHE_DEFAULTS: Configuration = {
+  name: 'Apache with its defaults',
+  program: 'apache2',
+  text: ({ front, nodes }) => `Listen ${front}
+    <Proxy balancer://nodes>
+      ${nodes.map((node) => `BalancerMember http://${node}`).join('\n')}
+    </Proxy>
+    ProxyPass / balancer://nodes/\n`,
+};
+
+export const NGINX_OF_MANUAL: Configuration = {
+  name: 'nginx as in the manual',
+  program: 'nginx',
+  text: (place) => fromManual('nginx', 'nginx', place),
+};
+
+export const HAPROXY_OF_MANUAL: Configuration = {
+  name: 'HAProxy as in the manual',
+  program: 'haproxy',
+  text: (place) => fromManual('HAProxy', 'haproxy', place),
+};
+
+/** With the directives that the manual names. */
+export const APACHE_OF_MANUAL: Configuration = {
+  name: 'Apache as in the manual',
+  program: 'apache2',
+  text(place) {
+    const section = new Section('operations/load-balancer.md', 'Apache');
+    const directives = ['AllowEncodedSlashes', 'ProxyTimeout', 'LimitRequestLine'].map((name) => section.quoted(name));
+    return `${APACHE_DEFAULTS.text(place).trimEnd()} ${section.quoted('nocanon')}\n${directives.join('\n')}\n`;
+  },
+};
+
+export const OF_MANUAL = [NGINX_OF_MANUAL, HAPROXY_OF_MANUAL];
+export const CONFIGURATIONS = [NGINX_DEFAULTS, HAPROXY_DEFAULTS, APACHE_DEFAULTS, ...OF_MANUAL];
