@@ -146,7 +146,7 @@ export class ClusterClient {
    * @throws MeridianRequestError FORBIDDEN if the token may not see more than that the node is healthy
    */
   async health(): Promise<Api.Health> {
-    const answer = await this.#requests.connection.send({ method: 'GET', path: '/health' });
+    const answer = await this.#requests.connection.send({ method: 'GET', path: path`/health` });
     const isHealth = answer.status < 400 || answer.status === 503;
     const health = this.#requests.json(isHealth ? answer : ensureSuccess(answer)) as Partial<Api.Health> | null;
     // A 503 of another server is an error.
@@ -159,7 +159,7 @@ export class ClusterClient {
   async isReady(timeoutMs: number): Promise<boolean> {
     const answer = this.#requests.connection.send({
       method: 'GET',
-      path: '/health/ready',
+      path: path`/health/ready`,
       timeoutMs: taken('timeoutMs', timeoutMs, optional(NUMBER)),
     });
     return answer.then(

@@ -134,7 +134,9 @@ const CALLS: readonly (readonly [method: string, Arguments])[] = [
   ['restore', { key, id: TEXT }],
   ...WITHOUT_ARGUMENTS.map((method) => [method, {}] as const),
   ...['namespace', 'namespaceId', 'dropNamespace'].map((method) => [method, namespace] as const),
-  ...['putNamespace', 'prepareRestore'].map((method) => [method, { ...namespace, settings: orNone(DATA) }] as const),
+  ...['putNamespace', 'createNamespace', 'prepareRestore'].map(
+    (method) => [method, { ...namespace, settings: orNone(DATA) }] as const,
+  ),
   ['restoreNamespace', { ...namespace, id: orNone(TEXT) }],
   ['isReady', { timeoutMs: orNone(DURATION, null) }],
   ['beginErasure', { step: TEXT }],
@@ -173,7 +175,7 @@ const OPERATIONS: readonly (readonly [Record<string, unknown>, Arguments])[] = [
 
 let sent: unknown[] = [];
 
-/** Notes what a node would understand. It refuses all, except for what `update` and `lock` need to go on. */
+/** Notes what a node would understand. It refuses all writes, and answers reads so that `update` and `createNamespace` go on. */
 async function node(input: unknown, { method, headers, body }: RequestInit = {}): Promise<Response> {
   const { pathname, searchParams } = new URL(input as string);
   const [route = '', ...rest] = pathname.split('/kv/');
@@ -189,11 +191,12 @@ async function node(input: unknown, { method, headers, body }: RequestInit = {})
     headers: Object.fromEntries(new Headers(headers)),
     content,
   });
-  const [status, answer] = method === 'GET' && rest[0] ? [200, FOUND] : [400, REFUSED];
+  const [status, answer] = method !== 'GET' ? [403, REFUSED] : rest[0] ? [200, FOUND] : [404, MISSING];
   return { status, headers: ANSWER_HEADERS, arrayBuffer: async () => answer } as unknown as Response;
 }
 const ANSWER_HEADERS = new Headers({ 'meridian-region': 'us', etag: '"v1.1"' });
 const FOUND = Buffer.from('{"value":0,"context":"c"}');
+const MISSING = Buffer.from('{"code":"NAMESPACE_NOT_FOUND","detail":"."}');
 const REFUSED = Buffer.from('{"code":"FORBIDDEN","detail":"."}');
 
 let client: Untyped;

@@ -1,6 +1,6 @@
 import { CLIENT } from './accepted-options.ts';
 import { ensureSuccess, receiptOf } from './answers.ts';
-import type { HttpAnswer, HttpRequest, Sender } from './connection.ts';
+import type { HttpAnswer, HttpRequest } from './connection.ts';
 import { senderTo } from './endpoints.ts';
 import { foreign, MeridianRequestError, problemOf } from './errors.ts';
 import { fetchOverTls } from './fetch-over-tls.ts';
@@ -27,7 +27,7 @@ export interface SafeRequest extends HttpRequest {
 
 /** Sends the requests of a client with its options and session, and reads the answers. Refuses those of other servers. */
 export class Requests {
-  readonly connection: Sender;
+  readonly connection: { readonly endpoint: string; readonly send: (request: SafeRequest) => Promise<HttpAnswer> };
   readonly options: ClientOptions | ClusterOptions;
   readonly session: Session;
   readonly parse: (text: string) => unknown;
