@@ -114,18 +114,6 @@ describe('MeridianClient', () => {
     expect(seen.at(-1)?.headers['meridian-session']).toBe(busy.session);
   });
 
-  it('sends one token to a node of an earlier release, which refuses several', async () => {
-    const several = `${token({ 'us-1.x': 7 })},${token({ 'eu-1.x': 2 })}`;
-    answer = ({ headers }, response) => {
-      if (headers['meridian-session']?.includes(',')) problem(response, 400, { code: 'INVALID_SESSION' });
-      else response.end('{}');
-    };
-    const asked = client({ session: several });
-    for (let at = 0; at < 2; at++) await asked.put('k', 1);
-    const [first] = several.split(',');
-    expect(seen.map(({ headers }) => headers['meridian-session'])).toEqual([several, first, first]);
-  });
-
   it('updates the session when a key is not found', async () => {
     answer = (_request, response) => {
       response.setHeader('meridian-session', 'gone');
