@@ -96,6 +96,7 @@ export const CLIENT = reading(
     token: true,
     consistency: true,
     timeoutMs: true,
+    maxInFlight: true,
     session: true,
     receipt: true,
     parse: true,

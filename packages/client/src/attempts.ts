@@ -7,12 +7,15 @@ import {
 } from './connection.ts';
 import { allFailed } from './errors.ts';
 import { type Outcome, outcomeOfAnswer, outcomeOfError, repeatedEffectOf } from './retries.ts';
+import type { Slot } from './slots.ts';
 
 export interface Pace {
   /** How long the request may take in total, without the time on the network. */
   readonly timeoutMs: number;
   /** After this time without an answer, the next node is asked too, if sending the request twice does no harm. */
   readonly patienceMs: number;
+  /** The slot that the request has at its first node. */
+  readonly slot?: Slot | undefined;
 }
 
 export interface Served {
@@ -34,6 +37,7 @@ export class Attempts {
   readonly #request: HttpRequest;
   readonly #patienceMs: number;
   readonly #deadlineMs: number;
+  readonly #firstSlot: Slot | undefined;
   readonly #repeated: RepeatedEffect;
   readonly #stop = new AbortController();
   readonly #failures: AttemptResult[] = [];
@@ -44,7 +48,8 @@ export class Attempts {
   #resolve: (served: Served | undefined) => void = () => {};
   #reject: (error: unknown) => void = () => {};
 
-  constructor(nodes: readonly HttpConnection[], request: HttpRequest, { timeoutMs, patienceMs }: Pace) {
+  constructor(nodes: readonly HttpConnection[], request: HttpRequest, { timeoutMs, patienceMs, slot }: Pace) {
+    this.#firstSlot = slot;
     this.#nodesLeft = nodes;
     this.#request = request;
     this.#patienceMs = timerDelayMs(patienceMs);
@@ -65,7 +70,7 @@ export class Attempts {
       const served = await new Promise<Served | undefined>((resolve, reject) => {
         this.#resolve = resolve;
         this.#reject = reject;
-        this.#askNext();
+        this.#askNext(this.#firstSlot);
       });
       // Created here, so that the error's stack shows the caller.
       return served ?? this.#failure();
@@ -76,7 +81,7 @@ export class Attempts {
     }
   }
 
-  #askNext(): void {
+  #askNext(slot?: Slot): void {
     clearTimeout(this.#timer);
     const [node, ...others] = this.#nodesLeft;
     const timeoutMs = this.#deadlineMs - performance.now();
@@ -86,9 +91,12 @@ export class Attempts {
     }
     this.#nodesLeft = others;
     this.#running += 1;
-    if (this.#repeated !== 'again') this.#timer = setTimeout(() => this.#askNext(), this.#patienceMs);
+    const onSent = (): void => {
+      clearTimeout(this.#timer);
+      if (this.#repeated !== 'again') this.#timer = setTimeout(() => this.#askNext(), this.#patienceMs);
+    };
     const onHead = () => clearTimeout(this.#timer);
-    node.send({ ...this.#request, timeoutMs, signal: this.#stop.signal, onHead }).then(
+    node.send({ ...this.#request, timeoutMs, signal: this.#stop.signal, onSent, onHead }, slot).then(
       (answer) => this.#onResult({ outcome: outcomeOfAnswer(answer), served: { answer, node } }),
       (error: unknown) => this.#onResult({ outcome: outcomeOfError(error), error }),
     );

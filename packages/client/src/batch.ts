@@ -1,3 +1,4 @@
+import type { HttpAnswer } from './connection.ts';
 import { foreign, MeridianRequestError } from './errors.ts';
 import { type Json, jsonArray, jsonObject } from './json-text.ts';
 import type { RequestOptions } from './options.ts';
@@ -28,10 +29,17 @@ export async function sendBatch(
   const onServed = (untried: readonly string[]): void => {
     among = untried;
   };
+  // A node refuses the session for each operation. Its answer has a token if any operation has run.
+  const refusesSession = (answer: HttpAnswer): boolean => {
+    if (answer.status !== 200 || answer.headers.has('meridian-session')) return false;
+    const results = requests.listIn<BatchResult>(requests.json(answer), 'results');
+    const isUndone = results.every(({ status }) => Number(status) >= 400 && Number(status) < 500);
+    return isUndone && results.some(({ code }) => code === 'INVALID_SESSION');
+  };
   const send = async (texts: readonly Json[], waitMs: number): Promise<BatchResult[]> => {
     const body = jsonObject({ operations: jsonArray(texts) });
     const answer = await requests.send(
-      { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed },
+      { ...request, method: 'POST', headers: JSON_BODY, body, waitMs, among, onServed, refusesSession },
       options,
     );
     return requests.listIn<BatchResult>(requests.json(answer), 'results').map(withText);
@@ -49,6 +57,9 @@ export async function sendBatch(
       for (const [index, { at }] of left.entries()) results[at] = next[index] as BatchResult;
     } catch (error) {
       options.signal?.throwIfAborted();
+      // This call hides the error, so the next one must tell it.
+      if (error instanceof MeridianRequestError && error.code === 'INVALID_SESSION')
+        requests.session.isEndUntold = true;
       const isUnreadable = error instanceof MeridianRequestError && error.status < 300;
       if (isUnreadable || mayBeApplied(error))
         for (const { at, op, key } of left) if (op !== 'get') results[at] = inDoubt(key);

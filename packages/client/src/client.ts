@@ -47,6 +47,7 @@ import type {
   WithSchema,
   WriteOptions,
 } from './options.ts';
+import { pagesOf } from './pages.ts';
 import { checkKey, keyPath, keysPath, namespacePath, type Path, path } from './paths.ts';
 import { TextDecoder } from './platform.ts';
 import { JSON_BODY, Requests } from './requests.ts';
@@ -368,13 +369,11 @@ export class MeridianClient extends ClusterClient {
   list(range?: Api.ListAllRange, options?: ReadOptions): AsyncGenerator<Api.ListedKey, void, void>;
   list<Value>(range?: Api.ListAllRange, options?: ReadOptions): AsyncGenerator<Api.ListedKey<Value>, void, void>;
   async *list<Value>(range?: Api.ListRange, options?: ReadOptions): AsyncGenerator<Api.ListedKey<Value>, void, void> {
-    let listing = listingOf('list', range, options);
-    while (listing.maxItems > 0) {
-      const { items, cursor } = await this.#page<Value>(listing);
+    const listing = listingOf('list', range, options);
+    for await (const { items, cursor } of pagesOf(listing, (rest) => this.#page<Value>(rest))) {
       yield* items;
-      if (cursor === undefined) return;
-      if (range?.limit !== undefined && !Number.isFinite(listing.maxItems)) warnOnce(LIMIT_WARNING, LIMIT_WARNING);
-      listing = { ...listing, cursor, maxItems: listing.maxItems - items.length };
+      if (cursor !== undefined && range?.limit !== undefined && !Number.isFinite(listing.maxItems))
+        warnOnce(LIMIT_WARNING, LIMIT_WARNING);
     }
   }
 

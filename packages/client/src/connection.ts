@@ -2,6 +2,7 @@ import { type Doubt, foreign, MeridianUnreachableError } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
 import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
+import { type Claim, type Slot, Slots } from './slots.ts';
 
 /**
  * The effect of sending a request twice.
@@ -26,8 +27,14 @@ export interface HttpRequest extends Target {
   readonly isStream?: boolean;
   /** Aborts the wait. The server may still apply a change that was sent. */
   readonly signal?: AbortSignal | undefined;
+  /** The request neither waits for a slot nor takes one. Nor does a stream, or a read that the server holds back. */
+  readonly skipsQueue?: boolean | undefined;
+  /** Called when the request has left the queue. */
+  readonly onSent?: (() => void) | undefined;
   /** Called when an answer begins. The rest of a long answer may take a while. */
   readonly onHead?: (() => void) | undefined;
+  /** Called with the length that an answer announces. */
+  readonly onLength?: (bytes: number) => void;
   /** The effect of sending the request twice. By default, the method and the idempotency key decide. */
   readonly repeated?: RepeatedEffect;
   /**
@@ -78,6 +85,7 @@ export interface Sender {
 /** Sends requests to one endpoint over the platform's `fetch`, which keeps connections open between them. */
 export class HttpConnection implements Sender {
   readonly endpoint: string;
+  readonly slots: Slots;
   readonly #timeoutMs: number;
   readonly #fetch: typeof fetch;
   readonly #headers: Readonly<Record<string, string>>;
@@ -87,8 +95,14 @@ export class HttpConnection implements Sender {
   /**
    * @throws TypeError if `endpoint` is not an http or https URL. `localhost:8001` is read as `http://localhost:8001`.
    */
-  constructor(endpoint: string, timeoutMs: number, fetchFunction: typeof fetch) {
+  constructor(
+    endpoint: string,
+    timeoutMs: number,
+    fetchFunction: typeof fetch,
+    maxInFlight = Number.POSITIVE_INFINITY,
+  ) {
     this.endpoint = urlOf(endpoint).href.replace(/\/+$/, '');
+    this.slots = new Slots(this.endpoint, maxInFlight);
     this.#timeoutMs = timeoutMs;
     const codings = fetchFunction === globalThis.fetch && readsZstd() && { 'accept-encoding': 'zstd, gzip' };
     this.#headers = { accept: 'application/json', ...codings };
@@ -99,11 +113,30 @@ export class HttpConnection implements Sender {
   /**
    * Returns the answer, whatever its status. If the server closed the connection of a read, the read is sent once more,
    * in the time that is left. Writes are never sent again here.
+   * @param taken a slot of this connection, if the caller has already waited for one
    * @throws MeridianUnreachableError if no answer came; MeridianRequestError for a redirect, which no node sends; the
    * reason of `signal` if it aborted.
    */
-  async send(request: HttpRequest): Promise<HttpAnswer> {
+  async send(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
     const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
+    const startedMs = performance.now();
+    const claim = claimOf(request, startedMs, timeoutMs);
+    const atOnce = taken ?? (claim && this.slots.takeNow(claim));
+    const slot = atOnce ?? (claim && (await this.slots.wait(claim)));
+    try {
+      request.signal?.throwIfAborted();
+      request.onSent?.();
+      const onLength = (bytes: number) => slot?.prolong(bytes / BODY_BYTES_PER_MS);
+      return await this.#sendNow(
+        { ...request, onLength },
+        slot === atOnce ? timeoutMs : timeoutMs - (performance.now() - startedMs),
+      );
+    } finally {
+      slot?.release();
+    }
+  }
+
+  async #sendNow(request: HttpRequest, timeoutMs: number): Promise<HttpAnswer> {
     const startedMs = performance.now();
     try {
       return await this.#attempt(request, timeoutMs);
@@ -133,12 +166,7 @@ export class HttpConnection implements Sender {
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     const uncached = this.#uncached();
     const startedMs = performance.now();
-    let waitedMs =
-      timeoutMs +
-      (request.waitMs ?? 0) +
-      (request.holdMs ?? 0) +
-      TRAVEL_MS +
-      (request.body?.length ?? 0) / BODY_BYTES_PER_MS;
+    let waitedMs = timeoutMs + overtimeOf(request);
     const end = new AbortController();
     let isLate = false;
     const giveUpAfter = (ms: number) =>
@@ -162,7 +190,9 @@ export class HttpConnection implements Sender {
       if (request.isStream && response.status === 200 && response.body)
         return { status: 200, headers: response.headers, bytes: new Uint8Array(), stream: response.body };
       clearTimeout(timer);
-      waitedMs += Number(response.headers.get('content-length') ?? 0) / BODY_BYTES_PER_MS;
+      const length = Number(response.headers.get('content-length') ?? 0);
+      request.onLength?.(length);
+      waitedMs += length / BODY_BYTES_PER_MS;
       timer = giveUpAfter(waitedMs - (performance.now() - startedMs));
       return {
         status: response.status,
@@ -204,6 +234,17 @@ export class HttpConnection implements Sender {
     const { cause, reason, wasSent } = failureOf(error);
     return new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
   }
+}
+
+/** What a request needs to wait for a slot. `undefined` if it takes none. */
+export function claimOf(request: HttpRequest, startedMs: number, timeoutMs: number): Claim | undefined {
+  if (request.skipsQueue || request.isStream || request.holdMs !== undefined) return undefined;
+  return { startedMs, timeoutMs, overtimeMs: overtimeOf(request), signal: request.signal };
+}
+
+/** How much longer than its timeout the client waits for an answer to begin, in milliseconds. */
+function overtimeOf({ waitMs = 0, holdMs = 0, body }: HttpRequest): number {
+  return waitMs + holdMs + TRAVEL_MS + (body?.length ?? 0) / BODY_BYTES_PER_MS;
 }
 
 /** Accepts `localhost:8001` too, as many tools do. */

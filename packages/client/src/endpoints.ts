@@ -1,5 +1,5 @@
 import { Attempts, type Pace } from './attempts.ts';
-import { type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
+import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
 import { withSecondTry } from './lost-answers.ts';
 import { pause } from './patience.ts';
@@ -16,10 +16,20 @@ const COMPARE_MS_MAX = 1_000;
 const [SHARED_MS, LOOK_EVERY_MS] = [50, 2];
 /** A read that takes longer is sent to another node too. After a write that takes longer, the nodes are compared. */
 const SLOW_MS = 1_000;
+/**
+ * The default bound on the requests in flight to each node. Each takes a connection, and many systems let a process open 1,024 files. A
+ * client of several nodes may hold connections to three of them after failovers. A lower bound would cost bursts another round trip.
+ */
+const IN_FLIGHT_MAX = { ofOneNode: 512, ofSeveral: 300 };
 
 /** @throws TypeError if there is no endpoint, or if one is not an http or https URL */
-export function senderTo(endpoints: readonly string[], timeoutMs: number, fetchFunction: typeof fetch): Sender {
-  const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, fetchFunction));
+export function senderTo(
+  endpoints: readonly string[],
+  timeoutMs: number,
+  fetchFunction: typeof fetch,
+  maxInFlight = new Set(endpoints).size > 1 ? IN_FLIGHT_MAX.ofSeveral : IN_FLIGHT_MAX.ofOneNode,
+): Sender {
+  const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, fetchFunction, maxInFlight));
   const [first, ...others] = shuffled([...new Map(nodes.map((node) => [node.endpoint, node])).values()]);
   if (!first) throw new TypeError("Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).");
   return others.length === 0 ? withSecondTry(first, timeoutMs) : new Endpoints([first, ...others], timeoutMs);
@@ -39,8 +49,10 @@ function shuffled<Item>(items: readonly Item[]): readonly Item[] {
  * answer is preferred from then on. Only a request can start this comparison, so that an idle client sends nothing and
  * has no timers.
  *
- * Requests share only times and results, never a promise. Edge runtimes drop the timers and connections of a request that has ended, so a
- * promise of that request may never settle.
+ * A request waits for a slot at its first node before anything is timed, so a long queue does not make that node look slow.
+ *
+ * Requests share only times and results, and none depends on a promise of another. Edge runtimes drop the timers and connections of a
+ * request that has ended, so a promise of that request may never settle.
  */
 export class Endpoints implements Sender {
   readonly #timeoutMs: number;
@@ -68,24 +80,32 @@ export class Endpoints implements Sender {
     if (startedMs >= this.#isDueAtMs)
       await this.#untilCompared(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
     const shareMs = (timeoutMs + waitMs) / 3;
-    return this.#ask(request, {
-      timeoutMs: timeoutMs - (performance.now() - startedMs),
-      patienceMs: request.method === 'GET' ? holdMs + Math.min(SLOW_MS, shareMs) : shareMs,
-    });
-  }
-
-  #ask(request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
-    const nodes = this.#holders.inOrder(this.#nodes, request);
-    return nodes === this.#nodes ? this.#askPreferred(request, pace) : this.#askHolder(nodes, request, pace);
+    const patienceMs = request.method === 'GET' ? holdMs + Math.min(SLOW_MS, shareMs) : shareMs;
+    const claim = claimOf(request, startedMs, timeoutMs);
+    for (;;) {
+      const ordered = this.#holders.inOrder(this.#nodes, request);
+      const isForHolder = ordered !== this.#nodes;
+      const nodes = ordered.filter(({ endpoint }) => request.among?.includes(endpoint) ?? true);
+      const slots = nodes[0]?.slots;
+      const slot = claim && slots && (slots.takeNow(claim) ?? (await slots.waitOrMove(claim)));
+      if (claim && slots && !slot) continue;
+      const pace = { timeoutMs: timeoutMs - (performance.now() - startedMs), patienceMs, slot };
+      if (request.signal?.aborted) slot?.release();
+      return isForHolder ? this.#askHolder(nodes, request, pace) : this.#askPreferred(nodes, request, pace);
+    }
   }
 
   /** What happens here says nothing about which node is the nearest. */
   async #askHolder(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
-    const forget = (): void => this.#holders.forget(nodes[0] as HttpConnection);
+    const holder = nodes[0] as HttpConnection;
+    const forget = (): void => {
+      this.#holders.forget(holder);
+      holder.slots.dismiss();
+    };
     const slow = setTimeout(forget, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer, node } = await new Attempts(nodes, request, pace).run();
-      if (node !== nodes[0] || answer.status >= 500) forget();
+      if (node !== holder || answer.status >= 500) forget();
       else this.#holders.onHeard(node);
       this.#holders.onAnswer(this.#nodes, request, answer);
       return answer;
@@ -97,16 +117,14 @@ export class Endpoints implements Sender {
     }
   }
 
-  async #askPreferred(request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
+  async #askPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
-    const { among, onServed } = request;
-    const nodes = among ? this.#nodes.filter(({ endpoint }) => among.includes(endpoint)) : this.#nodes;
     const askedMs = performance.now();
     // If the node has stopped, only the requests that it has got by then wait for it.
-    const slow = setTimeout(() => this.#compareSoon(), SLOW_MS + (request.holdMs ?? 0));
+    const slow = setTimeout(() => this.#onSlow(), SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer, node } = await new Attempts(nodes, request, pace).run();
-      onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
+      request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== preferred || answer.status >= 500) this.#compareSoon();
       else if (performance.now() - askedMs <= NEAR_MS) this.#isDueAtMs = askedMs + COMPARE_EVERY_MS;
       if (node !== preferred && answer.status < 500) this.#prefer(node);
@@ -141,7 +159,7 @@ export class Endpoints implements Sender {
     const abort = (): void => end.abort();
     const timer = setTimeout(abort, withinMs);
     signal?.addEventListener('abort', abort);
-    const request: HttpRequest = { method: 'GET', path: '/health/ready', signal: end.signal };
+    const request: HttpRequest = { method: 'GET', path: '/health/ready', signal: end.signal, skipsQueue: true };
     try {
       const pace = { timeoutMs: withinMs, patienceMs: NEAR_MS };
       const { answer, node } = await new Attempts(this.#nodes, request, pace).run();
@@ -156,6 +174,13 @@ export class Endpoints implements Sender {
     this.#isDueAtMs = this.#comparedAtMs + COMPARE_EVERY_MS;
   }
 
+  /** The requests in the queue have passed the point at which they would compare the nodes, and no new one may come. */
+  #onSlow(): void {
+    this.#compareSoon();
+    const isRecent = performance.now() - this.#comparisonBeganAtMs < COMPARE_AGAIN_MS;
+    if (this.#nodes[0]?.slots.hasWaiters && !isRecent) void this.#compare(COMPARE_MS_MAX, undefined);
+  }
+
   #compareSoon(): void {
     this.#isDueAtMs = Math.min(this.#isDueAtMs, this.#comparedAtMs + COMPARE_AGAIN_MS);
   }
@@ -163,6 +188,8 @@ export class Endpoints implements Sender {
   /** Moves the nodes before this one to the end, because they failed or were slower. */
   #prefer(node: HttpConnection): void {
     const at = this.#nodes.indexOf(node);
-    if (at > 0) this.#nodes = [...this.#nodes.slice(at), ...this.#nodes.slice(0, at)];
+    if (at <= 0) return;
+    this.#nodes[0]?.slots.dismiss();
+    this.#nodes = [...this.#nodes.slice(at), ...this.#nodes.slice(0, at)];
   }
 }

@@ -70,6 +70,7 @@ export class Holders {
       path: `/namespaces/${namespace}/partitions`,
       headers,
       timeoutMs: ASK_MS_MAX,
+      skipsQueue: true,
     } as const;
     for (const node of nodes)
       node

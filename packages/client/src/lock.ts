@@ -5,6 +5,7 @@ import type { RequestOptions, WriteOptions } from './options.ts';
 import { pause } from './patience.ts';
 import { mayBeApplied } from './retries.ts';
 import { randomHex } from './runtimes.ts';
+import { SKIPS_QUEUE, type WithSkipsQueue } from './slots.ts';
 import { TURN, type WithTurn } from './turn.ts';
 import type { ReadEntry, Written } from './types.ts';
 import type { HeldLock, LockOptions } from './watch/types.ts';
@@ -161,7 +162,7 @@ class Lock {
           ...this.#turn,
         });
       } catch (error) {
-        hasAnswered ||= error instanceof MeridianRequestError || this.#age !== undefined;
+        hasAnswered ||= error instanceof MeridianRequestError || wasQueued(error) || this.#age !== undefined;
         if (!isPassing(error) || !hasAnswered || waited() >= waitMs) throw error;
         failing ??= stopwatch();
         if (failing() >= SILENT_MS_MAX) this.#warn('cannot be taken, and is tried again', error);
@@ -180,6 +181,8 @@ class Lock {
         ttlSeconds: this.#ttlSeconds,
         ...this.#optionsOfRequest(undefined),
         ...this.#turn,
+        // The first try is a call like any other. Later, those behind it in the line would wait too.
+        [SKIPS_QUEUE]: this.#turn !== undefined,
       } as const;
       ({ head } = await this.#key.create({ holder: this.#holder }, conditions));
       this.#age = age;
@@ -256,8 +259,8 @@ class Lock {
     }
   }
 
-  #optionsOfRequest(signal: AbortSignal | undefined): RequestOptions {
-    return { signal, timeoutMs: this.#requestMs };
+  #optionsOfRequest(signal: AbortSignal | undefined): RequestOptions & WithSkipsQueue {
+    return { signal, timeoutMs: this.#requestMs, [SKIPS_QUEUE]: true };
   }
 
   #loseByTime(): void {
@@ -329,6 +332,11 @@ class Lock {
 
 function isRefusal(error: unknown): boolean {
   return error instanceof MeridianRequestError && error.code === 'CONDITION_FAILED';
+}
+
+/** Whether the request has run out of time in the client's own queue, which says nothing about the nodes. */
+function wasQueued(error: unknown): boolean {
+  return error instanceof MeridianUnreachableError && error.isTimeout && !error.wasSent;
 }
 
 function unlessRefusal(error: unknown): undefined {

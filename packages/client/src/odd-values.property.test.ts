@@ -45,6 +45,7 @@ const OPTIONS: Arguments = {
   ...each(orNone(FLAG, null), 'create', 'whole', 'reverse', 'values', 'conflicts', 'dryRun', 'forUpdate', 'readOnly'),
   ...each(orNone(FLAG, null), 'purge', 'replace', 'repeated', 'takeOver'),
   ...each(orNone(WORK, null, false), 'merge', 'onProgress', 'onError'),
+  maxInFlight: orNone(LIMIT, null),
   expiresAt: orNone(Odd.TIME),
   cursor: orNone(TEXT, null, '', 0, false),
   roles: orNone(DATA),

@@ -44,6 +44,7 @@ const KINDS = {
   endpoints: optional(ENDPOINTS),
   token: CHECKED_IN_USE,
   session: optional(SESSION),
+  maxInFlight: optional(LIMIT),
   receipt: optional(RECEIPT),
   parse: optional(FUNCTION),
   fetch: optional(FUNCTION),

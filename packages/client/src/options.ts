@@ -21,8 +21,13 @@ export interface ClientOptions {
   /** How long the server may work on a request, at most 30 s. The client waits a little longer. */
   readonly timeoutMs?: number | undefined;
   /**
+   * How many requests may be in flight to each node. Others wait in order, within their timeouts. Watches and the requests that keep a lock
+   * do not count. By default 512, or 300 with several endpoints.
+   */
+  readonly maxInFlight?: number | undefined;
+  /**
    * `true` (the default) sends the session token of earlier answers with each request. A string starts with that token.
-   * `false` sends none.
+   * `false` sends none. If the cluster refuses the token, a new session begins, and a call at the level `session` fails once to say so.
    */
   readonly session?: boolean | string | undefined;
   /**

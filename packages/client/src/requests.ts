@@ -13,11 +13,21 @@ import { DEFAULT_NAMESPACE, type Path } from './paths.ts';
 import { withPatience } from './patience.ts';
 import { platformFetch, TextDecoder } from './platform.ts';
 import { Session } from './session.ts';
+import { SKIPS_QUEUE, type WithSkipsQueue } from './slots.ts';
 import { withToken } from './token.ts';
 import { TURN, type WithTurn } from './turn.ts';
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 export const JSON_BODY = { 'content-type': 'application/json' };
+/** After so many refusals of its session, a request goes without one. */
+const REFUSALS_MAX = 2;
+
+type CallOptions = RequestOptions & WithTurn & WithSkipsQueue;
+
+interface KeyRequest extends SafeRequest {
+  /** For a request whose answer can say so without an error status. */
+  readonly refusesSession?: (answer: HttpAnswer) => boolean;
+}
 
 /** A request whose path and body cannot be pasted together from strings. */
 export interface SafeRequest extends HttpRequest {
@@ -32,17 +42,20 @@ export class Requests {
   readonly session: Session;
   readonly parse: (text: string) => unknown;
   readonly #namespace: string;
+  readonly #timeoutMs: number;
   readonly #carriesSession: boolean;
 
   constructor(given: ClientOptions | ClusterOptions) {
     const options = checkedOptions(given);
     const { endpoint, endpoints = [], timeoutMs, ...rest }: Partial<ClusterOptions> = options;
+    this.#timeoutMs = timeoutMs ?? TIMEOUT_MS_DEFAULT;
     const sender = senderTo(
       endpoint === undefined ? endpoints : [endpoint, ...endpoints],
-      timeoutMs ?? TIMEOUT_MS_DEFAULT,
+      this.#timeoutMs,
       fetchFor(rest),
+      checkedBound(rest.maxInFlight),
     );
-    this.connection = withPatience(withToken(withDoubtsNamed(sender), rest.token), timeoutMs ?? TIMEOUT_MS_DEFAULT);
+    this.connection = withPatience(withToken(withDoubtsNamed(sender), rest.token), this.#timeoutMs);
     this.#namespace = options.namespace ?? DEFAULT_NAMESPACE;
     this.options = options;
     this.parse = options.parse ?? parseJson;
@@ -66,16 +79,24 @@ export class Requests {
     return answer.bytes.length === 0 ? undefined : this.json(answer);
   }
 
-  async send(request: SafeRequest, options: RequestOptions): Promise<HttpAnswer> {
+  async send(request: KeyRequest, options: RequestOptions): Promise<HttpAnswer> {
     return ensureSuccess(await this.answer(request, options));
   }
 
-  /** Updates the session whatever the status is, because the session must also remember that a key was not found. */
-  async answer(request: SafeRequest, options: RequestOptions & WithTurn): Promise<HttpAnswer> {
+  /**
+   * Updates the session whatever the status is, because the session must also remember that a key was not found.
+   *
+   * A node checks the session before it does anything, so a request whose session it refuses is sent again, even a write.
+   * @throws MeridianRequestError INVALID_SESSION at the level `session`, if the session has ended since the call began, or no call was told yet
+   */
+  async answer(request: KeyRequest, options: CallOptions, refusals = 0): Promise<HttpAnswer> {
     const { receipt: wanted = false } = this.options;
-    const session = this.session.toSend;
-    const isWhole = session === this.session.text;
     const consistency = request.isAlwaysStrong ? undefined : (options.consistency ?? this.options.consistency);
+    if (consistency === 'session' && this.session.isEndUntold) throw this.#tellEnd();
+    const [{ ends }, startedMs] = [this.session, performance.now()];
+    // While the nodes disagree about the secret, each new token may be refused too.
+    const session = refusals < REFUSALS_MAX ? this.session.toSend : undefined;
+    const isWhole = session === this.session.text;
     const answer = await this.connection.send({
       ...request,
       query: { ...request.query, consistency },
@@ -87,10 +108,14 @@ export class Requests {
       },
       timeoutMs: options.timeoutMs,
       signal: options.signal,
+      skipsQueue: options[SKIPS_QUEUE],
     });
-    if (session?.includes(',') && answer.status === 400 && problemOf(answer).code === 'INVALID_SESSION') {
-      this.session.keepOne();
-      return this.answer(request, options);
+    if (session !== undefined && (refusesSession(answer) || request.refusesSession?.(answer))) {
+      this.session.onRefused(session);
+      const hasEnded = this.session.ends !== ends || refusals + 1 === REFUSALS_MAX;
+      if (consistency === 'session' && hasEnded) throw this.#tellEnd(problemOf(answer).requestId);
+      const timeoutMs = (options.timeoutMs ?? this.#timeoutMs) - (performance.now() - startedMs);
+      return this.answer(request, { ...options, timeoutMs }, refusals + 1);
     }
     if (answer.status === 431 && this.session.sendLessThan(session)) return this.answer(request, options);
     const token = answer.headers.get('meridian-session');
@@ -102,6 +127,13 @@ export class Requests {
     const receipt = receiptOf(answer);
     if (typeof wanted === 'function' && receipt) wanted(receipt);
     return answer;
+  }
+
+  #tellEnd(requestId?: string): MeridianRequestError {
+    this.session.isEndUntold = false;
+    const detail =
+      'The session has ended, because the cluster does not accept its token, as after a change of the secret. This request has done nothing. The next call begins a new session, which may see older values at first.';
+    return new MeridianRequestError(400, 'INVALID_SESSION', detail, {}, undefined, requestId);
   }
 
   /**
@@ -147,6 +179,10 @@ export class Requests {
   }
 }
 
+function refusesSession(answer: HttpAnswer): boolean {
+  return answer.status === 400 && problemOf(answer).code === 'INVALID_SESSION';
+}
+
 /** @throws TypeError, like all mistakes in the options of a client */
 function checkedOptions(options: ClientOptions | ClusterOptions): ClientOptions | ClusterOptions {
   try {
@@ -154,6 +190,13 @@ function checkedOptions(options: ClientOptions | ClusterOptions): ClientOptions 
   } catch (error) {
     throw error instanceof MeridianRequestError ? new TypeError(error.detail) : error;
   }
+}
+
+/** @throws TypeError */
+function checkedBound(maxInFlight: number | undefined): number | undefined {
+  if (maxInFlight === undefined || maxInFlight === Number.POSITIVE_INFINITY) return maxInFlight;
+  if (Number.isInteger(maxInFlight) && maxInFlight >= 1) return maxInFlight;
+  throw new TypeError('The option `maxInFlight` must be a whole number, 1 or more.');
 }
 
 /** @throws TypeError if a certificate cannot be used */

@@ -15,9 +15,10 @@ export class Session {
   #tokens: readonly string[];
   /** What each token covers, so that it is decoded once. */
   readonly #decoded = new Map<string, ReadonlyMap<string, number>>();
-  /** False for nodes of earlier releases, which refuse several tokens. */
-  #canSendSeveral = true;
   #sentLengthMax = SENT_LENGTH_MAX;
+  #ends = 0;
+  /** Whether the session has ended, and no call at the level `session` has failed for that yet. */
+  isEndUntold = false;
 
   /** @param text the `text` of another session */
   constructor(text = '') {
@@ -41,7 +42,7 @@ export class Session {
    * @param added a short token of only that which the answer has added, if the node sends one
    */
   add(token: string, sent: string | undefined, added?: string): void {
-    if (sent === this.text || !this.#canSendSeveral) {
+    if (sent === this.text) {
       this.#tokens = [token];
       this.#decoded.clear();
       return;
@@ -53,10 +54,21 @@ export class Session {
     for (const known of this.#decoded.keys()) if (!this.#tokens.includes(known)) this.#decoded.delete(known);
   }
 
-  /** For nodes that accept only one token. */
-  keepOne(): void {
-    this.#canSendSeveral = false;
-    this.#tokens = this.#tokens.slice(0, 1);
+  /** How often the session has ended, and begun anew. */
+  get ends(): number {
+    return this.#ends;
+  }
+
+  /**
+   * Ends the session after a node has refused these tokens, unless they have all been replaced or dropped since. The other tokens go too:
+   * most are signed with the same secret, and each would end the session once more.
+   */
+  onRefused(sent: string): void {
+    if (!sent.split(',').some((token) => this.#tokens.includes(token))) return;
+    this.#tokens = [];
+    this.#decoded.clear();
+    this.#ends += 1;
+    this.isEndUntold = true;
   }
 
   /** For a node or proxy that has found the headers too large. Returns whether the next request can carry less. */

@@ -22,6 +22,8 @@ const PAUSE_MS_MAX = 500;
 
 /** In so many tries any newer write makes an update begin again. After them, only those do that it would overwrite. */
 const STRICT_TRIES = 3;
+/** A context is refused if the cluster's secret has changed since the read. If that goes on, the nodes disagree about it. */
+const REFUSED_CONTEXTS_MAX = 5;
 
 interface ReadsAndWrites {
   read<Value>(key: string, options: RequestOptions): Promise<Finding<Value>>;
@@ -72,6 +74,7 @@ class Update<Value> {
   readonly #change: Change<Value>;
   readonly #options: UpdateOptions<Value>;
   #tries = 0;
+  #refusedContexts = 0;
   /** A read shows that only if the key has a value. */
   #isStrong = false;
   #turn: WithTurn | undefined;
@@ -102,7 +105,8 @@ class Update<Value> {
       if (values && !isMerged) warnOf('siblingsLeft');
       return { ...written, value };
     } catch (error) {
-      if (this.#isOvertaken(error)) return undefined;
+      if (this.#isOvertaken(error) || (refusesContext(error) && ++this.#refusedContexts < REFUSED_CONTEXTS_MAX))
+        return undefined;
       throw error;
     }
   }
@@ -203,6 +207,10 @@ class Update<Value> {
     this.lastRequestId = error.requestId;
     return error.code === 'CONDITION_FAILED' || error.code === 'KEY_NOT_FOUND' || hasEnded || isReplaced;
   }
+}
+
+function refusesContext(error: unknown): boolean {
+  return error instanceof MeridianRequestError && error.code === 'INVALID_CONTEXT';
 }
 
 /** Nodes before 0.6.0 give no `reason`. */

@@ -79,7 +79,8 @@ export async function withClient<Result>(
   });
   // After a failure too: a refused write may have shown that a key exists, which later reads must see.
   return await work(client, receipts).finally(() => {
-    if (sessionFile !== undefined && client.session !== undefined) writeSessionToken(sessionFile, client.session);
+    if (sessionFile !== undefined && (client.session || sessionToken))
+      writeSessionToken(sessionFile, client.session ?? '');
   });
 }
 

@@ -85,3 +85,9 @@ it('export gives a script its summary, and names a file that it cannot write', a
     err: 'meridian: no/rows: cannot be written (ENOENT)\n',
   });
 });
+
+it('a session file of another secret fails one command', async () => {
+  const folder = folderWith({ session: 'A'.repeat(24) });
+  expect((await node.run('put k 1 --session session', { folder })).err).toContain('The session has ended');
+  expect((await node.run('put k 1 --session session', { folder })).code).toBe(0);
+});

@@ -1,0 +1,36 @@
+import { MeridianRequestError } from './errors.ts';
+import type { Listing } from './listing.ts';
+import type { ListPage } from './types.ts';
+
+/**
+ * The pages of a listing, up to its `maxItems`. If the cluster refuses one of its own cursors, as after a change of its secret, the listing
+ * goes on from the last key.
+ */
+export async function* pagesOf<Value>(
+  first: Listing,
+  read: (listing: Listing) => Promise<ListPage<Value>>,
+): AsyncGenerator<ListPage<Value>, void, void> {
+  let lastKey: string | undefined;
+  for (let listing = first; listing.maxItems > 0; ) {
+    let page: ListPage<Value>;
+    try {
+      page = await read(listing);
+    } catch (error) {
+      const isOwnCursor = listing.cursor !== undefined && listing.cursor !== first.cursor;
+      if (!isOwnCursor || !(error instanceof MeridianRequestError) || error.code !== 'INVALID_CURSOR') throw error;
+      listing = lastKey === undefined ? first : from(lastKey, listing);
+      page = await read(listing);
+    }
+    // The start of a range belongs to it.
+    const items = page.items.filter(({ key }) => key !== lastKey);
+    lastKey = items.at(-1)?.key ?? lastKey;
+    yield { ...page, items };
+    if (page.cursor === undefined) return;
+    listing = { ...listing, cursor: page.cursor, maxItems: listing.maxItems - items.length };
+  }
+}
+
+function from(key: string, listing: Listing): Listing {
+  const { range } = listing;
+  return { ...listing, cursor: undefined, range: { ...range, ...(range.reverse ? { end: key } : { start: key }) } };
+}
