@@ -94,6 +94,16 @@ describe('requests beyond `maxInFlight`', () => {
     expect(sent).toEqual(['a/dropped', 'a/next']);
   });
 
+  it.each([
+    [512, ['http://a']],
+    [300, ['http://a', 'http://b']],
+  ])('are by default those after the first %i, for %j', async (bound, endpoints) => {
+    const client = new MeridianClient({ endpoints, fetch });
+    const calls = keys(bound + 1).map((key) => client.get(key));
+    await after(50, calls);
+    expect(mostInFlight).toEqual({ a: bound });
+  });
+
   it.each([0, 1.5, Number.NaN, 'many'])('cannot be bounded by %j', (bound) => {
     expect(() => ofOne(bound as number)).toThrow(/`maxInFlight`/);
   });
