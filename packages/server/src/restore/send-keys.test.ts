@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import { MeridianRequestError } from '@meridian/client/errors';
 import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { applied, value } from '@meridian/core/consensus/paxos/register.testing';
 import { dot, sibling, vector } from '@meridian/core/record/entries/record.testing';
@@ -23,6 +24,15 @@ it.each([
   const { chunks, counts } = await send(Array.from({ length }, (_none, at) => ({ key: `${at}`, values })));
   expect(chunks.map((chunk) => chunk.length)).toEqual(sizes);
   expect(counts).toEqual({ written: 2, kept: 4, expired: 6, postponed: 8 });
+});
+
+it('splits a chunk that a proxy refuses as too large', async () => {
+  const keys = Array.from({ length: 7 }, (_none, at) => ({ key: `${at}`, values: [sibling(dot('us.a', 1), 1)] }));
+  const write = async ({ length }: readonly object[]) => {
+    if (length > 2) throw new MeridianRequestError(413, 'HTTP_413', 'Too large.');
+    return { written: length, kept: 0, expired: 0 };
+  };
+  expect(await sendKeys(Readable.from(keys), write, () => {})).toEqual({ written: 7, kept: 0, expired: 0 });
 });
 
 it('sends a value with its type, its expiry and the writes that it includes', async () => {
