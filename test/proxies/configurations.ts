@@ -30,6 +30,12 @@ export const NGINX_DEFAULTS: Configuration = {
     }`,
 };
 
+export const NGINX_WITH_GZIP: Configuration = {
+  name: 'nginx with compression',
+  program: 'nginx',
+  text: (place) => NGINX_DEFAULTS.text(place).replace('http {', 'http { gzip on; gzip_types *; gzip_proxied any;'),
+};
+
 export const HAPROXY_DEFAULTS: Configuration = {
   name: 'HAProxy with its defaults',
   program: 'haproxy',

@@ -2,17 +2,15 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MeridianClient } from '@meridian/client/client';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { NGINX_WITH_GZIP } from '../../proxies/configurations.ts';
+import { startProxy } from '../../proxies/proxy.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
-import { freeBasePort } from '../../support/free-ports.ts';
 import { PostgresServer } from '../../support/postgres.ts';
-import { requireSystemPackage } from '../../support/system-packages.ts';
 import { Watching } from '../../support/watching.ts';
 
 const WAN = { args: ['--wan-lab'] };
@@ -160,20 +158,9 @@ describe('in three regions, of which one has two stores and one has two nodes on
   });
 
   it('events pass nginx with its default buffering, and with compression', async () => {
-    requireSystemPackage('nginx');
-    const port = await freeBasePort(1);
-    const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${kind};`);
-    const config = join(cluster.folder, 'nginx.conf');
-    await writeFile(
-      config,
-      `daemon off; master_process off; pid nginx.pid; events {}
-      http { access_log off; ${folders.join(' ')} gzip on; gzip_types *; gzip_proxied any;
-        server { listen 127.0.0.1:${port}; location / { proxy_pass ${cluster.url('us-1')}; } } }`,
-    );
-    const nginx = spawn('nginx', ['-p', cluster.folder, '-c', config, '-e', 'stderr'], { stdio: 'inherit' });
-    onTestFinished(() => void nginx.kill());
-    const client = new MeridianClient({ endpoint: `http://127.0.0.1:${port}` });
-    await eventually(() => client.put('proxy/1', 1), { what: 'nginx' });
+    await using nginx = await startProxy(NGINX_WITH_GZIP, [cluster.place('us-1').http]);
+    const client = new MeridianClient({ endpoint: nginx.url });
+    await client.put('proxy/1', 1);
     const failures: Error[] = [];
     using watching = new Watching(client.watch('proxy/', { onError: (error) => failures.push(error) }));
     await watching.until('ready');
