@@ -73,7 +73,7 @@ describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
     await using proxy = await nodes.behind(configuration);
     const namespace = freshName();
     await nodes.direct.putNamespace(namespace, { mode: 'strong' });
-    const client = clientAt(proxy.url, { namespace, receipt: true });
+    const client = clientAt(proxy.url, { namespace });
     for (const key of [...ODD_KEYS, longKey(''), longKey('//')]) {
       await client.create(key, 0);
       await client.put(key, 1);
