@@ -41,6 +41,7 @@ async function search(history: string) {
     takeFrom: () => {},
     hasEveryKey: async () => true,
     doubts: { add: () => {} },
+    breaks: new Map(),
     atMs: AT_MS,
   });
   const read = vi.spyOn(target, 'read');
@@ -76,7 +77,8 @@ it.each([
       namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
       needsCut: () => true,
       hasEveryKey: async () => isWhole,
-      doubts: { add: () => {} },
+      doubts: { add: () => {}, noteCut: () => {} },
+      breaks: new Map(),
       table: { pages: vi.fn().mockImplementation(() => Readable.from([])) },
       takeFrom,
       close,

@@ -6,6 +6,7 @@ import { readIfThere } from '../node/backup/side-by-side.ts';
 import type { BackupTarget } from '../ports/backup-target.ts';
 import { hasEveryKey, storesOf } from './coverage.ts';
 import type { BackupNamespace, MergedRows } from './merged-rows.ts';
+import { doubtWritesSinceCut } from './mixed-histories.ts';
 import { openPack } from './open-pack.ts';
 import { isWhole, type StorePoint } from './restore-point.ts';
 import type { Warning } from './surroundings.ts';
@@ -16,6 +17,8 @@ const BEHIND_MS_MAX = 60_000;
 const PACKS_PER_STORE_MAX = 4;
 
 type Point = readonly StorePoint[];
+/** Reads these namespaces at the latest cut that has enough stores and `isChosen`. The caller closes the rows. */
+type ReadLatest = (names: readonly string[], isChosen: (cut: Point) => boolean) => Promise<MergedRows | undefined>;
 
 /**
  * Keeps a restore from containing half of a transaction. For each namespace that has had transactions, `rows` is switched to the state at
@@ -35,24 +38,59 @@ export async function takeFromCuts(
   const needing = (await rows.namespaces()).filter(({ id }) => rows.needsCut(id));
   const warnings: Warning[] = [];
   for (const alike of Map.groupBy(needing, ({ definition }) => JSON.stringify(definition.placement)).values()) {
-    const cut = await latestCut(target, segments, (point) => isEnough(alike[0] as BackupNamespace, layout, point));
-    const names = alike.map(({ name }) => name);
-    const atCut = cut && (await read(cut, names));
+    const readLatest: ReadLatest = async (names, isChosen) => {
+      const isGood = (point: Point): boolean => isEnough(alike[0] as BackupNamespace, layout, point) && isChosen(point);
+      const cut = await latestCut(target, segments, isGood);
+      return cut && read(cut, names);
+    };
+    const atCut = await readLatest(
+      alike.map(({ name }) => name),
+      () => true,
+    );
     const taken = atCut ? await wholeIn(atCut, alike) : [];
     if (taken.length === 0) await atCut?.close();
-    for (const { id, name: namespace } of alike) {
+    for (const wanted of alike) {
+      const { id, name: namespace } = wanted;
       if (!atCut || !taken.some((one) => one.id === id)) {
         warnings.push({ kind: 'no-cut', namespace });
         rows.doubts.add(id, 'no-cut');
         continue;
       }
       rows.takeFrom(atCut, id);
+      if (await judgeBreak(atCut, wanted, readLatest)) warnings.push({ kind: 'went-on', namespace });
       if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
       warnings.push({ kind: 'cut-behind', namespace, atMs: atCut.atMs });
       await doubtChanges(rows, atCut, id);
+      atCut.doubts.noteCut(id, 'cut-behind', atCut.atMs);
     }
   }
   return warnings;
+}
+
+/**
+ * A cut after a loss has what the loss has left, which may be parts of transactions. Until clients go on with that, it has to equal the
+ * last cut of the lost disks, or is in doubt. Returns whether they have gone on.
+ */
+async function judgeBreak(rows: MergedRows, namespace: BackupNamespace, readLatest: ReadLatest): Promise<boolean> {
+  const { id, name } = namespace;
+  const found = rows.breaks.get(id);
+  if (!found || found.hasGoneOn) return found !== undefined;
+  const isOfLostDisk = (end: StorePoint): boolean =>
+    found.disks.some(({ point, isBootstrapped }) => isBootstrapped && point.id === end.id && end.atMs <= point.atMs);
+  const isEarlier = (cut: Point): boolean => cut.every(({ atMs }) => atMs < rows.atMs);
+  const before = await readLatest([name], (cut) => cut.some(isOfLostDisk) && isEarlier(cut));
+  try {
+    if (!before || (await wholeIn(before, [namespace])).length === 0) {
+      rows.doubts.add(id, 'lost-since-cut', found.disks);
+      return false;
+    }
+    await doubtWritesSinceCut(id, rows, before, found.disks);
+    const hasGoneOn = await judgeBreak(before, namespace, readLatest);
+    rows.doubts.takeOver(before.doubts, id);
+    return hasGoneOn;
+  } finally {
+    await before?.close();
+  }
 }
 
 /** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies. */

@@ -11,6 +11,8 @@ export type DoubtReason =
   | 'lost-disk-damaged'
   /** Only lost disks have the last writes of these strong keys, and other keys were written without knowing of them. */
   | 'written-since-loss'
+  /** The keys have changed between the last cut and a loss, which may have taken the other keys of those transactions. */
+  | 'lost-since-cut'
   /** The disks of these stores were put back from older copies, and too few stores were copied since to tell what the cluster went on with. */
   | 'disks-put-back'
   /** These stores were last copied before the namespace was restored or created, and the others do not have every key. */
@@ -28,6 +30,8 @@ export interface Doubt {
   readonly stores: Set<StoreId>;
   /** When the last of these stores was copied. */
   copiedAtMs: number;
+  /** The time of the cut that does not have this doubt. */
+  cutAtMs?: number;
   /** 0 if it concerns the whole namespace. */
   keys: number;
   readonly examples: string[];
@@ -52,6 +56,10 @@ export class Doubts {
       doubt.copiedAtMs = Math.max(doubt.copiedAtMs, point.atMs);
     }
     if (key !== undefined && ++doubt.keys <= EXAMPLES_MAX) doubt.examples.push(key);
+  }
+
+  noteCut(id: NamespaceId, reason: DoubtReason, atMs: number): void {
+    for (const doubt of this.about(id)) if (doubt.reason === reason) doubt.cutAtMs = atMs;
   }
 
   takeOver(other: Doubts, id: NamespaceId): void {

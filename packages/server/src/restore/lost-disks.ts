@@ -12,6 +12,7 @@ import type { Backup } from '../ports/backup-target.ts';
 import { namespacesKeptSince } from './earlier-releases.ts';
 import type { MergedRows } from './merged-rows.ts';
 import { doubtMixedHistories } from './mixed-histories.ts';
+import type { Replicas } from './replica-map.ts';
 import { lastPoints, type StorePoint } from './restore-point.ts';
 import { mergedBytes } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
@@ -80,15 +81,18 @@ export async function recoverLost(
   for (const { id, definition } of await rows.namespaces()) {
     if (!mayHaveLost(loss, id)) continue;
     const [before, since] = [await rows.replicaMap(id, lost.copies), await rows.replicaMap(id, later)];
-    const isLost = (key: RecordKey): boolean =>
-      [...before.of(key).values()].some((count) => quorumOf(count) <= loss.stores.length);
+    const wereLost = (replicas: Replicas): boolean =>
+      [...replicas.values()].some((count) => quorumOf(count) <= loss.stores.length);
+    const isLost = (key: RecordKey): boolean => wereLost(before.of(key));
+    const wasThere = loss.namespaces.includes(id) || lost.copies.some(({ namespaces }) => namespaces.has(id));
     const mayHaveDeleted = (copy: StoreCopy): boolean => {
       if (!copy.summary) return true;
       const removed = copy.first && copy.first.atMs > lost.earliestAtMs ? copy.first.removed[id] : undefined;
       // The new disk has taken the figures of its peers over, which are about other keys.
       return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
     };
-    if (definition.mode === 'strong') await doubtMixedHistories(id, rows, lost, loss.mark, isLost);
+    if (definition.mode === 'strong' && wasThere && before.hasKeyWith(wereLost))
+      await doubtMixedHistories(id, rows, lost, loss.mark, isLost);
     recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
       if ([...since.of(key).keys()].some(mayHaveDeleted)) rows.doubt('lost-disk', key, lost.copies, row);
     });
@@ -116,17 +120,18 @@ async function recoverIn(
       const present = unlessEmpty(found[at]);
       if (!present) onAbsent(key, row);
       const newest = present ? newestOf(present, row, lost.atMs) : row;
-      if (newest !== present && rows.keeps({ key, record: newest })) changed.set(key, newest);
+      if (newest === present || !rows.keeps({ key, record: newest })) continue;
+      changed.set(key, newest);
+      if (present || rows.hasValue(newest)) recovered += 1;
     }
     await rows.table.replace(changed);
-    recovered += changed.size;
   }
   if (recovered > 0) rows.recovered.add(id);
   return recovered;
 }
 
 /** An intent has not raised the version yet, so it would lose to a surviving row, while other keys of its transaction come back. */
-async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: Uint8Array): Promise<Uint8Array> {
+export async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: Uint8Array): Promise<Uint8Array> {
   if (!isRegisterBytes(row)) return row;
   const state = decodeRegister(row);
   const accepted = await lost.decided(id, state.accepted);
@@ -134,12 +139,12 @@ async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: Uint8Ar
 }
 
 /** A register that has accepted "nothing" says no more than a missing row. */
-function unlessEmpty(row: Uint8Array | undefined): Uint8Array | undefined {
+export function unlessEmpty(row: Uint8Array | undefined): Uint8Array | undefined {
   return row && isRegisterBytes(row) && !decodeRegister(row).accepted?.value ? undefined : row;
 }
 
 /** Ballots and version vectors do not order the writes on both sides of a loss. */
-function newestOf(present: Uint8Array, lost: Uint8Array, lostAtMs: number): Uint8Array {
+export function newestOf(present: Uint8Array, lost: Uint8Array, lostAtMs: number): Uint8Array {
   // A lost namespace may have been created again, in another mode.
   if (isRegisterBytes(present) !== isRegisterBytes(lost)) return present;
   if (!isRegisterBytes(present))

@@ -1,6 +1,6 @@
 import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Segment } from '../node/backup/listing.ts';
-import type { Backup } from '../ports/backup-target.ts';
+import { type Backup, BackupTargetError } from '../ports/backup-target.ts';
 import { inferSummaries } from './earlier-releases.ts';
 import {
   type KnownLoss,
@@ -12,7 +12,9 @@ import {
 } from './lost-disks.ts';
 import { MergedRows, type Wants } from './merged-rows.ts';
 import { dropOutdated } from './outdated-rows.ts';
+import { copiesBetween, keepDeleted, onlyInLost } from './outlived-rows.ts';
 import { pointBefore, type StorePoint } from './restore-point.ts';
+import type { StoreCopy } from './store-copy.ts';
 import type { Observer, Warning } from './surroundings.ts';
 
 /** What the steps of reading a backup share. */
@@ -85,6 +87,7 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
     await withMerged({ ...reading, wants }, point, async (lost) => {
       await addEarlierCopies(reading, lost);
       await settleAmongCopies(reading, lost);
+      for (const copy of later) await dropOutlived({ ...reading, wants }, rows, lost, found, copy);
       const keys = await recoverLost(rows, lost, found, later);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
       if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
@@ -96,6 +99,25 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
   }
   await doubtPartlyCopied(rows);
   return warnings;
+}
+
+/** Reads the earlier copies of the disk of `copy`, if they may show that values of the lost disks were deleted. */
+async function dropOutlived(
+  reading: Reading,
+  rows: MergedRows,
+  lost: MergedRows,
+  loss: KnownLoss,
+  copy: StoreCopy,
+): Promise<void> {
+  const points = copy.isComplete ? copiesBetween(lost, loss, copy, reading.segments) : [];
+  if (points.length === 0 || (await onlyInLost(rows, lost, loss, copy).next()).done) return;
+  await withMerged(reading, points, async (between) => {
+    for await (const page of onlyInLost(rows, lost, loss, copy)) await keepDeleted(page, { rows, lost, between }, loss);
+    await between.close();
+  }).catch((error: unknown) => {
+    // They may have been encrypted with another key. Without them, more keys are in doubt.
+    if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
+  });
 }
 
 /**

@@ -67,6 +67,13 @@ export interface BackupNamespace {
   readonly definition: Definition;
 }
 
+/** A loss of disks that had a majority for some keys of a strong namespace. */
+export interface Break {
+  readonly disks: readonly StoreCopy[];
+  /** Whether clients have written to the namespace since. */
+  readonly hasGoneOn: boolean;
+}
+
 /** The keys of a cluster at one moment: the rows that its stores had then, merged as replicas merge them. The caller closes it. */
 export class MergedRows {
   readonly table: RowTable;
@@ -76,6 +83,8 @@ export class MergedRows {
   readonly standIns: StoreCopy[] = [];
   /** The namespaces of which some rows were taken from lost disks. */
   readonly recovered = new Set<NamespaceId>();
+  /** The latest one of each namespace. */
+  readonly breaks = new Map<NamespaceId, Break>();
   readonly doubts = new Doubts();
   readonly #rings = new Rings();
   readonly #damagedKeys = new Set<RecordKey>();
@@ -130,8 +139,13 @@ export class MergedRows {
     const waiting: CopiedRow[] = [];
     let waitingBytes = 0;
     let layout: Uint8Array | undefined;
+    let intactUpTo = 0;
     for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
       if (!rows) copy.damagedUpTo = Math.max(copy.damagedUpTo, segment.upTo, 1);
+      else if (segment.after <= intactUpTo) {
+        intactUpTo = segment.upTo;
+        if (segment.isEnd) copy.intactUntilMs = segment.atMs;
+      }
       if (summary) copy.onSummary(summary, segment.atMs);
       const kept = rows?.filter((row) => this.keeps(row)) ?? [];
       const holding = { atMs: segment.atMs };
@@ -173,8 +187,12 @@ export class MergedRows {
 
   /** Notes a doubt about a key, if it is wanted. One about a `row` that may have been deleted matters only if that has a value. */
   doubt(reason: DoubtReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
-    if (row && this.#valuesOf(row).length === 0) return;
+    if (row && !this.hasValue(row)) return;
     if (this.isWanted(key)) this.doubts.add(namespaceIdOf(key), reason, copies, plainKeyOf(key));
+  }
+
+  hasValue(row: Uint8Array): boolean {
+    return this.#valuesOf(row).length > 0;
   }
 
   isWanted(key: RecordKey): boolean {
@@ -210,6 +228,10 @@ export class MergedRows {
     if (!isTransacted(record)) return isWanted;
     this.#transacted.add(id);
     return true;
+  }
+
+  hasTransactions(id: NamespaceId): boolean {
+    return this.#transacted.has(id);
   }
 
   /** Whether keys of this namespace are wanted, and it has had transactions. */

@@ -1,13 +1,14 @@
 import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { MergedRows } from './merged-rows.ts';
+import type { StoreCopy } from './store-copy.ts';
 
 /*
- * After a loss, a strong namespace has two histories: that of the lost disks, and the one that the cluster went on with. A restore that
- * takes writes from both gives a state that never existed, such as an order beside a stock that has not counted it.
+ * After a loss, a strong namespace has two histories: that of the lost disks, and the one that the cluster went on with. A restore gives
+ * one of them. Writes from both would make a state that never existed, such as an order beside a stock that has not counted it.
  */
 
-/** Notes a doubt if each history has a write among the wanted keys that the other lacks. Call it before `lost` is merged into `rows`. */
+/** Notes the break, and a doubt if each history has a write among the wanted keys that the other lacks. Call it before they are merged. */
 export async function doubtMixedHistories(
   id: NamespaceId,
   rows: MergedRows,
@@ -15,11 +16,28 @@ export async function doubtMixedHistories(
   mark: number,
   isLost: (key: RecordKey) => boolean,
 ): Promise<void> {
-  if (!(await isWrittenSince(id, rows, lost, mark))) return;
-  // The new disks may have been copied before the loss was found, and the user must not be told to leave those out.
-  const disks = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
+  // The new disks may have been copied before the loss was found.
+  const gone = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
+  const [disks, hasGoneOn] = [gone.length > 0 ? gone : lost.copies, await isWrittenSince(id, rows, lost, mark)];
+  if (!rows.breaks.has(id)) rows.breaks.set(id, { disks, hasGoneOn });
+  if (!hasGoneOn) return;
   for await (const { key } of newerWrites(id, lost, rows, rows.atMs))
-    if (isLost(key)) rows.doubt('written-since-loss', key, disks.length > 0 ? disks : lost.copies);
+    if (isLost(key)) rows.doubt('written-since-loss', key, disks);
+}
+
+/**
+ * The lost disks and the others were last copied at different moments, so the history before a loss is whole only up to its last cut.
+ * Notes a doubt for each key that `rows` has in another state.
+ */
+export async function doubtWritesSinceCut(
+  id: NamespaceId,
+  rows: MergedRows,
+  atCut: MergedRows,
+  disks: readonly StoreCopy[],
+): Promise<void> {
+  for (const writes of [newerWrites(id, rows, atCut, rows.atMs), newerWrites(id, atCut, rows, rows.atMs)])
+    for await (const { key } of writes) rows.doubt('lost-since-cut', key, disks);
+  rows.doubts.noteCut(id, 'lost-since-cut', atCut.atMs);
 }
 
 /** Accepting a loss raises all further versions above its mark. */

@@ -9,6 +9,7 @@ import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
 import { RestoreRefused } from './restore-errors.ts';
 import { fittedPlacement, newRegions, type Regions } from './restored-settings.ts';
+import { checkSplit } from './split-transactions.ts';
 import type { Observer, RestoreCluster } from './surroundings.ts';
 
 /** What is to be restored, and where to. */
@@ -85,6 +86,7 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
     const namespaces: PlannedNamespace[] = [];
     for (const from of await chosenNamespaces(wanted, read, observer)) {
       if (filled.includes(from.name)) continue;
+      await checkSplit(wanted, from, rows, context, source.allowsMissing);
       const before = from.definition.placement;
       const placement = asked ?? (regions ? fittedPlacement(before, regions) : before);
       namespaces.push({

@@ -249,6 +249,23 @@ describe('the copy of a lost disk', () => {
     );
   });
 
+  it('gives no key that the new disk has had, and lacks in a later full copy', async () => {
+    const later: Copy = [NEW_US, 9, [], { ...lossOf('us-1'), ...removed(1) }];
+    const between: Copy = [NEW_US, 4, again, lossOf('us-1')];
+    expect(await restored([lost, between, later], ONLY_US, { allowsMissing: true })).toBe('lost2');
+    expect(await restored([lost, between, later], ONLY_US)).toBe('lost-disk lost');
+  });
+
+  it('stays in doubt if the cluster has had only an older value since', async () => {
+    const having = (round: number): Copy[] => [
+      [US, 1, [chosen('a', 9)], {}],
+      [NEW_US, 4, [chosen('a', round)], lossOf('us-1')],
+      [NEW_US, 9, [], { ...lossOf('us-1'), ...removed(9) }],
+    ];
+    expect(await restored(having(9), { ...ONLY_US, ...STRONG })).toBe('');
+    expect(await restored(having(8), { ...ONLY_US, ...STRONG })).toBe('lost-disk a');
+  });
+
   it('brings back no strong key that was deleted since, and then asked for', async () => {
     const without = (round: number, isTombstone: boolean): BackupRow => {
       const row = chosen('a', round, 100);

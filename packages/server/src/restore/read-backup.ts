@@ -16,10 +16,12 @@ import {
 } from './chosen-copies.ts';
 import { storesOf } from './coverage.ts';
 import { takeFromCuts } from './cut-points.ts';
+import type { Doubt } from './doubts.ts';
+import { leadsFrom } from './leads.ts';
 import { clusterAt, listClusters } from './listed-clusters.ts';
 import { addCopies, addEarlierCopies, type Reading, settle, withMerged } from './merge-copies.ts';
 import type { BackupNamespace, MergedRows, Wants } from './merged-rows.ts';
-import { RestoreRefused } from './restore-errors.ts';
+import { type Refusal, RestoreRefused } from './restore-errors.ts';
 import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
 import type { Observer, Warning } from './surroundings.ts';
 
@@ -186,29 +188,31 @@ async function judged(
   const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
+  const unsure = (refusal: Refusal, doubts: readonly Doubt[] = []): RestoreRefused =>
+    new RestoreRefused(refusal, leadsFrom(rows, doubts, listing.segments));
   const check = async (from: BackupNamespace, isOneKey = false): Promise<boolean> => {
     const { id, name: namespace } = from;
     if (!isHeld(from)) throw new RestoreRefused({ kind: 'never-held', namespace, region: String(region) });
     const hasEveryKey = await rows.hasEveryKey(id);
     if (!hasEveryKey && !mayLack) {
       const [store] = rows.brokenStores;
-      throw new RestoreRefused(
+      throw unsure(
         store ? { kind: 'keys-missing', store, namespace } : { kind: 'not-copied', stores: lacking, namespace },
       );
     }
     const doubts = rows
       .sourceOf(id)
       .doubts.about(id)
-      .filter(({ reason }) => !isOneKey || reason !== 'no-cut');
+      .filter(({ reason }) => !isOneKey || (reason !== 'no-cut' && reason !== 'lost-since-cut'));
     if (doubts.length === 0) return hasEveryKey;
-    if (!allowsMissing) throw new RestoreRefused({ kind: 'in-doubt', namespace, doubts });
+    if (!allowsMissing) throw unsure({ kind: 'in-doubt', namespace, doubts }, doubts);
     await observer.warn({ kind: 'in-doubt', namespace, doubts });
     return false;
   };
   const checkAccess = (): void => {
     const areTooFew = layout ? lacking.length >= quorumOf(stores.length) : rows.brokenStores.size > 0;
     if ((areTooFew && !mayLack) || (rows.doubts.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
-      throw new RestoreRefused({ kind: 'access-in-doubt' });
+      throw unsure({ kind: 'access-in-doubt' });
   };
   return { rows, isHeld, check, checkAccess };
 }

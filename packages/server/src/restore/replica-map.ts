@@ -77,8 +77,12 @@ export class ReplicaMap {
     });
   }
 
+  hasKeyWith(isChosen: (replicas: Replicas) => boolean): boolean {
+    return this.#partitions.some((partition) => isChosen(this.#at(partition)));
+  }
+
   isAnyOnlyIn(copy: StoreCopy): boolean {
-    return this.#partitions.some((partition) => this.#at(partition).get(copy) === 1);
+    return this.hasKeyWith((replicas) => replicas.get(copy) === 1);
   }
 
   #at(partition: Partition): Replicas {

@@ -1,4 +1,4 @@
-import type { StoreName } from '@meridian/core/base/ids';
+import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Doubt } from './doubts.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
@@ -10,6 +10,8 @@ export type Refusal =
   /** Some keys are in no complete copy. `stores` have none, and is empty if keys have moved to a store since its last copy. */
   | { readonly kind: 'not-copied'; readonly stores: readonly StoreName[]; readonly namespace: string }
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly Doubt[] }
+  /** All keys of a namespace with transactions are wanted among its live keys. */
+  | { readonly kind: 'would-split'; readonly namespace: string }
   /** The last changes of roles and tokens may be missing. */
   | { readonly kind: 'access-in-doubt' }
   /** The target has got only namespaces with replicas in this region. */
@@ -31,14 +33,31 @@ export type Refusal =
   | { readonly kind: 'cluster-not-empty'; readonly namespace: string }
   | { readonly kind: 'no-room'; readonly store: string; readonly bytesFree: number; readonly bytesNeeded: number };
 
+/** What may work where the backup is not sure of a moment. */
+export interface Leads {
+  /** The most promising comes first. */
+  readonly earlierMs: readonly number[];
+  readonly lostDisks: readonly StoreId[];
+}
+
+/** What was tried in place of a refused restore, and works. After `would-split`, it is a restore of the whole namespace. */
+export type WayOut =
+  | { readonly kind: 'same-moment' }
+  | { readonly kind: 'earlier' | 'later'; readonly atMs: number }
+  | { readonly kind: 'without-lost-disks'; readonly stores: readonly string[] };
+
 /** The restore has ended before it changed anything. `cli/backup/backup-reports.ts` has a sentence for each reason. */
 export class RestoreRefused extends Error {
   override readonly name = 'RestoreRefused';
   readonly refusal: Refusal;
+  readonly leads: Leads | undefined;
+  /** `ways-out.ts` finds them. */
+  waysOut: readonly WayOut[] = [];
 
-  constructor(refusal: Refusal) {
+  constructor(refusal: Refusal, leads?: Leads) {
     super(`The restore was refused: ${refusal.kind}`);
     this.refusal = refusal;
+    this.leads = leads;
   }
 }
 

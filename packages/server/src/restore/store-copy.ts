@@ -10,6 +10,8 @@ export class StoreCopy {
   readonly point: StorePoint;
   /** The sequence at which its last missing or damaged object ends, or 0. Its other objects were read. */
   damagedUpTo: number;
+  /** The time of its last restore point before any missing or damaged object, or 0. */
+  intactUntilMs = 0;
   /** The layout that the store knew. */
   layout: LayoutDefinition | undefined;
   /** The namespaces that the store knew, also dropped ones, but none that a restore was still filling. */

@@ -86,6 +86,12 @@ export type Warning =
   | { readonly kind: 'store-undone'; readonly store: StoreName }
   /** Writes that the cluster lost with these disks are taken from their last copies. */
   | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
+  /** The cluster has lost disks of this namespace with transactions, and clients went on with what was left. */
+  | { readonly kind: 'went-on'; readonly namespace: string }
+  /** Only some keys are restored of a namespace that has had transactions. */
+  | { readonly kind: 'may-split'; readonly namespace: string }
+  /** The restore is refused, and the backup is read again to find one that works. */
+  | { readonly kind: 'searching' }
   /** The user has accepted these doubts. */
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly Doubt[] }
   /** The store has an object that is dated in the future. */

@@ -1,5 +1,7 @@
-import { readBackup } from '../../restore/read-backup.ts';
+import { type BackupSource, readBackup } from '../../restore/read-backup.ts';
 import { RestoreRefused } from '../../restore/restore-errors.ts';
+import type { Observer } from '../../restore/surroundings.ts';
+import { readOrAdvise } from '../../restore/ways-out.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { print, printLine } from '../output/print.ts';
@@ -13,14 +15,11 @@ type GetFlags = ReadingFlags & { readonly namespace: string };
 export function get(given: string, wantedKey: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
   return inScratchFolder(dependencies.signals, async (folder) => {
     const { namespace } = flags;
-    const isWanted = (name: string, key: string): boolean => name === namespace && key === wantedKey;
     const source = await openSource(given, folder, flags, dependencies);
-    const { rows: merged, check } = await readBackup(source, isWanted, warningObserver(flags, dependencies));
+    const { rows: merged, from } = await readOrAdvise(source, warningObserver(flags, dependencies), (one, observer) =>
+      readKey(one, namespace, wantedKey, observer),
+    );
     try {
-      const all = await merged.namespaces();
-      const from = all.find(({ name }) => name === namespace);
-      if (!from) throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
-      await check(from, true);
       for await (const { values } of merged.keys(from)) {
         if (flags.json) {
           const items = values.map(({ body, contentType, timeMs, expiresAtMs }) => ({
@@ -43,4 +42,19 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
       await merged.close();
     }
   }).catch(explained(given, flags));
+}
+
+/** The caller closes the rows. @throws RestoreRefused */
+async function readKey(source: BackupSource, namespace: string, wantedKey: string, observer: Observer) {
+  const { rows, check } = await readBackup(source, (name, key) => name === namespace && key === wantedKey, observer);
+  try {
+    const all = await rows.namespaces();
+    const from = all.find(({ name }) => name === namespace);
+    if (!from) throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
+    await check(from, true);
+    return { rows, from };
+  } catch (error) {
+    await rows.close();
+    throw error;
+  }
 }

@@ -21,7 +21,7 @@ it.each<[Refusal, number, string]>([
   expect(refusing(refusal)).toThrow(expect.objectContaining({ exitCode, message: expect.stringContaining(text) }));
 });
 
-it('names every doubt, with a few keys and the flags for each side of a loss', () => {
+it('names every doubt, with a few keys', () => {
   const [id, doubts, ofLost] = [namespaceIdFor('shop', 1), new Doubts(), new Doubts()];
   const copies = [2, 1].map((atMs) => stub<StoreCopy>({ point: { id: `us-${atMs}.a`, atMs } }));
   for (const key of 'abcd') doubts.add(id, 'written-since-loss', copies, key);
@@ -29,7 +29,7 @@ it('names every doubt, with a few keys and the flags for each side of a loss', (
   ofLost.add(id, 'damaged-records', [], 'e');
   doubts.takeOver(ofLost, id);
   expect(refusing({ kind: 'in-doubt', namespace: 'shop', doubts: doubts.about(id) })).toThrow(
-    /4 keys \("a", "b", "c", \.{3}\).*--at \S+002Z.*us-2\.a --without-store us-1\.a.*part of a transaction.*1 key \("e"\)/,
+    /4 keys \("a", "b", "c", \.{3}\).*part of a transaction.*1 key \("e"\)/,
   );
 });
 

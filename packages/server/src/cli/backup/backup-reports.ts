@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
 import type { Doubt } from '../../restore/doubts.ts';
 import type { PlannedNamespace, RestorePlan } from '../../restore/plan-restore.ts';
-import { type Refusal, RestoreInterrupted, RestoreRefused } from '../../restore/restore-errors.ts';
+import { RestoreInterrupted, RestoreRefused, type WayOut } from '../../restore/restore-errors.ts';
 import type { Observer, Warning } from '../../restore/surroundings.ts';
 import type { Dependencies, Output } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
@@ -53,6 +53,12 @@ function warningText(warning: Warning): string {
       return `The store ${warning.store} was last copied before most disks were put back from older copies, so it is left out. An earlier --at gives what the cluster had before that.`;
     case 'disks-lost':
       return `The cluster lost writes with ${warning.stores.join(', ')}. They are taken from the last copy of each such disk, unless the key was written since. --without-store with its id leaves a disk out.`;
+    case 'went-on':
+      return `The cluster once lost disks of ${warning.namespace}, and clients went on with what was left. A transaction that the loss has cut is restored in part, as the cluster had it.`;
+    case 'may-split':
+      return `The namespace ${warning.namespace} has had transactions. With --prefix, one may be restored in part.`;
+    case 'searching':
+      return 'The backup is not sure of this moment. It is read again to find what works.';
     case 'in-doubt':
       return doubtsText(warning.namespace, warning.doubts);
     case 'dated-ahead':
@@ -88,22 +94,22 @@ function doubtsText(namespace: string, doubts: readonly Doubt[]): string {
   return `The backup of ${namespace} is in doubt. ${doubts.map(doubtText).join(' ')}`;
 }
 
-function doubtText({ reason, stores: ids, copiedAtMs, keys: count, examples }: Doubt): string {
+function doubtText({ reason, stores: ids, keys: count, examples }: Doubt): string {
   const stores = [...ids].join(', ');
   const keys = `${plural(count, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${count > examples.length ? ', ...' : ''})`;
   switch (reason) {
     case 'older-copy':
-      return `${keys} may have been deleted after the last copy of ${stores}, or may never have reached the other stores. --without-store leaves a copy out.`;
+      return `${keys} may have been deleted after the last copy of ${stores}, or may never have reached the other stores.`;
     case 'lost-disk':
-      return `${keys} may have been lost with ${stores}, or may have been deleted. --without-store with its id leaves a disk out.`;
+      return `${keys} may have been lost with ${stores}, or may have been deleted.`;
     case 'lost-disk-damaged':
       return `The cluster lost writes with ${stores}, whose last copy is damaged.`;
-    case 'written-since-loss': {
-      const without = [...ids].map((id) => `--without-store ${id}`).join(' ');
-      return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Together they may give a state that never existed, with parts of transactions. "--at ${new Date(copiedAtMs).toISOString()}" gives the state before the loss, and "${without}" gives what the cluster went on with.`;
-    }
+    case 'written-since-loss':
+      return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Together they may give a state that never existed.`;
+    case 'lost-since-cut':
+      return `The last transactions before the loss of ${stores} may be there in part${count > 0 ? `, in ${keys}` : ''}.`;
     case 'disks-put-back':
-      return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together. Back up all stores, or leave the others out with --without-store.`;
+      return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together. A new backup of all stores ends that.`;
     case 'copied-before':
       return `It was restored or created after the last copy of ${stores}, and the other stores may have only a part of its keys.`;
     case 'damaged-records':
@@ -154,7 +160,7 @@ function* remarksOn({ from, hasEveryKey, placement, newRegions }: PlannedNamespa
  */
 export function explained(given: string, flags: ReportFlags): (error: unknown) => never {
   return (error) => {
-    if (error instanceof RestoreRefused) throw refusalFailure(error.refusal, given, flags);
+    if (error instanceof RestoreRefused) throw refusalFailure(error, given, flags);
     if (!(error instanceof RestoreInterrupted)) return asFailure(error);
     const reason = errorLine(error.cause).replace(/\.?$/, '.');
     const next = flags.all ? 'Run the command again with --resume.' : 'Run the command again.';
@@ -163,7 +169,20 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
   };
 }
 
-function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): CommandFailure {
+/** `--allow-missing` is advised only if nothing else works. `accepted` says what it does. */
+function adviceText(ways: readonly WayOut[], accepted: string): string {
+  if (ways.length === 0) return `No other time was found that works. --allow-missing ${accepted}.`;
+  return `Run the command again${ways.map(wayText).join(', or')}.`;
+}
+
+function wayText(way: WayOut): string {
+  if (way.kind === 'same-moment') return '';
+  if (way.kind === 'without-lost-disks')
+    return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for what the cluster had left after the loss, even parts of transactions`;
+  return ` with "--at ${new Date(way.atMs).toISOString()}" for ${way.kind === 'earlier' ? 'that earlier moment, without the writes since' : 'the latest moment'}`;
+}
+
+function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, flags: ReportFlags): CommandFailure {
   switch (refusal.kind) {
     case 'no-complete-copy': {
       const when = flags.at === undefined ? '' : ` of ${secondText(refusal.atMs)} or before`;
@@ -173,7 +192,7 @@ function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): Co
     case 'keys-missing':
       return new CommandFailure(
         EXIT.failed,
-        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. Choose another time with --at, or take what is left with --allow-missing.`,
+        `The backup is damaged: a part of the store ${refusal.store} is missing, and the other stores do not have every key of ${refusal.namespace}. ${adviceText(waysOut, 'takes what is left')}`,
       );
     case 'not-copied': {
       const { stores, namespace } = refusal;
@@ -183,18 +202,29 @@ function refusalFailure(refusal: Refusal, given: string, flags: ReportFlags): Co
           : 'they had moved to a store that was not copied since';
       return new CommandFailure(
         EXIT.failed,
-        `The backup may lack keys of ${namespace}, because ${why}. Choose another time with --at, or take what is there with --allow-missing.`,
+        `The backup may lack keys of ${namespace}, because ${why}. ${adviceText(waysOut, 'takes what is there')}`,
       );
     }
     case 'in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `${doubtsText(refusal.namespace, refusal.doubts)} Choose another time with --at, or take it as it is with --allow-missing.`,
+        `${doubtsText(refusal.namespace, refusal.doubts)} ${adviceText(waysOut, 'takes it as it is')}`,
       );
+    case 'would-split': {
+      const [{ namespace }, flagged] = [refusal, waysOut.map(wayText).join(', or')];
+      const advice =
+        waysOut.length > 0
+          ? `To replace the whole namespace, run the command with --namespace ${namespace}, without --prefix and --replace${flagged && `, and${flagged}`}.`
+          : adviceText([], 'restores the keys all the same');
+      return new CommandFailure(
+        EXIT.failed,
+        `The namespace ${namespace} has had transactions. Restored keys beside its present ones would leave some of them in part. ${advice}`,
+      );
+    }
     case 'access-in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        'The backup has too few complete copies from that time to be sure of roles and tokens, so a revoked token could work again. Choose another time with --at, or accept that with --allow-missing.',
+        `The backup has too few complete copies from that time to be sure of roles and tokens, so a revoked token could work again. ${adviceText(waysOut, 'accepts that')}`,
       );
     case 'never-held':
       return new CommandFailure(

@@ -6,8 +6,8 @@ import { withTokensOfFiles } from '../../config/tokens-of-files.ts';
 import { compareLive } from '../../restore/compare-live.ts';
 import { compareReads } from '../../restore/compare-reads.ts';
 import { storesWithLostEnd } from '../../restore/lost-ends.ts';
-import { planRestore } from '../../restore/plan-restore.ts';
 import { restore } from '../../restore/restore.ts';
+import { planOrAdvise } from '../../restore/ways-out.ts';
 import { type ClientFlags, clientOf, settingsFor } from '../connection/client.ts';
 import { freePort } from '../demo/free-ports.ts';
 import { PEER_PORT_OFFSET, placeOf, prepareDemo } from '../demo/plan.ts';
@@ -64,7 +64,7 @@ async function drillAt(
   const reports = copies.filter(({ target }) => target === targetText(given, dependencies));
   const cluster = restoreClusterOf(access, dependencies);
   const observer = printingObserver(flags, dependencies);
-  const plan = await planRestore(source, { kind: 'all' }, { cluster, observer });
+  const plan = await planOrAdvise(source, { kind: 'all' }, { cluster, observer });
   try {
     // Where the drill's one node puts the keys says nothing about a real restore.
     const namespaces = plan.namespaces.map((one) => ({

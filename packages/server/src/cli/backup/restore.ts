@@ -1,9 +1,10 @@
 import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
-import { planRestore, type RestorePlan, type Wanted } from '../../restore/plan-restore.ts';
+import type { RestorePlan, Wanted } from '../../restore/plan-restore.ts';
 import { type RestoredNamespace, restore } from '../../restore/restore.ts';
 import type { RestoreCluster } from '../../restore/surroundings.ts';
+import { planOrAdvise } from '../../restore/ways-out.ts';
 import type { ClientFlags } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -36,7 +37,7 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     const observer = printingObserver(flags, dependencies);
     const asked = !flags.plan || (await isReachable(cluster, flags, dependencies)) ? cluster : undefined;
     const { placement, access: withAccess } = flags;
-    const plan = await planRestore(source, wanted, { cluster: asked, observer, placement, withAccess });
+    const plan = await planOrAdvise(source, wanted, { cluster: asked, observer, placement, withAccess });
     try {
       await showPlan(plan, flags, dependencies);
       if (flags.plan) return;
