@@ -62,7 +62,9 @@ describe.each<Setup>([{ replicas: 1, regions: ONE_NODE }, { replicas: 3 }])('wit
     const restore = `${restoring('restore main --namespace', new Date().toISOString())} --as copy`;
     if (setup.replicas === 1) {
       const refused = await play.attempt(restore.replace('orders', 'default'));
-      expect(refused).toMatchObject({ code: 1, err: expect.stringContaining(page.quoted('--allow-missing')) });
+      expect(refused.code).toBe(1);
+      const [advice] = /--at \d[^"]+|--allow-missing/.exec(refused.err) ?? [];
+      await play.run(`${restore.replace('orders', 'default')} ${advice}`);
     } else {
       await play.run(restore);
       expect(await play.shown('copy')).toEqual(play.data);

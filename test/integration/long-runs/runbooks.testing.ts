@@ -1,7 +1,7 @@
 // The recoveries to which several runbooks lead.
 
 import { Section } from '../../support/manual.ts';
-import { EXAMPLE_TIME, NAMESPACES, type Rehearsal } from './rehearsal.testing.ts';
+import { NAMESPACES, type Rehearsal } from './rehearsal.testing.ts';
 
 /** The manual shows a command for the namespace `orders`, and the operator runs it for each. */
 export function forEachNamespace(lines: readonly string[]): readonly string[] {
@@ -11,18 +11,28 @@ export function forEachNamespace(lines: readonly string[]): readonly string[] {
 export async function acceptLoss(play: Rehearsal): Promise<void> {
   const section = new Section('operations/runbooks.md', 'A lost majority');
   await play.until(section.quoted('meridian status'), /accept-loss/);
-  await play.run(...section.commands());
+  await play.run(...section.commands().slice(0, 1));
 }
 
-/** Starts nodes whose stores are empty. If one had the only replica, the operator restores only after the backup has copied the empty store. */
+/** Runs a restore, and once more with the `--at` that it prints if it is in doubt. */
+async function restoreAsAdvised(play: Rehearsal, line: string): Promise<void> {
+  const { code, err } = await play.attempt(line);
+  if (code === 0) return;
+  const [at] = /--at \d[^"]+/.exec(err) ?? [];
+  if (at === undefined) throw new Error(`${line}\n${err}`);
+  await play.run(`${line} ${at}`);
+}
+
+/** Starts nodes whose stores are empty. After a loss, the operator restores only once the backup has copied the empty stores. */
 export async function replaceDisks(play: Rehearsal, nodes: readonly string[], hadOnlyReplica: boolean): Promise<void> {
-  const beforeStart = new Date().toISOString();
   await play.start(...nodes);
-  if (hadOnlyReplica || nodes.length > 1) await acceptLoss(play);
-  if (!hadOnlyReplica) return;
+  if (!hadOnlyReplica && nodes.length === 1) return;
+  await acceptLoss(play);
   await play.backedUp();
-  const lines = new Section('operations/runbooks.md', 'If it had the only replica').commands();
-  await play.run(...forEachNamespace(lines).map((line) => line.replace(EXAMPLE_TIME, beforeStart)));
+  const lines = hadOnlyReplica
+    ? new Section('operations/runbooks.md', 'If it had the only replica').commands()
+    : new Section('operations/runbooks.md', 'A lost majority').commands().slice(1);
+  for (const line of lines) await restoreAsAdvised(play, line);
 }
 
 /** All stores must be empty, and their nodes stopped. */
