@@ -19,6 +19,7 @@ export const OTHER_KINDS: Readonly<Record<string, string>> = {
   'backup-months': 'test/simulation/backups/backup-months.ts',
   restores: 'test/simulation/backups/restores.ts',
   operators: 'test/simulation/backups/operators.ts',
+  recoveries: 'test/simulation/backups/recoveries.ts',
   engine: 'test/engine/run.ts',
   'counter-model': 'packages/core/src/record/legacy/counter-model.testing.ts',
 };

@@ -2,14 +2,14 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
-import { planRestore, type RestorePlan, type Wanted } from '@meridian/server/restore/plan-restore';
-import { RestoreRefused } from '@meridian/server/restore/restore-errors';
+import type { RestorePlan, Wanted } from '@meridian/server/restore/plan-restore';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { keyIn } from '../cluster/targets.ts';
+import { advisedBy, ask, follow, type Planned } from './advised-operator.ts';
 import { type Application, BANK } from './application.ts';
-import { SILENT, sourceOf, wallMsOf } from './simulated-restore.ts';
+import { sourceOf, wallMsOf } from './simulated-restore.ts';
 import type { KeyHistory, Write } from './write-history.ts';
 
 /** Notes what the stores held when they were copied, and holds restores against that. It looks at disks, and never into the backup. */
@@ -69,23 +69,33 @@ export class RestoreJudge {
 
   /** Plans a restore as the command does, and checks each key. Returns the names of its namespaces, unless it is refused. */
   async check(wanted: Wanted, mustSucceed: boolean, atMs?: number): Promise<readonly string[] | undefined> {
-    const context = { cluster: undefined, observer: SILENT };
-    const plan = await planRestore(sourceOf(this.#cluster, atMs), wanted, context).catch((error: unknown) => {
-      if (!(error instanceof RestoreRefused)) throw error;
-      if (mustSucceed)
-        throw new InvariantBroken(11, `an ordinary restore is refused: ${JSON.stringify(error.refusal)}`);
-    });
-    this.counts[plan ? 'restores' : 'refusedRestores'] += 1;
-    if (!plan) return undefined;
+    const command = { source: sourceOf(this.#cluster, atMs), wanted };
+    const answer = await ask(command);
+    this.counts[answer.plan ? 'restores' : 'refusedRestores'] += 1;
+    if (answer.plan) {
+      await this.#checkAndClose(answer, atMs);
+      return answer.plan.namespaces.map(({ from }) => from.name);
+    }
+    if (mustSucceed) throw new InvariantBroken(11, `an ordinary restore is refused: ${answer.error}`);
+    // Without the lost disks, a restore lacks writes that were copied. `recoveries.ts` judges that advice.
+    for (const advised of advisedBy(answer.error, command).filter(({ source }) => !source.withoutStores))
+      await this.#checkAndClose(await follow(advised, answer.error), advised.source.atMs);
+    return undefined;
+  }
+
+  async #checkAndClose({ plan, warnings }: Planned, atMs = wallMsOf(this.#cluster)): Promise<void> {
     try {
-      await this.#checkKeys(plan, atMs ?? wallMsOf(this.#cluster));
-      return plan.namespaces.map(({ from }) => from.name);
+      await this.#checkKeys(plan, atMs, warnings.includes('went-on'));
     } finally {
       await plan.rows.close();
     }
   }
 
-  async #checkKeys({ wanted, rows, namespaces, atMs: promisedMs }: RestorePlan, atMs: number): Promise<void> {
+  async #checkKeys(
+    { wanted, rows, namespaces, atMs: promisedMs }: RestorePlan,
+    atMs: number,
+    hasGoneOn: boolean,
+  ): Promise<void> {
     const shown = new Map<string, readonly string[]>();
     for (const { from } of namespaces)
       for await (const { key, values } of rows.keys(from))
@@ -102,9 +112,9 @@ export class RestoreJudge {
       const isPromised = ({ acknowledgedAtMs, isLost }: Write): boolean =>
         namespace === BANK && !isLost && acknowledgedAtMs < promisedMs;
       history.check(valuesOf(history), atMs, rows.atMs, (write) => write.copiedAtMs <= atMs || isPromised(write));
-      // The cluster itself may have half of a transaction after it has lost a majority.
+      // The cluster itself may have half of a transaction after it has lost a majority, and the restore has to say so.
       const isLost = history.writes.some((write) => write.isLost && !write.undone);
-      if (namespace !== BANK || 'prefix' in wanted || isLost) continue;
+      if (namespace !== BANK || 'prefix' in wanted || (isLost && hasGoneOn)) continue;
       if (valuesOf(history).join() !== valuesOf(this.#application.partnerOf(history)).join())
         throw new InvariantBroken(16, `a restore has half of the transaction on bank/${key}`);
     }

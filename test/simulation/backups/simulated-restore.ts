@@ -84,7 +84,7 @@ export async function restoreAt(
   return { warnings, postponed };
 }
 
-function callsOf(member: Member, cluster: SimulatedCluster, requests: Requests): RestoreCluster {
+export function callsOf(member: Member, cluster: SimulatedCluster, requests: Requests): RestoreCluster {
   const { service } = member.process!.node;
   const options = () => requests.options('quorum');
   const regions = Map.groupBy(cluster.onePerStore(), ({ region }) => region);

@@ -144,6 +144,50 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('operators', 80),
   },
+  'restore-joins-copies-of-two-times': {
+    rule: 'after a loss, a namespace with transactions is restored only as it was at a cut',
+    edits: [
+      {
+        file: 'packages/server/src/restore/cut-points.ts',
+        find: 'await doubtWritesSinceCut(id, rows, before, found.disks);',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('recoveries', 'restoreJoinsNoHalfTransfers'),
+  },
+  'restore-mixes-with-live-transactions': {
+    rule: 'all keys of a namespace with transactions are not restored among its live keys',
+    edits: [
+      {
+        file: 'packages/server/src/restore/split-transactions.ts',
+        find: 'cluster && !isAllowed',
+        replacement: 'cluster && isAllowed',
+      },
+    ],
+    foundBy: scenario('recoveries', 'restoreJoinsNoHalfTransfers'),
+  },
+  'loss-stays-in-doubt': {
+    rule: 'a key that a disk still had after a loss was not lost',
+    edits: [
+      {
+        file: 'packages/server/src/restore/merge-copies.ts',
+        find: 'copy.isComplete ? copiesBetween(',
+        replacement: '!copy.isComplete ? copiesBetween(',
+      },
+    ],
+    foundBy: scenario('recoveries', 'restoreForgetsHarmlessLoss'),
+  },
+  'refusal-names-no-time': {
+    rule: 'a refusal prints the time that works',
+    edits: [
+      {
+        file: 'packages/server/src/restore/ways-out.ts',
+        find: 'seen.size < TIMES_MAX',
+        replacement: 'seen.size < 0',
+      },
+    ],
+    foundBy: scenario('recoveries', 'slowOperatorIsToldTheTime'),
+  },
   'restore-stops-at-damage': {
     rule: 'a restore goes on past a damaged object',
     edits: [

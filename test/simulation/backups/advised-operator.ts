@@ -1,0 +1,76 @@
+import { explained } from '@meridian/server/cli/backup/backup-reports';
+import type { RestorePlan, Wanted } from '@meridian/server/restore/plan-restore';
+import type { BackupSource } from '@meridian/server/restore/read-backup';
+import { RestoreRefused } from '@meridian/server/restore/restore-errors';
+import type { RestoreCluster, Warning } from '@meridian/server/restore/surroundings';
+import { planOrAdvise } from '@meridian/server/restore/ways-out';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
+import { SILENT } from './simulated-restore.ts';
+
+/* An operator who knows only what the command prints, and who does what it says. */
+
+export interface Command {
+  readonly source: BackupSource;
+  readonly wanted: Wanted;
+  readonly cluster?: RestoreCluster;
+}
+
+export type Answer = { readonly warnings: readonly Warning['kind'][] } & (
+  | { readonly plan: RestorePlan; readonly error?: undefined }
+  | { readonly plan?: undefined; readonly error: string }
+);
+
+export type Planned = Answer & { readonly plan: RestorePlan };
+
+/** The caller closes the rows of the plan. */
+export async function ask({ source, wanted, cluster }: Command): Promise<Answer> {
+  const warnings: Warning['kind'][] = [];
+  const observer = { ...SILENT, warn: async ({ kind }: Warning) => void warnings.push(kind) };
+  try {
+    return { plan: await planOrAdvise(source, wanted, { cluster, observer }), warnings };
+  } catch (refused) {
+    if (!(refused instanceof RestoreRefused)) throw refused;
+    if (warnings.includes('cut-behind') || warnings.includes('disks-lost'))
+      throw new InvariantBroken(11, `the command says what it restores (${warnings.join()}), and then refuses`);
+    const error = await Promise.reject(refused)
+      .catch(explained('main', {}))
+      .catch((failure: Error) => failure.message);
+    return { error, warnings };
+  }
+}
+
+/** The commands that an error advises in place of this one. */
+export function advisedBy(error: string, { source, wanted, ...rest }: Command): readonly Command[] {
+  const isWhole = error.includes('without --prefix') && 'namespace' in wanted;
+  const command = {
+    ...rest,
+    source,
+    wanted: isWhole ? { kind: 'namespace' as const, namespace: wanted.namespace } : wanted,
+  };
+  const advised = [...error.matchAll(/"(--(?:at|without-store) [^"]+)"/g)].map(([, flags = '']): Command => {
+    const values = flags.split(' ').filter((word) => !word.startsWith('--'));
+    const changed = flags.startsWith('--at') ? { atMs: Date.parse(values.join()) } : { withoutStores: values };
+    return { ...command, source: { ...source, ...changed } };
+  });
+  return advised.length === 0 && isWhole ? [command] : advised;
+}
+
+/** The law: an advised command works. The caller judges its keys, and closes its rows. */
+export async function follow(advised: Command, error: string): Promise<Planned> {
+  const answer = await ask(advised);
+  if (!answer.plan) throw new InvariantBroken(11, `the advice of "${error}" leads to "${answer.error}"`);
+  return answer;
+}
+
+/** The law: an error advises `--allow-missing`, or nothing, only if none of the times that the operator knows of would work. */
+export async function checkNothingBetter(error: string, command: Command, timesMs: readonly number[]): Promise<void> {
+  if (advisedBy(error, command).length > 0) {
+    if (error.includes('--allow-missing')) throw new InvariantBroken(11, `a better way is known than in "${error}"`);
+    return;
+  }
+  for (const atMs of timesMs) {
+    const { plan } = await ask({ ...command, source: { ...command.source, atMs } });
+    await plan?.rows.close();
+    if (plan) throw new InvariantBroken(11, `--at ${new Date(atMs).toISOString()} works, but the error is "${error}"`);
+  }
+}
