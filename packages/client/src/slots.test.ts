@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { MeridianClient } from './client.ts';
 import { HttpConnection } from './connection.ts';
+import type { Transaction } from './transaction/types.ts';
 
 /** How long each node takes for a request about a key. With `Infinity` it answers nothing at all. */
 let delaysMs: Record<string, number>;
@@ -149,6 +150,25 @@ describe('beside a full queue', () => {
       await new Promise((resolve) => setTimeout(resolve, 5_000));
     });
     expect(await after(5_100, [locked])).toEqual(['done']);
+  });
+
+  it('a transaction that others wait for reads on and commits', async () => {
+    delaysMs.a = 5_000;
+    const withTurn = async (body: string) =>
+      Response.json({ results: JSON.parse(body).operations.map(() => ({ status: 404 })), turn: true });
+    const client = new MeridianClient({
+      endpoint: 'http://a',
+      maxInFlight: 1,
+      fetch: (input, init) =>
+        (input as string).endsWith('/transaction') ? withTurn(init?.body as string) : fetch(input, init),
+    });
+    const work = async (tx: Transaction) => {
+      await tx.get('one');
+      void client.get('slow');
+      await tx.get('other');
+      tx.put('one', 1);
+    };
+    expect(await after(100, [client.transaction(work)])).toEqual(['done']);
   });
 
   it('a read waits for its turn at a lock', async () => {

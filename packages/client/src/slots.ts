@@ -1,6 +1,6 @@
 import { MeridianUnreachableError } from './errors.ts';
 
-/** The option with which a lock keeps its requests out of the queue. */
+/** The option with which a lock, or a transaction that others wait for, keeps its requests out of the queue. */
 export const SKIPS_QUEUE: unique symbol = Symbol('skipsQueue');
 
 export interface WithSkipsQueue {

@@ -4,6 +4,7 @@ import { MeridianRequestError, MeridianUnreachableError, problemOf } from '../er
 import { argumentText } from '../json-text.ts';
 import { pause } from '../patience.ts';
 import { outcomeOfAnswer, outcomeOfError } from '../retries.ts';
+import { SKIPS_QUEUE } from '../slots.ts';
 import type { Step, TransactionRequests } from './request.ts';
 import type { TransactOptions } from './types.ts';
 
@@ -15,6 +16,8 @@ const PAUSE_MS_MAX = 1_000;
 export interface Commit<Result> {
   readonly steps: readonly Step[];
   readonly result: Result;
+  /** See `Reads.hasTurn`. */
+  readonly hasTurn: boolean;
 }
 
 /** Sends the commits of one call of `client.transaction`. They share an idempotency key, so at most one of them is ever applied. */
@@ -82,10 +85,11 @@ export class Commits<Result> {
     const { signal } = this.#options;
     const onDoubt = () => void this.#doubtful.add(commit);
     const mayRepeat = () => this.#doubtful.has(commit) && performance.now() < this.#giveUpMs;
+    const options = { ...this.#options, [SKIPS_QUEUE]: commit.hasTurn };
     for (let failures = 0; ; failures++) {
       signal?.throwIfAborted();
       try {
-        const answer = await this.#requests.send(commit.steps, this.#options, onDoubt);
+        const answer = await this.#requests.send(commit.steps, options, onDoubt);
         const outcome = answer.status === 429 ? 'not-applied' : outcomeOfAnswer(answer);
         if (outcome === 'unknown') onDoubt();
         if (outcome === 'decided' || !mayRepeat()) return answer;

@@ -3,6 +3,7 @@ import { foreign, MeridianRequestError } from '../errors.ts';
 import { type Digits, digitsIn } from '../exact-json.ts';
 import { argumentText } from '../json-text.ts';
 import { TextDecoder } from '../platform.ts';
+import { SKIPS_QUEUE } from '../slots.ts';
 import type { ValueSeen } from '../types.ts';
 import type { Step, TransactionRequests } from './request.ts';
 import type { TransactionResult, TransactOptions } from './types.ts';
@@ -59,6 +60,11 @@ export class Reads {
     );
   }
 
+  /** Whether other transactions wait for this one. They may fill the client's queue, so its requests must not wait there. */
+  get hasTurn(): boolean {
+    return this.#hasTurn;
+  }
+
   get firstKey(): string | undefined {
     return this.#seen.keys().next().value;
   }
@@ -75,7 +81,8 @@ export class Reads {
   giveTurnBack(): void {
     if (!this.#hasTurn) return;
     const { namespace, idempotencyKey } = this.#options;
-    this.#requests.send(this.checks(), { namespace, idempotencyKey, timeoutMs: TURN_MS_MAX }).catch(() => undefined);
+    const options = { namespace, idempotencyKey, timeoutMs: TURN_MS_MAX, [SKIPS_QUEUE]: true };
+    this.#requests.send(this.checks(), options).catch(() => undefined);
   }
 
   #join(key: string): Promise<void> {
@@ -98,7 +105,8 @@ export class Reads {
     const checks = this.checks();
     const steps = [...checks, ...keys.map((key) => readingStep({ op: 'get', key }))];
     try {
-      this.#remember(keys, checks.length, await this.#requests.send(steps, this.#options));
+      const options = { ...this.#options, [SKIPS_QUEUE]: this.#hasTurn };
+      this.#remember(keys, checks.length, await this.#requests.send(steps, options));
     } catch (error) {
       if (isConflict(error, checks.length)) this.#conflict = error;
       throw error;

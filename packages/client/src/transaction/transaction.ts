@@ -71,7 +71,9 @@ async function runOnce<Result>(
   // The checks come before the writes, so that a stale read is reported as a conflict, and not as an increment that is out of bounds.
   const checks = reads.checks();
   try {
-    return { result: await commits.apply({ steps: [...checks, ...writes], result: ending.result }) };
+    return {
+      result: await commits.apply({ steps: [...checks, ...writes], result: ending.result, hasTurn: reads.hasTurn }),
+    };
   } catch (error) {
     if (isConflict(error, checks.length)) return { conflict: error };
     // A failed operation (412) has already ended the turn. After any other error, the commit may not have arrived, so end the turn here.
