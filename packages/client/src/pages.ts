@@ -19,14 +19,14 @@ export async function* pagesOf<Value>(
       const isOwnCursor = listing.cursor !== undefined && listing.cursor !== first.cursor;
       if (!isOwnCursor || !(error instanceof MeridianRequestError) || error.code !== 'INVALID_CURSOR') throw error;
       listing = lastKey === undefined ? first : from(lastKey, listing);
-      page = await read(listing);
+      const again = await read(listing);
+      // The start of a range belongs to it.
+      page = { ...again, items: again.items.filter(({ key }) => key !== lastKey) };
     }
-    // The start of a range belongs to it.
-    const items = page.items.filter(({ key }) => key !== lastKey);
-    lastKey = items.at(-1)?.key ?? lastKey;
-    yield { ...page, items };
+    lastKey = page.items.at(-1)?.key ?? lastKey;
+    yield page;
     if (page.cursor === undefined) return;
-    listing = { ...listing, cursor: page.cursor, maxItems: listing.maxItems - items.length };
+    listing = { ...listing, cursor: page.cursor, maxItems: listing.maxItems - page.items.length };
   }
 }
 
