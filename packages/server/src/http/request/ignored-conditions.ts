@@ -11,6 +11,8 @@ declare module 'fastify' {
     keepsUnseenWrites?: boolean;
     /** Tells where the route takes conditions, if not in headers. */
     conditionAdvice?: string;
+    /** The code of the refusal, where releases have given another than `INVALID_PARAMETER`. */
+    conditionCode?: 'INVALID_REQUEST';
   }
 }
 
@@ -58,9 +60,10 @@ export function refuseIgnoredConditions(route: RouteOptions): void {
   };
 }
 
-function notSupported(parameter: string, { conditionAdvice }: FastifyContextConfig): MeridianError {
+function notSupported(parameter: string, config: FastifyContextConfig): MeridianError {
+  const { conditionAdvice, conditionCode = 'INVALID_PARAMETER' } = config;
   const detail = `This request cannot have the header "${parameter}". Nothing was changed.`;
-  return new MeridianError('INVALID_PARAMETER', conditionAdvice ? `${detail} ${conditionAdvice}` : detail, {
+  return new MeridianError(conditionCode, conditionAdvice ? `${detail} ${conditionAdvice}` : detail, {
     parameter,
   });
 }

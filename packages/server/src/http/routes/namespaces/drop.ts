@@ -42,7 +42,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'DELETE',
     url: '/namespaces/:ns',
-    config: { body: 'context', isIdempotent: true },
+    config: { body: 'context', isIdempotent: true, conditionCode: 'INVALID_REQUEST' },
     schema: {
       tags: ['Namespaces'],
       operationId: 'dropNamespace',

@@ -95,7 +95,11 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
   app.route({
     method: 'PUT',
     url: '/namespaces/:ns',
-    config: { body: 'json', isIdempotent: ({ headers }) => headers['if-none-match'] === undefined },
+    config: {
+      body: 'json',
+      isIdempotent: ({ headers }) => headers['if-none-match'] === undefined,
+      conditionCode: 'INVALID_REQUEST',
+    },
     preValidation: allowNoBody,
     schema: {
       tags,
