@@ -24,7 +24,7 @@ describe.each([{}, { 'meridian-unknown': '1' }])('with the headers %j', (more) =
   it('takes the method of a POST from its query', async () => {
     expect(await statusOf('POST /kv/a/b?ttl=60&method=PUT', { value: 1 })).toBe(201);
     expect(await statusOf('GET /kv/a%2Fb')).toBe(200);
-    expect(await statusOf('POST /kv/a/b?method=DELETE')).toBe(204);
+    expect(await statusOf('POST /kv/a/b?method=delete')).toBe(204);
     expect(await statusOf('GET /kv/a%2Fb')).toBe(404);
   });
 
@@ -38,7 +38,8 @@ describe.each([{}, { 'meridian-unknown': '1' }])('with the headers %j', (more) =
 
   it.each([
     ['GET /kv/a?method=DELETE', 400],
-    ['POST /kv/a?method=delete', 405],
+    ['POST /kv/a?method=GET', 405],
+    ['GET /kv/-?key=', 400],
     ['POST /kv/a?method=DELETE&method=PUT', 400],
     ['DELETE /kv/-?key=a&key=b', 400],
     ['DELETE /kv/b?key=a', 400],

@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener } from 'node:http';
 
-const METHOD = /^method=(PUT|PATCH|DELETE)$/;
+const METHOD = /^method=(PUT|PATCH|DELETE)$/i;
 const KEY = 'key=';
 const KEY_IN_QUERY = /^(?:\/namespaces\/[^/]+)?\/kv\/-$/;
 
@@ -30,9 +30,13 @@ export function toUsualForm(request: Pick<IncomingMessage, 'method' | 'url'>): v
     return at < 0 ? undefined : parameters.splice(at, 1)[0];
   };
   const method = request.method === 'POST' ? take((one) => METHOD.test(one)) : undefined;
-  if (method) request.method = method.slice('method='.length);
+  if (method) request.method = method.slice('method='.length).toUpperCase();
   // Without a `method`, a `POST` to the key `batch` would reach another route.
-  const key = request.method !== 'POST' && KEY_IN_QUERY.test(path) ? take((one) => one.startsWith(KEY)) : undefined;
+  const mayHaveKey = request.method !== 'POST' && KEY_IN_QUERY.test(path);
+  // Only the deletion of a prefix has an empty key. A read would become a listing.
+  const key = mayHaveKey
+    ? take((one) => one.startsWith(KEY) && (one !== KEY || request.method === 'DELETE'))
+    : undefined;
   if (key !== undefined) path = path.slice(0, -1) + asInPath(key.slice(KEY.length));
   request.url = parameters.length === 0 ? path : `${path}?${parameters.join('&')}`;
 }
