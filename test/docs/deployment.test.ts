@@ -36,7 +36,8 @@ describe('the Dockerfile', () => {
   it('is built on the Node that the tests run on', () => {
     const { devDependencies } = JSON.parse(read('package.json')) as { devDependencies: { node: string } };
     for (const { from } of stages) expect(from).toBe(`node:${devDependencies.node}-bookworm-slim`);
-    expect(process.versions.node).toBe(devDependencies.node);
+    // Macs get an older one (bin/install).
+    if (process.platform !== 'darwin') expect(process.versions.node).toBe(devDependencies.node);
   });
 
   it('runs as a user who is not root, and knows no secret', () => {

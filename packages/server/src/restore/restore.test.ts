@@ -175,7 +175,7 @@ describe('a restore whose node fails', () => {
 
   it('neither retries a refused chunk nor sends all the others', async () => {
     const scene = new Scene();
-    const refusal = new MeridianRequestError(413, 'VALUE_TOO_LARGE', 'A value is too large.');
+    const refusal = new MeridianRequestError(403, 'FORBIDDEN', 'The token was revoked.');
     let writes = 0;
     scene.before = () => {
       if (++writes === 2) throw refusal;
