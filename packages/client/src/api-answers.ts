@@ -581,6 +581,11 @@ export interface BackupStatus {
   readonly missing: readonly string[];
   /** Namespaces that no target of the cluster file gets. */
   readonly uncovered: readonly string[];
+  /** Nodes of 0.7.0 and earlier leave it out. */
+  readonly targets?: readonly {
+    readonly target: string;
+    readonly restorableAtMs: number | null;
+  }[];
 }
 
 export interface RestoreCounts {

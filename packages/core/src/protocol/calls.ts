@@ -243,7 +243,7 @@ const resolveTraces = tuple(only(RESOLVE), recordKey, text(32), text(16));
 /** A step of a cut, which ends the backups of all stores together. Fields: the step, the target, and the cut's id. Result: `cutResult`. */
 const cut = tuple(
   only(CUT),
-  text<'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon'>(16),
+  text<'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored'>(16),
   text(2048),
   text(32),
 );
@@ -455,7 +455,9 @@ export const inspectResult = tuple(bytes, whole, nullable(text(300)));
 export const resolveResult = flag;
 /**
  * The result of a CUT call: whether the step was done, and a text. After `prepare`, that is the id of a cut since which the store has not
- * changed. After `lead` and `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces.
+ * changed. After `lead` and `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces. A store that
+ * is not prepared only because its part of the last cut waits for the target answers `busy`. `stored` says that the target has the caller's
+ * part, and the flag of its result says the same of the receiver's.
  */
 export const cutResult = tuple(flag, nullable(text(32)));
 /** The result of a SUBSCRIBERS call: each name that has subscriptions, with their number. */

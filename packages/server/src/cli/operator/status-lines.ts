@@ -93,7 +93,7 @@ function leaseLines({ localReads }: Health, style: Style): string[] {
 }
 
 /** A backup is as old as its oldest store. Copies that fail are among the problems. */
-function worstBackupLines({ stores, missing }: BackupStatus, nowMs: number, style: Style): string[] {
+function worstBackupLines({ stores, missing, targets: ofAll }: BackupStatus, nowMs: number, style: Style): string[] {
   const targets = new Set(stores.flatMap(({ target }) => target ?? []));
   const names = [...new Set(stores.map(({ store }) => store))];
   return [...targets].map((target) => {
@@ -101,11 +101,12 @@ function worstBackupLines({ stores, missing }: BackupStatus, nowMs: number, styl
       (name) => stores.find((one) => one.store === name && one.target === target)?.completeAtMs ?? 0,
     );
     const unknown = [...missing, ...names.filter((_name, at) => times[at] === 0)];
-    if (unknown.length > 0) return style('yellow', `it is not known up to when ${target} has ${unknown.join(', ')}`);
-    return style(
-      'dim',
-      `all stores were backed up ${durationText(Math.max(0, nowMs - Math.min(...times)))} ago to ${target}`,
-    );
+    // Nodes of 0.7.0 do not say whether the stores that have answered have all keys.
+    const atMs =
+      ofAll?.find((one) => one.target === target)?.restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...times));
+    if (atMs === 0) return style('yellow', `it is not known up to when ${target} has ${unknown.join(', ')}`);
+    const which = unknown.length > 0 ? `all stores but ${unknown.join(', ')}` : 'all stores';
+    return style('dim', `${which} were backed up ${durationText(Math.max(0, nowMs - atMs))} ago to ${target}`);
   });
 }
 

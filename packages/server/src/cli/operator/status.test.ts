@@ -17,6 +17,20 @@ describe('meridian status', () => {
       200,
       { stores: [copy('a', 1), { store: 'b', target: null }], missing: ['c'] },
     ],
+    [
+      'all stores but c were backed up 3 d',
+      200,
+      {
+        stores: [copy('a', 3)],
+        missing: ['c'],
+        targets: [{ target: 'main', restorableAtMs: copy('a', 3).completeAtMs }],
+      },
+    ],
+    [
+      'not known up to when main has c',
+      200,
+      { stores: [copy('a', 1)], missing: ['c'], targets: [{ target: 'main', restorableAtMs: null }] },
+    ],
     ['us-east-1 was backed up 20 s ago', 403, { code: 'FORBIDDEN' }],
   ])('calls a backup no newer than it knows: %s', async (line, status, body) => {
     await node.reportHealth({ backups: [{ target: 'main', ageSeconds: 20, problem: null }] });

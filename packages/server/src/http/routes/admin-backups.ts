@@ -12,17 +12,24 @@ const StoreBackup = model('StoreBackup', {
   target: nullable(Type.String()),
   startedAtMs: nullable(Type.Integer()),
   completeAtMs: nullable(
-    Type.Integer({ description: 'The backup has what the store held at this time. Null if that is not known.' }),
+    Type.Integer({ description: 'What the store held at this time can be restored. Null if that is not known.' }),
   ),
   records: Type.Integer({ description: 'What had changed since the backup before.' }),
   bytes: Type.Integer(),
   share: Type.Number({ description: 'How far the copy is, from 0 to 1.' }),
   problem: nullable(Type.String()),
 });
+const TargetBackup = model('TargetBackup', {
+  target: Type.String(),
+  restorableAtMs: nullable(
+    Type.Integer({ description: 'All namespaces can be restored up to this time. Null if that is not known.' }),
+  ),
+});
 const Backups = model('BackupStatus', {
   stores: Type.Array(StoreBackup),
   missing: Type.Array(Type.String(), { description: 'Stores that cannot be reached.' }),
   uncovered: Type.Array(Type.String(), { description: 'Namespaces that no target of the cluster file gets.' }),
+  targets: Type.Optional(Type.Array(TargetBackup, { description: 'Nodes of 0.7.0 and earlier leave it out.' })),
 });
 
 const tags = ['Administration'];

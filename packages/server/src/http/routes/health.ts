@@ -94,7 +94,9 @@ const HealthBody = model('Health', {
   backups: Type.Array(
     model('BackupHealth', {
       target: Type.String(),
-      ageSeconds: nullable(Type.Integer({ description: 'Null before the first copy.' })),
+      ageSeconds: nullable(
+        Type.Integer({ description: 'Of the newest moment that can be restored. Null if none is known.' }),
+      ),
       problem: nullable(Type.String()),
     }),
     { description: 'The last copy of this store in each backup.' },

@@ -12,19 +12,23 @@ import {
 import type { LinkOwner } from '../replication/link-owner.ts';
 import { Job, type PassEnd, WHOLE_STORE_MS } from '../runtime/job.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
-import type { BackupService, BackupStart, BackupStatus, StoreBackup } from '../service/backups.ts';
+import type { BackupService, BackupStart, BackupStatus, StoreBackup, TargetBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { Clocks, ClusterView, NodeContext } from '../store/context.ts';
 import { isCovered } from './copy-notes.ts';
-import { type CopyOptions, type CopyProgress, copyStore, type SegmentLimits } from './copy-store.ts';
+import { type CopyOptions, type CopyProgress, copyStore, readForCut } from './copy-store.ts';
 import { Cuts, type Readiness } from './cuts.ts';
 import { DueCopies } from './due-copies.ts';
+import { areEnoughFor } from './enough-stores.ts';
 import { isDueForRenewal, isUpToDate } from './find-copy.ts';
 import { BackupMaintenance } from './maintenance.ts';
 import { type OwnSegment, unfinishedCopies } from './own-segments.ts';
 import { CommitBrake } from './pace.ts';
+import { type OnRead, ReadAhead, type ReadPlace } from './read-ahead.ts';
+import type { SegmentLimits } from './read-segment.ts';
 import { Renewal } from './renewal.ts';
+import { StoredCuts } from './stored-cuts.ts';
 import { type Summarize, summarizerOf } from './summarize-store.ts';
 
 type Dependencies = ClusterView &
@@ -75,11 +79,14 @@ const RESUME_MS_MAX = 600_000;
  * scheduled in the cluster file or a copy to it is running.
  */
 const COPIES_MAX = 100;
-/** A store that has made more writes than this since its last copy catches up before a cut, so that the hold is short. */
-const WRITES_IN_HOLD_MAX = 500;
+/** Cuts wait for a store whose part of an earlier cut the target has not taken, but no longer than this. */
+const BUSY_MS_MAX = 60_000;
+/** For this long after a request that was fulfilled, a store reports `done` even while it makes a further copy. */
+const FULFILLED_MS = 600_000;
 /** The weekly full copy yields to all other work, so it counts as behind only after this time. */
 const RENEWAL_MS_MAX = 2 * 86_400_000;
 const NO_CUT = 'too few stores have ended their copies together';
+const LATE_CUT = 'the target has no recent snapshot of transactions from enough stores';
 
 interface Copy {
   readonly place: BackupPlace;
@@ -93,6 +100,10 @@ interface Copy {
   /** Whether only a cut has asked for this copy. It then leaves the schedule as it is, and leads to no further cut. */
   isForCut: boolean;
   startedAtMs: number;
+  /** When a backup to this target was last requested, or 0. */
+  requestedAtMs: number;
+  readonly ahead: ReadAhead;
+  readonly stored: StoredCuts;
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
@@ -141,6 +152,8 @@ export class Backups implements BackupService {
   readonly #brake: CommitBrake;
   readonly #summarize: Summarize;
   readonly #due: DueCopies;
+  /** The targets that have a later copy of this store than their last usable cut. */
+  readonly #dueCuts: DueCopies;
   #startedAtMs = 0;
   /** Set once the last copies of a stopping node have ended, or have had their time. */
   #isStopped = false;
@@ -155,13 +168,13 @@ export class Backups implements BackupService {
     this.#scheduled = new Map(this.#schedules.map((schedule) => [schedule.name, this.#workFor(schedule)]));
     this.#brake = new CommitBrake(context);
     this.#due = new DueCopies(context.clock);
+    this.#dueCuts = new DueCopies(context.clock);
     this.cuts = new Cuts(context, {
       everyMs: (target) => this.#schedules.find(({ name }) => name === target)?.everyMs ?? 0,
       readiness: (target) => this.#readinessFor(target),
-      copy: (target) => {
-        const copy = this.#copies.get(target);
-        if (copy) this.#start(copy.place, copy.schedule, true);
-      },
+      catchUp: (target) => this.#startForCut(target),
+      read: (target, onRead) => this.#readForCut(target, onRead),
+      stored: (target) => this.#copies.get(target)?.stored,
     });
   }
 
@@ -176,7 +189,10 @@ export class Backups implements BackupService {
         name: `backup:${name}`,
         everyMs: () => Math.min(everyMs, BEGIN_MS_MAX),
         retryMs: { min: retryMs, max: retryMs },
-        onTurn: () => (isDoneHere() ? this.#due.add(name) : this.#due.delete(name)),
+        onTurn: () => {
+          if (isDoneHere()) this.#due.add(name);
+          else for (const due of [this.#due, this.#dueCuts]) due.delete(name);
+        },
         isDue: isDoneHere,
         pass: () => this.#pass(schedule),
         backlog: () => (isDoneHere() ? Math.max(0, context.store.sequence - copiedUpTo()) : 0),
@@ -203,10 +219,23 @@ export class Backups implements BackupService {
   #readinessFor(target: string): Readiness {
     const copy = this.#copies.get(target);
     if (!copy || this.#context.lifecycle.isStopping || !this.#linkOwner.isDoneHere(TASK)) return { state: 'unable' };
-    if (copy.state === 'running') return { state: 'copying' };
-    if (!copy.last) return { state: 'unable' };
-    const writes = this.#context.store.sequence - copy.last.upTo;
-    return { state: writes > WRITES_IN_HOLD_MAX ? 'behind' : 'ready', cut: writes === 0 ? copy.last.cut : undefined };
+    const { place, waitingSinceMs } = copy.ahead;
+    if (waitingSinceMs !== undefined)
+      return { state: this.#context.clock.monotonicMs() - waitingSinceMs < BUSY_MS_MAX ? 'busy' : 'unable' };
+    return place ? { state: 'ready', ...place } : { state: copy.state === 'running' ? 'copying' : 'unable' };
+  }
+
+  async #readForCut(target: string, onRead: OnRead): Promise<void> {
+    const copy = this.#copies.get(target);
+    if (!copy) return;
+    const from = (place: ReadPlace) => readForCut(this.#context, place, this.#optionsOf(copy));
+    await copy.ahead.read(this.#context.clock.monotonicMs(), from, onRead);
+    if (copy.ahead.isWaiting) this.#startForCut(target);
+  }
+
+  #startForCut(target: string): void {
+    const copy = this.#copies.get(target);
+    if (copy && copy.state !== 'running') this.#start(copy.place, copy.schedule, true);
   }
 
   onStart(): void {
@@ -252,7 +281,7 @@ export class Backups implements BackupService {
   };
 
   /**
-   * For each backup target, the age of its last backup and its error, if any. It covers the targets in the cluster file, and any others
+   * For each backup target, the age of the newest moment that can be restored, and its error, if any. It covers the targets in the cluster file, and any others
    * that were used since the node started. Of the nodes that share a store, only the one that copies it knows.
    */
   health(): readonly BackupHealth[] {
@@ -260,9 +289,10 @@ export class Backups implements BackupService {
     const nowMs = this.#context.clusterClock.wallMs();
     const names = new Set([...this.#schedules.map(({ name }) => name), ...this.#copies.keys()]);
     return [...names].map((target) => {
-      const { completeAtMs = null, problem = null } = this.#copies.get(target) ?? {};
-      const ageSeconds = completeAtMs === null ? null : Math.max(0, Math.round((nowMs - completeAtMs) / 1_000));
-      return { target, ageSeconds, problem };
+      const copy = this.#copies.get(target);
+      const atMs = this.#restorableAtMs(copy);
+      const ageSeconds = atMs === null ? null : Math.max(0, Math.round((nowMs - atMs) / 1_000));
+      return { target, ageSeconds, problem: copy?.problem ?? null };
     });
   }
 
@@ -292,8 +322,11 @@ export class Backups implements BackupService {
   }
 
   #whyLate(schedule: BackupSchedule): string | undefined {
-    const atMs = this.#copies.get(schedule.name)?.completeAtMs;
-    return this.#due.whyLate(schedule, atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
+    const copy = this.#copies.get(schedule.name);
+    const ageOf = (atMs?: number | null) => (atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
+    const restorableAtMs = this.#restorableAtMs(copy);
+    const isCutLate = restorableAtMs !== copy?.completeAtMs && this.#dueCuts.isOld(schedule, ageOf(restorableAtMs));
+    return this.#due.whyLate(schedule, ageOf(copy?.completeAtMs)) ?? (isCutLate ? LATE_CUT : undefined);
   }
 
   /** The namespaces that no target gets, in a cluster whose file has some. */
@@ -331,8 +364,12 @@ export class Backups implements BackupService {
     return { store: store.id, knows, mayBegin };
   }
 
-  status(options: RequestOptions): Promise<BackupStatus> {
-    return this.#ask([BACKUP, null, null], options);
+  async status(options: RequestOptions): Promise<BackupStatus> {
+    const status = await this.#ask([BACKUP, null, null], options);
+    // A store that lacks a cut may have answered just before the last store told it of its part.
+    const lacking = new Set(status.stores.flatMap(({ target, problem }) => (problem === NO_CUT ? [target] : [])));
+    for (const { target, state } of status.stores) if (state === 'running') lacking.delete(target);
+    return lacking.size > 0 ? this.#ask([BACKUP, null, null], options) : status;
   }
 
   async #ask(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
@@ -359,7 +396,21 @@ export class Backups implements BackupService {
     const told = new Set(stores.map(({ store }) => store));
     const missing = peers.otherStores().flatMap(([store]) => (told.has(store) ? [] : [store]));
     const uncovered = this.#unscheduled();
-    return { stores: stores.sort((a, b) => (a.store < b.store ? -1 : 1)), missing, uncovered };
+    const targets = [...new Set(stores.flatMap(({ target }) => target ?? []))].map((one) => this.#ofAll(one, stores));
+    return { stores: stores.sort((a, b) => (a.store < b.store ? -1 : 1)), missing, uncovered, targets };
+  }
+
+  /** A backup is as old as its oldest store. Those that are retired or do not answer count only if the others lack keys without them. */
+  #ofAll(target: string, all: readonly StoreBackup[]): TargetBackup {
+    const { catalog, peers } = this.#context;
+    const retired = new Set([...peers.all()].flatMap((peer) => (peers.isRetired(peer) ? peer.node : [])));
+    const stores = new Set(all.flatMap(({ node, store }) => (retired.has(node) ? [] : store)));
+    const atMsOf = (store: string) => all.find((one) => one.store === store && one.target === target)?.completeAtMs;
+    const region = this.#schedules.find(({ name }) => name === target)?.region;
+    const namespaces = catalog.all().filter(({ placement }) => isCovered(region, placement));
+    const atMs =
+      areEnoughFor(namespaces, stores, this.#context) && Math.min(...[...stores].map((one) => atMsOf(one) ?? 0));
+    return { target, restorableAtMs: atMs || null };
   }
 
   /**
@@ -374,15 +425,44 @@ export class Backups implements BackupService {
       const before = this.#copies.get(target);
       if (before?.state === 'done') before.last = undefined;
       this.#requested.add(target);
-      this.#startNow({ target, publicKey: publicKey ?? schedule?.publicKey }, schedule);
+      const requestedAtMs = this.#context.clusterClock.wallMs();
+      this.#startNow({ target, publicKey: publicKey ?? schedule?.publicKey }, schedule).requestedAtMs = requestedAtMs;
     }
     if (this.#copies.size === 0) return [['none', null, null, null, 0, 0, 0, null]];
-    return [...this.#copies.values()].map(({ state: ofCopy, place, startedAtMs, completeAtMs, progress, problem }) => {
-      const state = ofCopy === 'done' && this.cuts.isAwaited(place.target) ? 'running' : ofCopy;
-      const thousandths = state === 'done' ? 1_000 : Math.floor(1_000 * Math.min(1, progress.share));
-      const told = state === 'done' && this.cuts.isMissed(place.target) ? NO_CUT : problem;
-      return [state, place.target, startedAtMs, completeAtMs, progress.records, progress.bytes, thousandths, told];
-    });
+    return [...this.#copies.values()].map((copy) => this.#resultOf(copy));
+  }
+
+  #resultOf(copy: Copy): BackupResult {
+    const { place, progress, completeAtMs, requestedAtMs } = copy;
+    const restorableAtMs = this.#restorableAtMs(copy);
+    const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
+    const isAwaited = this.#requested.has(place.target) || this.cuts.isAwaited(place.target);
+    // With a slow target, the stores are hardly ever idle at the same time. So later copies do not hide that a request was fulfilled.
+    const isFulfilled =
+      !lacksCut && !copy.problem && this.#context.clusterClock.wallMs() - requestedAtMs < FULFILLED_MS;
+    const hasEnded = copy.state === 'done' ? !(lacksCut && copy.stored.isTelling) : isFulfilled;
+    const state = copy.state === 'failed' ? 'failed' : hasEnded && !isAwaited ? 'done' : 'running';
+    const { records, bytes, share } = progress;
+    if (state !== 'done') {
+      const thousandths = Math.floor(1_000 * Math.min(1, share));
+      return [state, place.target, copy.startedAtMs, restorableAtMs, records, bytes, thousandths, copy.problem];
+    }
+    // The store is read for a cut before the copy that uploads it starts.
+    const startedAtMs = Math.min(copy.startedAtMs, completeAtMs ?? copy.startedAtMs);
+    return [state, place.target, startedAtMs, restorableAtMs, records, bytes, 1_000, lacksCut ? NO_CUT : null];
+  }
+
+  /** The newest time up to which the store's keys can be restored. With transactions, that is the time of a cut. */
+  #restorableAtMs(copy: Copy | undefined): number | null {
+    return copy?.stored.restorableAtMs(copy.completeAtMs, copy.last, this.cuts.areNeeded) ?? null;
+  }
+
+  /** Notes that the target has all writes up to this time, in a copy that ends with `end`. */
+  #onComplete(copy: Copy, { target }: Backup, end: OwnSegment, completeAtMs: number): void {
+    if (this.#restorableAtMs(copy) === copy.completeAtMs) this.#dueCuts.delete(copy.place.target);
+    [copy.last, copy.completeAtMs] = [end, completeAtMs];
+    copy.stored.onCopied(end, target);
+    if (copy.schedule && this.#restorableAtMs(copy) !== completeAtMs) this.#dueCuts.add(copy.place.target);
   }
 
   async #pass(schedule: BackupSchedule): Promise<PassEnd> {
@@ -395,19 +475,20 @@ export class Backups implements BackupService {
   }
 
   /** Starts a copy out of turn. If the target has a schedule, the copy counts as its next one. */
-  #startNow(place: BackupPlace, schedule: BackupSchedule | undefined): void {
+  #startNow(place: BackupPlace, schedule: BackupSchedule | undefined): Copy {
     if (schedule) this.#due.add(schedule.name);
-    const { ended } = this.#start(place, schedule);
-    this.#scheduled.get(place.target)?.copying.run(() => ended);
+    const copy = this.#start(place, schedule);
+    this.#scheduled.get(place.target)?.copying.run(() => copy.ended);
+    return copy;
   }
 
   /** If the store has not changed since a recent copy, this notes that the target covers it until now, without asking the target. */
   #staysCovered({ name }: BackupSchedule): boolean {
     const copy = this.#copies.get(name);
     const nowMs = this.#context.clusterClock.wallMs();
-    if (copy?.state !== 'done' || !copy.last || nowMs - copy.startedAtMs >= IDLE_CHECK_MS) return false;
+    if (copy?.state !== 'done' || !copy.last || !copy.backup || nowMs - copy.startedAtMs >= IDLE_CHECK_MS) return false;
     if (!isUpToDate(copy.last, this.#context) || this.#scheduled.get(name)?.maintenance.isDue) return false;
-    copy.completeAtMs = nowMs;
+    this.#onComplete(copy, copy.backup, copy.last, nowMs);
     this.#due.delete(name);
     return true;
   }
@@ -417,7 +498,7 @@ export class Backups implements BackupService {
     const before = this.#copies.get(place.target);
     if (before?.state === 'running') {
       before.isAskedAgain = true;
-      before.isForCut &&= isForCut;
+      before.isForCut = false;
       return before;
     }
     const { records = 0, bytes = 0 } = (isForCut && before?.progress) || {};
@@ -429,6 +510,9 @@ export class Backups implements BackupService {
       isForCut,
       problem: before?.problem ?? null,
       startedAtMs: this.#context.clusterClock.wallMs(),
+      requestedAtMs: before?.requestedAtMs ?? 0,
+      ahead: before?.ahead ?? new ReadAhead(),
+      stored: before?.stored ?? new StoredCuts(this.#context, place.target),
       progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
       completeAtMs: before?.completeAtMs ?? null,
       uploadedAtMs: before?.uploadedAtMs ?? 0,
@@ -452,8 +536,8 @@ export class Backups implements BackupService {
     const { place, schedule, isForCut } = copy;
     // Whenever the target is maintained, it is also opened and listed again. That writes a missing marker, and finds gaps in the copy.
     const maintenance = this.#scheduled.get(place.target)?.maintenance;
-    const isMaintained = !isForCut && maintenance?.isDue;
-    const goesOn = isForCut || (schedule !== undefined && !isMaintained);
+    const isMaintained = maintenance?.isDue;
+    const goesOn = (isForCut || schedule !== undefined) && !isMaintained;
     const backup = (goesOn && copy.backup) || (await this.#open(place, this.#writer(schedule !== undefined)));
     if (schedule) copy.backup = backup;
     try {
@@ -468,7 +552,11 @@ export class Backups implements BackupService {
   async #copyTo(backup: Backup, copy: Copy, before: OwnSegment | undefined): Promise<void> {
     const { place, schedule, progress } = copy;
     let last = before;
+    let isRepeated = false;
     do {
+      // What a cut has read by now may be older than the request, so the copy goes on after it. A later cut is not.
+      const mustBeFresh = this.#requested.has(place.target) || this.#context.lifecycle.isStopping;
+      isRepeated = copy.ahead.isWaiting && mustBeFresh && (copy.isAskedAgain || !isRepeated);
       copy.isAskedAgain = false;
       const renewal = this.#renewals.get(place.target);
       if (renewal?.isDone) {
@@ -476,13 +564,11 @@ export class Backups implements BackupService {
         [last, progress.upTo] = [undefined, renewal.progress.upTo];
         this.#renewals.delete(place.target);
       }
-      const options = { ...this.#optionsOf(copy), last, onRead: this.cuts.takeWaiting(place.target) };
-      const { end, completeAtMs } = await copyStore(this.#context, backup, options);
+      const { end, completeAtMs } = await copyStore(this.#context, backup, { ...this.#optionsOf(copy), last });
       last = end;
-      copy.last = end;
-      copy.completeAtMs = completeAtMs;
+      this.#onComplete(copy, backup, end, completeAtMs);
       if (schedule) this.#renewIfDue(backup, copy, end);
-    } while (copy.isAskedAgain);
+    } while (copy.isAskedAgain || isRepeated);
     this.#due.delete(place.target);
   }
 
@@ -501,9 +587,10 @@ export class Backups implements BackupService {
       patienceMs: Math.max(PATIENT_SHARE * (schedule?.everyMs ?? Number.POSITIVE_INFINITY), PATIENT_MS_MIN),
       isTargetFailing,
       onTransacted: this.cuts.onTransacted,
-      onRead: undefined,
+      ahead: copy.ahead,
       onCovered: (untilMs) => {
         copy.completeAtMs = untilMs === null ? null : (copy.completeAtMs ?? untilMs);
+        if (untilMs === null) copy.stored.clear();
       },
       onUploaded: () => {
         [copy.uploadedAtMs, copy.isTargetFailing] = [this.#context.clusterClock.wallMs(), false];
@@ -537,6 +624,8 @@ export class Backups implements BackupService {
     copy.problem = problem?.slice(0, PROBLEM_LENGTH_MAX) ?? null;
     // After a failure, forget the last segment, because the target may have lost data. The next copy then lists the target's files.
     if (problem !== undefined) [copy.last, copy.backup] = [undefined, undefined];
+    if (problem !== undefined) copy.ahead.clear();
+    if (copy.ahead.isWaiting) this.#startForCut(place.target);
     if (problem !== undefined && !this.#isStopped && before?.problem !== copy.problem)
       log.warn({ target: place.target, reason: copy.problem }, 'the store could not be copied to the backup');
     if (copy.isForCut) return {};

@@ -10,6 +10,7 @@ import { forksOf } from './copy-notes.ts';
 import { type CopyOptions, copyStore } from './copy-store.ts';
 import { copiesOf, listBackup } from './listing.ts';
 import { CommitBrake } from './pace.ts';
+import { ReadAhead } from './read-ahead.ts';
 import { type BackupRow, segmentRows } from './segment.ts';
 
 const HOUR_MS = 3_600_000;
@@ -49,7 +50,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       onUploaded: () => {},
       onCovered: () => {},
       onTransacted: () => {},
-      onRead: undefined,
+      ahead: new ReadAhead(),
       bytesPerSecond: undefined,
       limits: { segmentBytes: 1_000, page: { rowsMax: 100, bytesMax: 1_000 } },
       ensureGoingOn: () => {},
@@ -163,7 +164,8 @@ describe('the copy of a store', () => {
 
   it('writes nothing under an id that the store has given up meanwhile', () =>
     onScene(async ({ store, copy, target }) => {
-      await expect(copy({ onRead: () => store.renewId().then(() => undefined) })).rejects.toThrow('new id');
+      target.encode = (segment) => store.renewId().then(() => segment);
+      await expect(copy()).rejects.toThrow('new id');
       expect(target.objects.size).toBe(0);
     }));
 });

@@ -1,38 +1,21 @@
-import { NO_SEQUENCE, namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
-import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { BACKUP_FORMAT, folderOf, PREVIOUS_BACKUP_FORMAT, segmentName } from '@meridian/core/protocol/backup-names';
 import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
-import type { PageLimits } from '../../ports/store.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
-import { forkName, isCovered, noteSettings } from './copy-notes.ts';
+import { forkName, noteSettings } from './copy-notes.ts';
 import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';
 import { isAheadOfDisk, type OwnSegment, remember } from './own-segments.ts';
 import { type CommitBrake, Pace, type PaceOptions } from './pace.ts';
-import type { PackPeriods } from './pack-segments.ts';
-import { type PageToCopy, pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
-import { isTransacted, SegmentWriter } from './segment.ts';
+import { pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
+import type { ReadAhead, ReadPlace } from './read-ahead.ts';
+import { type ReadOptions, type ReadSegment, readSegment, SEGMENT_LIMITS } from './read-segment.ts';
 import type { Summarize } from './summarize-store.ts';
 
 type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'metrics' | 'store' | 'upgrade'>;
-
-/** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
-export interface SegmentLimits {
-  /** Bytes of keys and records in a segment, before they are compressed. */
-  readonly segmentBytes: number;
-  readonly page: PageLimits;
-  readonly periods?: PackPeriods;
-}
-
-const SEGMENT_LIMITS: SegmentLimits = {
-  segmentBytes: 8 * 1024 * 1024,
-  page: { rowsMax: 2_000, bytesMax: 1024 * 1024 },
-};
-/** How many rows of a segment in key order are remembered, so that the scan can be resumed. */
-const LANDMARKS_MAX = 8;
 
 export interface CopyProgress {
   /** The backup target has all of the store's rows up to this sequence. */
@@ -43,7 +26,7 @@ export interface CopyProgress {
   share: number;
 }
 
-export interface CopyOptions extends CopySearch, Pick<PaceOptions, 'patienceMs' | 'isTargetFailing'> {
+export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 'patienceMs' | 'isTargetFailing'> {
   readonly brake: CommitBrake;
   /** The name or URL of the target, under which the store remembers its last segments. */
   readonly targetName: string;
@@ -53,14 +36,8 @@ export interface CopyOptions extends CopySearch, Pick<PaceOptions, 'patienceMs' 
   readonly summarize?: Summarize | undefined;
   /** Called when the target has taken a segment. */
   readonly onUploaded: () => void;
-  /** Called for each row of a key that has been in a transaction. */
-  readonly onTransacted: () => void;
-  /** Set if the copy is for a cut. It is called once the last page is read, and gives the cut's id if the end may be marked with it. */
-  readonly onRead: (() => Promise<string | undefined>) | undefined;
+  readonly ahead: ReadAhead;
   readonly bytesPerSecond: number | undefined;
-  readonly limits?: SegmentLimits | undefined;
-  /** Called before each page is read and each segment is written. @throws to abort the copy */
-  readonly ensureGoingOn: () => void;
 }
 
 /** The copy to which segments are added, its last segment unless it is new, and where the store is read on. */
@@ -79,16 +56,45 @@ export async function copyStore(
   backup: Backup,
   options: CopyOptions,
 ): Promise<{ readonly end: OwnSegment; readonly completeAtMs: number }> {
-  const { last, onRead, brake, patienceMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
-  if (context.lostKeys.hasAny) throw new Error('damaged files of the store held keys that it does not have again');
-  await context.store.shared?.refresh();
+  const { last, ahead, brake, patienceMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
+  await prepareToRead(context);
   const start = await startOf(context, backup.target, options);
-  if (last && start.before === last && !onRead && isUpToDate(last, context))
+  if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
-  const pace = new Pace(context, brake, { page, patienceMs, isTargetFailing, isUrgent: onRead !== undefined });
+  const pace = new Pace(context, brake, { page, patienceMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
-  return copyStore(context, backup, { ...options, last: undefined, onRead: undefined });
+  return copyStore(context, backup, { ...options, last: undefined });
+}
+
+/** Reads the store from `place` to its end, before all writes and without a call of the target. @throws as `copyStore` */
+export async function* readForCut(
+  context: Dependencies,
+  place: ReadPlace,
+  options: CopyOptions,
+): AsyncGenerator<ReadSegment> {
+  const { page } = options.limits ?? SEGMENT_LIMITS;
+  await prepareToRead(context);
+  const pace = new Pace(context, options.brake, { page, patienceMs: 0, isTargetFailing: false, isUrgent: true });
+  try {
+    const readNext = segmentReader(context, { after: place.upTo }, pace, options);
+    for (let read: ReadSegment | undefined; !read?.isEnd; ) {
+      read = await readNext();
+      yield read;
+    }
+  } finally {
+    pace.end();
+  }
+}
+
+async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
+  if (lostKeys.hasAny) throw new Error('damaged files of the store held keys that it does not have again');
+  await store.shared?.refresh();
+}
+
+function segmentReader(context: Dependencies, from: ReadFrom, pace: Pace, options: CopyOptions) {
+  const [summary, pages] = [options.summarize?.(), pagesToCopy(context, from, pace)];
+  return () => readSegment(context, pages, summary, options);
 }
 
 async function startOf(context: Dependencies, target: BackupTarget, options: CopyOptions): Promise<Start> {
@@ -121,27 +127,22 @@ async function addSegments(
 ): Promise<OwnSegment | undefined> {
   const { store, clock } = context;
   const { target } = backup;
-  const { progress, bytesPerSecond, ensureGoingOn, onRead } = options;
-  const summary = options.summarize?.();
-  const pages = pagesToCopy(context, from, pace);
+  const { progress, bytesPerSecond, ensureGoingOn, ahead } = options;
+  const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
+  const segments = ahead.segments(start, segmentReader(context, from, pace, options), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is written while the next one is read.
   let writing: Promise<void> | undefined;
   let isWriting = false;
   let recent = before ? [before] : [];
   let oldest = before;
-  for (;;) {
-    const { segment, page, landmarks } = await readSegment(context, pages, options);
-    const { upTo, atMs, isEnd, share } = page;
-    if (isEnd) pace.end();
+  for await (const { segment, upTo, atMs, isEnd, share, landmarks, cut } of segments) {
     const after = recent.at(-1)?.upTo ?? NO_SEQUENCE;
     // A segment is normally named by the range of sequences that it covers. Segments read in key order have no such range, so they get the
     // serial numbers 1, 2, 3 and so on instead. These never exceed `beganAt`, because each numbered segment has a row that no later one
     // repeats, and each row has used up a sequence.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
-    if (isEnd && summary) segment.addSummary(summary());
-    const cut = isEnd && onRead ? await onRead() : undefined;
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
     recent = [...recent.slice(-2), name];
@@ -175,42 +176,10 @@ async function addSegments(
     const isWhole = oldest === name || (await target.has(segmentName(oldest))) || (await hasAllUpTo(target, name));
     return isWhole ? name : undefined;
   }
+  return undefined;
 }
 
 async function hasAllUpTo(target: BackupTarget, end: OwnSegment): Promise<boolean> {
   const { segments } = await listBackup(target, folderOf(end));
   return segments.length > 0 && isChain(segments);
-}
-
-/** Reads pages until a segment is full or the store has no more. `page` is the last of them. */
-async function readSegment(
-  context: Dependencies,
-  pages: AsyncGenerator<PageToCopy, never>,
-  { region, limits = SEGMENT_LIMITS, ensureGoingOn, onTransacted }: CopyOptions,
-): Promise<{ readonly segment: SegmentWriter; readonly page: PageToCopy; readonly landmarks: readonly Sequence[] }> {
-  const pageEnds: Sequence[] = [];
-  for (let segment: SegmentWriter | undefined; ; ) {
-    ensureGoingOn();
-    const { value: page } = await pages.next();
-    segment ??= new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
-    for (const row of page.rows) {
-      if (!isFor(region, row.key, context)) continue;
-      segment.add(row);
-      if (isTransacted(row.record)) onTransacted();
-    }
-    const lastRow = page.rows.at(-1);
-    if (lastRow) pageEnds.push(lastRow.sequence);
-    if (!page.isEnd && segment.bytes < limits.segmentBytes) continue;
-    // Neighbouring keys often change together, so the landmarks are spread over the segment.
-    const step = Math.ceil(pageEnds.length / LANDMARKS_MAX);
-    return { segment, page, landmarks: pageEnds.reverse().filter((_sequence, at) => at % step === 0) };
-  }
-}
-
-/** Whether the row of `key` belongs in a backup target in `region`. The catalog's definitions belong in every target. */
-function isFor(region: string | undefined, key: RecordKey, { catalog }: Dependencies): boolean {
-  if (region === undefined || isInCatalog(key)) return true;
-  const namespace = catalog.byId(namespaceIdOf(key));
-  if (!namespace || namespace === 'dropped') return false;
-  return isCovered(region, namespace.placement);
 }

@@ -54,7 +54,7 @@ it('restores the same total at every moment, although messages are lost', { tags
     await transfer(cluster, 'us-1', 'a', 'b', 1);
     await cluster.settle();
     cluster.passes = () => !random.chance(0.01);
-    // A slow target makes the stores read their last pages at different times.
+    // A slow target makes the cuts meet the copies at all their steps.
     const has = simulated.backups.has.bind(simulated.backups);
     simulated.backups.has = (name) => time.sleep(random.pick([0, 0, 0, 1_000])).then(() => has(name));
     const untilMs = time.nowMs + 45_000;
@@ -158,6 +158,23 @@ it('lets writes go on if a hold is never released', async () => {
     await cluster.settle();
   });
   expect(await restored(target)).toEqual({ balances: { a: -5, b: 5 }, warnings: [] });
+});
+
+it('finds the parts of nodes of release 0.7.0 in the target, since these do not tell of them', async () => {
+  const target = await targetAfter(THREE_REGIONS, async (cluster) => {
+    // They take the unknown step for `abandon`, and never send it.
+    cluster.passes = (from, _to, message) => {
+      if (message[0] !== REQUEST || message[4][0] !== CUT || message[4][1] !== 'stored') return true;
+      Object.assign(message[4], { 1: 'abandon' });
+      return from === 'us-1';
+    };
+    await transfer(cluster, 'us-1', 'a', 'b', 5);
+    await cluster.time.sleep(12_000);
+    const ageAt = async (node: string) => (await cluster.node(node).service.status.health()).backups[0]?.ageSeconds;
+    expect(await ageAt('us-1')).toBeLessThan(4);
+    expect((await ageAt('eu-1')) ?? 12).toBeGreaterThan(10);
+  });
+  expect((await restored(target)).balances).toEqual({ a: -5, b: 5 });
 });
 
 it('makes no cut in a cluster that has had no transaction', async () => {

@@ -32,13 +32,17 @@ export class DueCopies {
   }
 
   /** Says why the copy is late, or returns `undefined`. `ageMs` is that of the last restore point, if one is known. */
-  whyLate({ name, everyMs }: BackupSchedule, ageMs: number | undefined): string | undefined {
-    const due = this.#due.get(name);
-    const nowMs = this.#clock.monotonicMs();
-    if (!due || nowMs - due.sinceMs < GRACE_MS) return undefined;
-    if (nowMs - due.movedAtMs > STALLED_MS)
+  whyLate(schedule: BackupSchedule, ageMs: number | undefined): string | undefined {
+    const due = this.#due.get(schedule.name);
+    if (due && this.#clock.monotonicMs() - due.movedAtMs > STALLED_MS)
       return `nothing has reached the target for over ${STALLED_MS / 1_000} seconds`;
-    const isOld = (ageMs ?? nowMs - due.sinceMs) > Math.max(PAUSES_MAX * everyMs, AGE_MS_MAX);
-    return isOld ? 'a full copy is still running, or the target is too slow' : undefined;
+    return this.isOld(schedule, ageMs) ? 'a full copy is still running, or the target is too slow' : undefined;
+  }
+
+  /** Whether a copy has been due for a while, and the last restore point is too old. */
+  isOld({ name, everyMs }: BackupSchedule, ageMs: number | undefined): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const dueForMs = nowMs - (this.#due.get(name)?.sinceMs ?? nowMs);
+    return dueForMs >= GRACE_MS && (ageMs ?? dueForMs) > Math.max(PAUSES_MAX * everyMs, AGE_MS_MAX);
   }
 }

@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { leadCut } from './lead-cut.ts';
+import { BUSY, leadCut } from './lead-cut.ts';
 
 /** Leads a cut of two nodes. The calls in `lost` get no answer, once for each time that they are listed. */
 async function cut(lost: string[], lastCuts: Record<string, string> = {}, callMs = 0) {
@@ -14,6 +14,7 @@ async function cut(lost: string[], lastCuts: Record<string, string> = {}, callMs
       return undefined;
     },
     () => callMs * calls.length,
+    (nodes) => nodes.length === 2,
   );
   return [members.join(' '), calls.slice(2).join(', ')];
 }
@@ -39,4 +40,19 @@ it.each([
 it('holds no writes only if all stores are unchanged since the same cut', async () => {
   expect(await cut([], { a: '1', b: '1' })).toEqual(['a b', '']);
   expect(await cut([], { a: '1', b: '2' })).toEqual(['a b', expect.stringContaining('hold a')]);
+});
+
+it.each([
+  [1, 2, 'a b'],
+  [3, 2, ''],
+  [3, 1, 'a'],
+])('with a store that is busy %i times, and %i needed, a cut has the stores "%s"', async (times, needed, members) => {
+  let left = times;
+  const held = await leadCut(
+    ['a', 'b'] as NodeName[],
+    async (node, step) => (node === 'b' && step === 'prepare' && left-- > 0 ? [false, BUSY] : [true, null]),
+    () => 0,
+    (nodes) => nodes.length >= needed,
+  );
+  expect(held.join(' ')).toBe(members);
 });

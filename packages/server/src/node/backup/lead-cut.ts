@@ -13,6 +13,9 @@ const HOLD_CALL_MS = 1_000;
 const COPY_CALL_MS = 1_500;
 const RELEASE_CALL_MS = 1_000;
 
+/** The text in the answer of a store that is not prepared only because its part of an earlier cut still waits for the target. */
+export const BUSY = 'busy';
+
 /** Asks a node to perform one step of the cut. Resolves with `undefined` after a timeout or an error. */
 export type CallStep = (node: NodeName, step: CutCall[1], timeoutMs: number) => Promise<CutResult | undefined>;
 
@@ -25,12 +28,13 @@ export async function leadCut(
   nodes: readonly NodeName[],
   call: CallStep,
   nowMs: () => number,
+  areEnough: (nodes: readonly NodeName[]) => boolean,
 ): Promise<readonly NodeName[]> {
   const doneBy = async (asked: readonly NodeName[], step: CutCall[1], timeoutMs: number) => {
     const answers = await Promise.all(asked.map((node) => call(node, step, timeoutMs)));
     return asked.filter((_node, at) => answers[at]?.[0]);
   };
-  const { ready, lastCuts } = await prepare(nodes, call, nowMs, REPEATS_MAX);
+  const { ready, lastCuts } = await prepare(nodes, call, nowMs, areEnough, REPEATS_MAX);
   // All ready stores were in the same earlier cut, and none has changed since, so that cut is still valid.
   if (lastCuts.size === 1 && !lastCuts.has(null)) return ready;
   const copied = await doneBy(await doneBy(ready, 'hold', HOLD_CALL_MS), 'copy', COPY_CALL_MS);
@@ -49,11 +53,17 @@ async function prepare(
   nodes: readonly NodeName[],
   call: CallStep,
   nowMs: () => number,
+  areEnough: (nodes: readonly NodeName[]) => boolean,
   repeatsLeft: number,
 ): Promise<{ readonly ready: readonly NodeName[]; readonly lastCuts: ReadonlySet<string | null> }> {
   const beganAtMs = nowMs();
   const answers = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
   const ready = nodes.filter((_node, at) => answers[at]?.[0]);
-  if (repeatsLeft > 0 && nowMs() - beganAtMs > PREPARED_MS) return prepare(ready, call, nowMs, repeatsLeft - 1);
+  const again = (asked: readonly NodeName[]) => prepare(asked, call, nowMs, areEnough, repeatsLeft - 1);
+  const busy = nodes.filter((_node, at) => answers[at]?.[1] === BUSY);
+  // A cut of too few stores would keep these busy while the others get ready, and so they could miss each other for ever.
+  if (busy.length > 0 && !areEnough(ready))
+    return repeatsLeft > 0 ? again([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
+  if (repeatsLeft > 0 && nowMs() - beganAtMs > PREPARED_MS) return again(ready);
   return { ready, lastCuts: new Set(answers.flatMap((answer) => (answer?.[0] ? [answer[1]] : []))) };
 }

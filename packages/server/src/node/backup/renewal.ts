@@ -3,6 +3,7 @@ import type { Backup } from '../../ports/backup-target.ts';
 import { type CopyOptions, type CopyProgress, copyStore } from './copy-store.ts';
 import { canBeContinued } from './find-copy.ts';
 import type { OwnSegment } from './own-segments.ts';
+import { ReadAhead } from './read-ahead.ts';
 
 /** The weekly full copy of a scheduled backup. It is made while the old copy goes on, so that restore points keep coming. */
 export class Renewal {
@@ -23,6 +24,7 @@ export class Renewal {
       targetName: `${options.targetName} (next)`,
       replaces: copy,
       progress: this.progress,
+      ahead: new ReadAhead(),
       patienceMs: Number.POSITIVE_INFINITY,
       onCovered: () => {},
       onUploaded: () => {},

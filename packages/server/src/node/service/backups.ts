@@ -97,6 +97,13 @@ export interface BackupStatus {
   readonly missing: readonly StoreName[];
   /** The namespaces that no backup target in the cluster file covers. */
   readonly uncovered: readonly string[];
+  readonly targets: readonly TargetBackup[];
+}
+
+export interface TargetBackup {
+  readonly target: string;
+  /** The newest time up to which all namespaces can be restored. `null` if that is not known. */
+  readonly restorableAtMs: number | null;
 }
 
 export interface StoreBackup {
@@ -108,7 +115,7 @@ export interface StoreBackup {
   /** The address of the backup target, without credentials. `null` before the first backup. */
   readonly target: string | null;
   readonly startedAtMs: number | null;
-  /** The time, by the cluster's clock, up to which the target has all of the store's changes. `null` if that is not known. */
+  /** The time, by the cluster's clock, up to which all of the store's changes can be restored. `null` if that is not known. */
   readonly completeAtMs: number | null;
   /** How many records this backup has written: those that changed since the previous one. */
   readonly records: number;

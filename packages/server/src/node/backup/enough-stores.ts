@@ -1,0 +1,24 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
+import type { ClusterView } from '../store/context.ts';
+
+type Namespaces = ReturnType<ClusterView['catalog']['all']>;
+
+/** Whether the copies of these stores have all keys of the namespaces. That takes one replica of each key, or a majority of a strong one. */
+export function areEnoughFor(
+  namespaces: Namespaces,
+  stores: ReadonlySet<StoreName | undefined>,
+  { catalog, peers, self }: Pick<ClusterView, 'catalog' | 'peers' | 'self'>,
+): boolean {
+  if (stores.has(self.store) && peers.otherStores().every(([store]) => stores.has(store))) return true;
+  const unlike = new Map(namespaces.map((one) => [JSON.stringify([one.mode, one.placement]), one]));
+  for (const namespace of unlike.values())
+    for (let partition = 0; partition < PARTITIONS; partition++) {
+      const replicas = catalog.replicasAt(namespace, partition as Partition);
+      const copied = replicas.filter(({ store }) => stores.has(store)).length;
+      if (copied <= (namespace.mode === 'strong' ? replicas.length / 2 : 0)) return false;
+    }
+  return true;
+}
+
+export const strongAmong = (namespaces: Namespaces): Namespaces => namespaces.filter(({ mode }) => mode === 'strong');

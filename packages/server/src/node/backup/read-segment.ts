@@ -1,0 +1,78 @@
+import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { PageLimits } from '../../ports/store.ts';
+import type { NodeContext } from '../store/context.ts';
+import { isCovered } from './copy-notes.ts';
+import type { PackPeriods } from './pack-segments.ts';
+import type { PageToCopy } from './pages-to-copy.ts';
+import { isTransacted, SegmentWriter } from './segment.ts';
+import type { StoreSummary } from './segment-summary.ts';
+
+type Dependencies = Pick<NodeContext, 'catalog'>;
+
+/** The sizes of segments (the files of a backup) and of the pages read for them. The simulator sets small ones to get many segments. */
+export interface SegmentLimits {
+  /** Bytes of keys and records in a segment, before they are compressed. */
+  readonly segmentBytes: number;
+  readonly page: PageLimits;
+  readonly periods?: PackPeriods;
+}
+
+export const SEGMENT_LIMITS: SegmentLimits = {
+  segmentBytes: 8 * 1024 * 1024,
+  page: { rowsMax: 2_000, bytesMax: 1024 * 1024 },
+};
+/** How many rows of a segment in key order are remembered, so that the scan can be resumed. */
+const LANDMARKS_MAX = 8;
+
+export interface ReadOptions {
+  readonly region?: string | undefined;
+  readonly limits?: SegmentLimits | undefined;
+  /** Called for each row of a key that has been in a transaction. */
+  readonly onTransacted: () => void;
+  /** Called before each page is read and each segment is written. @throws to abort the copy */
+  readonly ensureGoingOn: () => void;
+}
+
+/** A segment that was read from the store, with what its last page says. */
+export interface ReadSegment extends Omit<PageToCopy, 'rows'> {
+  readonly segment: SegmentWriter;
+  readonly landmarks: readonly Sequence[];
+  /** The id of the cut at which it ends. */
+  readonly cut?: string | undefined;
+}
+
+/** Reads pages until a segment is full or the store has no more. In that case the segment ends with the `summary`. */
+export async function readSegment(
+  context: Dependencies,
+  pages: AsyncGenerator<PageToCopy, never>,
+  summary: (() => StoreSummary) | undefined,
+  { region, limits = SEGMENT_LIMITS, ensureGoingOn, onTransacted }: ReadOptions,
+): Promise<ReadSegment> {
+  const pageEnds: Sequence[] = [];
+  for (let segment: SegmentWriter | undefined; ; ) {
+    ensureGoingOn();
+    const { rows, ...page } = (await pages.next()).value;
+    segment ??= new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
+    for (const row of rows) {
+      if (!isFor(region, row.key, context)) continue;
+      segment.add(row);
+      if (isTransacted(row.record)) onTransacted();
+    }
+    const lastRow = rows.at(-1);
+    if (lastRow) pageEnds.push(lastRow.sequence);
+    if (!page.isEnd && segment.bytes < limits.segmentBytes) continue;
+    if (page.isEnd && summary) segment.addSummary(summary());
+    // Neighbouring keys often change together, so the landmarks are spread over the segment.
+    const step = Math.ceil(pageEnds.length / LANDMARKS_MAX);
+    return { ...page, segment, landmarks: pageEnds.reverse().filter((_sequence, at) => at % step === 0) };
+  }
+}
+
+/** Whether the row of `key` belongs in a backup target in `region`. The catalog's definitions belong in every target. */
+function isFor(region: string | undefined, key: RecordKey, { catalog }: Dependencies): boolean {
+  if (region === undefined || isInCatalog(key)) return true;
+  const namespace = catalog.byId(namespaceIdOf(key));
+  if (!namespace || namespace === 'dropped') return false;
+  return isCovered(region, namespace.placement);
+}

@@ -1,0 +1,122 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import { type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import { CUT, cutResult } from '@meridian/core/protocol/calls';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import { sleep } from '../runtime/timing.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
+import { areEnoughFor, strongAmong } from './enough-stores.ts';
+import { listBackup } from './listing.ts';
+
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
+
+/** The text in the answer to the step `stored`. Release 0.7.0 does not know that step, and answers without a text. */
+export const NOTED = 'noted';
+/** Goes before the cut's id in that step. Release 0.7.0 takes an unknown step for `abandon`, and must not find a hold of that id. */
+const MARK = '+';
+const CUTS_MAX = 16;
+const CALL_MS = 1_000;
+/** How often the target is searched for the part of a store whose node runs release 0.7.0, and the pause between two searches. */
+const [SEARCHES_MAX, SEARCH_PAUSE_MS] = [5, 2_000];
+/** The id of a cut begins with its time. */
+const TIME_DIGITS = 13;
+
+interface StoredCut {
+  /** The stores whose part of the cut is in the target. */
+  readonly stores: Set<StoreName>;
+  /** When this store was read for the cut. If it was not, a time before any store was. */
+  atMs: number;
+  isUsable: boolean;
+}
+
+/**
+ * Knows which of the recent cuts a restore can use: those of which one target has enough parts for the strong namespaces of this store.
+ * It is not enough that a cut was made, since its parts are uploaded afterwards. So each store tells the others when its part is there.
+ */
+export class StoredCuts {
+  readonly #context: Dependencies;
+  readonly #targetName: string;
+  readonly #cuts = new Map<string, StoredCut>();
+  #own: string | undefined;
+  #telling = 0;
+  #usableAtMs: number | null = null;
+
+  constructor(context: Dependencies, targetName: string) {
+    this.#context = context;
+    this.#targetName = targetName;
+  }
+
+  get isTelling(): boolean {
+    return this.#telling > 0;
+  }
+
+  /**
+   * The newest time up to which this store's keys can be restored, or `null` if none is known. The target has all writes of the store up to
+   * `completeAtMs`, and its copy ends with `last`. Call it whenever these change.
+   */
+  restorableAtMs(completeAtMs: number | null, last: SegmentName | undefined, needsCut: boolean): number | null {
+    // A store that has not changed since a usable cut needs no later one.
+    if (!needsCut || (last?.cut && this.#cuts.get(last.cut)?.isUsable)) this.#usableAtMs = completeAtMs;
+    return this.#usableAtMs === null || completeAtMs === null ? null : Math.min(this.#usableAtMs, completeAtMs);
+  }
+
+  /** Call it when the target has a copy that ends with `end`, and again from time to time, because messages get lost. */
+  onCopied({ cut, atMs }: SegmentName, target: BackupTarget): void {
+    const isNew = cut !== this.#own;
+    if (cut === undefined || (!isNew && (this.isTelling || this.#cuts.get(cut)?.isUsable))) return;
+    this.#own = cut;
+    this.#add(cut, this.#context.self.store, atMs);
+    this.#telling += 1;
+    void this.#tell(cut, target).finally(() => {
+      this.#telling -= 1;
+    });
+  }
+
+  /** Call it if the target has no complete copy of this store. */
+  clear(): void {
+    this.#cuts.clear();
+    this.#usableAtMs = null;
+  }
+
+  /** Notes that the target has the part of another store. Returns whether it has this store's part too. */
+  onTold(store: StoreName, markedId: string): boolean {
+    return this.#add(markedId.slice(MARK.length), store).stores.has(this.#context.self.store);
+  }
+
+  #add(id: string, store: StoreName, atMs?: number): StoredCut {
+    const cut = this.#cuts.get(id) ?? { stores: new Set(), atMs: Number(id.slice(0, TIME_DIGITS)), isUsable: false };
+    this.#cuts.set(id, cut);
+    for (const old of [...this.#cuts.keys()].slice(0, -CUTS_MAX)) this.#cuts.delete(old);
+    cut.stores.add(store);
+    cut.atMs = atMs ?? cut.atMs;
+    cut.isUsable ||= areEnoughFor(strongAmong(this.#context.catalog.held()), cut.stores, this.#context);
+    if (cut.isUsable) this.#usableAtMs = Math.max(this.#usableAtMs ?? 0, cut.atMs);
+    return cut;
+  }
+
+  async #tell(id: string, target: BackupTarget): Promise<void> {
+    const { peers, calls, clock, lifecycle } = this.#context;
+    const live = [...peers.all()].filter((peer) => peers.isLive(peer) && !peers.isRetired(peer));
+    const earlier = new Map<StoreName, string>();
+    const ask = async ({ node, storeName, storeId }: (typeof live)[number]): Promise<void> => {
+      const [has, text] = await calls.call(
+        node,
+        'cut',
+        CALL_MS,
+        [CUT, 'stored', this.#targetName, MARK + id],
+        cutResult,
+      );
+      if (has) this.#add(id, storeName);
+      if (text !== NOTED && storeId) earlier.set(storeName, segmentsOf(storeId));
+    };
+    const search = async ([store, folder]: readonly [StoreName, string]): Promise<void> => {
+      const { segments } = await listBackup(target, folder);
+      for (const { cut } of segments) if (cut && this.#cuts.has(cut)) this.#add(cut, store);
+    };
+    await Promise.allSettled(live.map(ask));
+    const isOpen = (): boolean => id === this.#own && !this.#cuts.get(id)?.isUsable && !lifecycle.isStopping;
+    for (let left = earlier.size > 0 ? SEARCHES_MAX : 0; left > 0 && isOpen(); left--) {
+      if (left < SEARCHES_MAX) await sleep(clock, SEARCH_PAUSE_MS);
+      await Promise.allSettled([...earlier].map(search));
+    }
+  }
+}
