@@ -28,6 +28,7 @@ const SPREAD_MS = 500;
 /** They fill several segments. */
 const LATE_KEYS = 40;
 const SLOW_WRITE_MS = 400;
+const SLOW_CALL_MS = 2_000;
 /** Where stores were apart, one may remove what it never saw deleted. */
 const AFRESH_MAX = 4;
 const COPIED_MS = 30_000;
@@ -181,6 +182,7 @@ class BackupRun {
     await this.#backUpAll();
     await this.#changeDuringCopy();
     if (!this.#isScheduled) await this.#moveNamespace();
+    await this.#backUpSlowly();
     await this.#readCommonKeys();
   }
 
@@ -233,6 +235,15 @@ class BackupRun {
     await this.#backUpAll();
     await short;
     this.#writeMs = 0;
+  }
+
+  /** A backup that is asked for ends although each call of the target takes seconds, and scheduled copies hardly pause. */
+  async #backUpSlowly(): Promise<void> {
+    const { backups } = this.#cluster;
+    backups.beforeCall = () => this.#time.sleep(this.#random.between(SLOW_CALL_MS / 2, SLOW_CALL_MS));
+    await this.#mustPut(EVENTUAL_NAMESPACES[0] as SimulatedNamespace, 'written-slowly');
+    await this.#backUpAll();
+    backups.beforeCall = undefined;
   }
 
   async #mustPut(namespace: SimulatedNamespace, key: string): Promise<void> {

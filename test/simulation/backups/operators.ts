@@ -4,6 +4,7 @@ import type { Outcome } from '../kinds.ts';
 import { Operator } from './operator.ts';
 import { ALL_EVENTS, EVERYDAY_EVENTS, olderDisks } from './operator-events.ts';
 import { restoreSimulated } from './simulated-restore.ts';
+import { slowBucket } from './slow-bucket.ts';
 
 const EVENTS = 3;
 const EARLIER_MOMENTS = 3;
@@ -49,7 +50,7 @@ async function play(operator: Operator, seed: number): Promise<void> {
   if ((await operator.backUp(0)) > 0) throw new InvariantBroken(11, 'a healthy cluster cannot be backed up');
   await operator.check(true);
   for (let left = EARLIER_MOMENTS; left > 0; left--) await operator.check(false, random.pick(operator.moments));
-  await restoreAndRead(operator);
+  await (seed % 8 >= 6 ? slowBucket(operator) : restoreAndRead(operator));
 }
 
 /** Carries a restore out, and judges what clients then read. */

@@ -254,7 +254,7 @@ export class SimulatedCluster {
       hashes: xxh3Hashes,
       sha256,
       compressor: simulatedCompressor(clock, 1 + 3 * (this.members.indexOf(member) % 3)),
-      openBackupTarget: async () => this.backups,
+      openBackupTarget: async () => this.backups.open(),
       backupSchedules: this.backupSchedules,
       segmentLimits: { ...SEGMENT_LIMITS, ...(this.packPeriods && { periods: this.packPeriods }) },
       accessRules: this.accessRules,

@@ -15,6 +15,7 @@ import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RIGHTS_MUTATIONS } from './rights.ts';
 import { SETTING_MUTATIONS } from './settings.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
+import { SLOW_BACKUP_MUTATIONS } from './slow-backups.ts';
 import { SLOW_PART_MUTATIONS } from './slow-parts.ts';
 import { STEP_MUTATIONS } from './steps.ts';
 import { TRANSACTION_MUTATIONS } from './transactions.ts';
@@ -22,6 +23,7 @@ import { WATCH_MUTATIONS } from './watch.ts';
 
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BACKUP_MUTATIONS,
+  ...SLOW_BACKUP_MUTATIONS,
   ...SHARING_MUTATIONS,
   ...MIXED_MUTATIONS,
   ...LAW_MUTATIONS,

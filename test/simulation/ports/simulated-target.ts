@@ -11,6 +11,30 @@ export class SimulatedTarget implements BackupTarget, Backup {
   /** Objects that a disk has damaged. The checksum of a real segment shows that. */
   readonly damaged = new Set<string>();
 
+  /** Delays each call of a node. A restore is not delayed, because simulated time stands still while it reads. */
+  beforeCall: (() => Promise<void>) | undefined;
+
+  /** The backup as a node reaches it. */
+  open(): Backup {
+    const late = <Result>(call: () => Promise<Result>) => this.beforeCall?.().then(call) ?? call();
+    return {
+      encode: (segment) => this.encode(segment),
+      decode: (name, stored) => this.decode(name, stored),
+      target: {
+        write: (name, bytes) => late(() => this.write(name, bytes)),
+        read: (name) => late(() => this.read(name)),
+        has: (name) => late(() => this.has(name)),
+        list: (prefix) => this.#listLate(prefix),
+        remove: (name) => late(() => this.remove(name)),
+      },
+    };
+  }
+
+  async *#listLate(prefix: string) {
+    await this.beforeCall?.();
+    yield* this.list(prefix);
+  }
+
   async encode(segment: Uint8Array): Promise<Uint8Array> {
     return segment;
   }

@@ -1,0 +1,44 @@
+import { type Mutation, scenario } from './mutation.ts';
+
+const BACKUPS = 'packages/server/src/node/backup/backups.ts';
+const STORED_CUTS = 'packages/server/src/node/backup/stored-cuts.ts';
+
+/** Bugs in making cuts beside a slow target, and in the age that a backup is said to have. */
+export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'hold-waits-for-target': {
+    rule: 'a store is read for a cut without a call of the target',
+    edits: [
+      {
+        file: BACKUPS,
+        find: 'await copy.ahead.read(',
+        replacement: "await copy.backup?.target.has('any');\n await copy.ahead.read(",
+      },
+    ],
+    foundBy: scenario('slow-backups', 'cutWithSlowTarget'),
+  },
+  'age-of-last-upload': {
+    rule: 'with transactions, a backup is as old as its last usable cut',
+    edits: [{ file: BACKUPS, find: 'copy.last, this.cuts.areNeeded)', replacement: 'copy.last, false)' }],
+    foundBy: scenario('slow-backups', 'cutThatIsNotStored'),
+  },
+  'own-part-makes-a-cut': {
+    rule: 'a cut is usable only once the target has the parts of enough stores',
+    edits: [{ file: STORED_CUTS, find: 'cut.isUsable ||= ', replacement: 'cut.isUsable ||= cut.stores.size > 0 || ' }],
+    foundBy: scenario('slow-backups', 'cutThatIsNotStored'),
+  },
+  'old-cut-is-not-late': {
+    rule: 'a backup is late if its last usable cut is old, although its copies are not',
+    edits: [{ file: BACKUPS, find: '(isCutLate ? LATE_CUT', replacement: '(isCutLate && !copy ? LATE_CUT' }],
+    foundBy: scenario('slow-backups', 'cutThatIsNotStored'),
+  },
+  'request-ends-with-earlier-cut': {
+    rule: 'a requested copy goes on after the pages that a cut had read before the request',
+    edits: [{ file: BACKUPS, find: 'copy.isAskedAgain || isRepeated)', replacement: 'copy.isAskedAgain)' }],
+    foundBy: scenario('slow-backups', 'requestBehindACut'),
+  },
+  'age-ignores-absent-store': {
+    rule: 'the age of a backup is known only if the stores that answer have all keys',
+    edits: [{ file: BACKUPS, find: 'areEnoughFor(namespaces, stores,', replacement: 'areEnoughFor([], stores,' }],
+    foundBy: scenario('slow-backups', 'ageWithStoreDown'),
+  },
+};
