@@ -53,6 +53,18 @@ describe('a token that was created while the cluster runs', () => {
       expect(await codeOf(admin(cluster).access.revokeToken(token.id, optionsOf()))).toBe('TOKEN_NOT_FOUND');
     }));
 
+  it('is said to work still, with its id, to whoever tries to revoke it by its name', () =>
+    onClosed(async (cluster) => {
+      const { access } = admin(cluster);
+      const { token, secret } = await access.createToken('shop', ['writer'], null, optionsOf());
+      await expect(access.revokeToken('shop', optionsOf())).rejects.toThrow(
+        new RegExp(`still works.*revoke ${token.id}`),
+      );
+      expect(accepting(cluster, secret)).toEqual(NODES);
+      await access.revokeToken(token.id, optionsOf());
+      await expect(access.revokeToken('shop', optionsOf())).rejects.toThrow('was revoked before');
+    }));
+
   it('is named if nobody has got its text, so that it can be revoked', () =>
     onClosed(async (cluster) => {
       let isProposed = false;

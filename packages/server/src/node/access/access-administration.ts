@@ -134,11 +134,7 @@ export class AccessAdministration implements AccessService {
       );
     await this.#change(options, (found) => {
       const tokens = found.tokens.filter((token) => token.id !== id);
-      if (tokens.length === found.tokens.length)
-        throw new MeridianError(
-          'TOKEN_NOT_FOUND',
-          'No token has this id. It was revoked before or has expired, or the id is wrong: list the tokens to see theirs.',
-        );
+      if (tokens.length === found.tokens.length) throw tokenNotFound(id, this.#live(found));
       return { ...found, tokens };
     });
   }
@@ -210,4 +206,19 @@ function tokenLost({ id }: StoredToken, { figures }: MeridianError): MeridianErr
 
 function conflict(detail: string): MeridianError {
   return new MeridianError('ACCESS_CONFLICT', detail);
+}
+
+/** Tokens are revoked by their ids, because several may have one name while they are rotated. */
+function tokenNotFound(given: string, live: readonly StoredToken[]): MeridianError {
+  const ids = live.filter(({ name }) => name === given).map(({ id }) => id);
+  const named =
+    ids.length === 1
+      ? 'a token that still works. Revoke it by its id'
+      : 'tokens that still work. Revoke each by its id';
+  return new MeridianError(
+    'TOKEN_NOT_FOUND',
+    ids.length === 0
+      ? 'No token has this id. It was revoked before or has expired, or the id is wrong: list the tokens to see theirs.'
+      : `Nothing was revoked: "${given}" is the name of ${named}: ${ids.map((id) => `"meridian token revoke ${id}"`).join(', ')}.`,
+  );
 }
