@@ -1,10 +1,12 @@
 import { tmpdir } from 'node:os';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { decodePast } from '@meridian/core/consensus/codec/past-codec';
+import { changeOf } from '@meridian/server/http/routes/namespaces/namespaces';
+import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import { planRestore, type Wanted } from '@meridian/server/restore/plan-restore';
 import { type BackupSource, readBackup } from '@meridian/server/restore/read-backup';
 import { type RestoredNamespace, restore } from '@meridian/server/restore/restore';
-import type { Observer, RestoreCluster, Warning } from '@meridian/server/restore/surroundings';
+import type { Observer, RestoreCluster, Time, Warning } from '@meridian/server/restore/surroundings';
 import type { Member } from '../cluster/member.ts';
 import type { Requests } from '../cluster/requests.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -65,10 +67,7 @@ export async function restoreAt(
   atMs?: number,
 ): Promise<SimulatedRestore> {
   const calls = callsOf(member, cluster, requests);
-  const time = {
-    monotonicMs: () => cluster.time.nowMs,
-    pause: (ms: number) => inVirtualTime(cluster, cluster.time.sleep(ms)),
-  };
+  const time = timeOf(cluster);
   const warnings: Warning[] = [];
   const observer = { ...SILENT, warn: async (warning: Warning) => void warnings.push(warning) };
   const plan = await planRestore(sourceOf(cluster, atMs), wanted, { cluster: calls, observer });
@@ -84,18 +83,44 @@ export async function restoreAt(
   return { warnings, postponed };
 }
 
+export function timeOf(cluster: SimulatedCluster): Time {
+  return { monotonicMs: () => cluster.time.nowMs, pause: (ms) => inVirtualTime(cluster, cluster.time.sleep(ms)) };
+}
+
 export function callsOf(member: Member, cluster: SimulatedCluster, requests: Requests): RestoreCluster {
   const { service } = member.process!.node;
   const options = () => requests.options('quorum');
   const regions = Map.groupBy(cluster.onePerStore(), ({ region }) => region);
-  const unused = () => Promise.reject(new Error('only a restore of everything asks this'));
+  const unused = () => Promise.reject(new Error('only a restore of roles and tokens asks this'));
+  const live = (name: string) => service.namespaces.all().find((one) => one.name === name);
+  const itemsOf = async (name: string) =>
+    (await inVirtualTime(cluster, service.listing.list(name, { prefix: '', limit: 1_000 }, options()))).items;
   return {
-    namespaceNames: unused,
-    hasKeys: unused,
+    namespaceNames: async () => service.namespaces.all().map(({ name }) => name),
+    async settingsOf(name) {
+      const namespace = live(name);
+      return namespace && renderNamespace(namespace);
+    },
+    namespaceId: async (name) => live(name)!.id,
+    hasKeys: async (name) => (await itemsOf(name)).length > 0,
+    // No simulated operator reads the warning about locks.
+    hasKeysWithTtl: async () => true,
+    async *list(name) {
+      for (const { key, values } of await itemsOf(name))
+        yield {
+          key,
+          writtenMs: Math.max(...values.map(({ timeMs }) => timeMs)),
+          values: values.map(({ body, contentType, expiresAtMs }) => ({
+            value: Buffer.from(body).toString('base64'),
+            encoding: 'base64' as const,
+            contentType,
+            expiresAtMs,
+          })),
+        };
+    },
     roleNames: unused,
     addAccess: unused,
-    continueBackups: unused,
-    hasNamespace: async (name) => !name.endsWith('-copy'),
+    continueBackups: async () => [],
     async condition() {
       const away = cluster.members.filter(
         ({ name }) => name !== member.name && !cluster.network.link(member.name, name).isUp,
@@ -104,16 +129,12 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     },
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
     store: async () => ({ name: 'simulated', bytesFree: undefined }),
-    prepare(
-      name,
-      { mode, conflict, placement, formerGeneration: generation, formerVersionBase: versionBase, formerIds },
-    ) {
-      const settings = { ...(mode && { mode }), ...(conflict && { conflict }), ...(placement && { placement }) };
+    prepare(name, { formerGeneration: generation, formerVersionBase: versionBase, formerIds, ...settings }) {
       return inVirtualTime(
         cluster,
         service.backupRestore.prepare(
           name,
-          settings,
+          changeOf(settings as Parameters<typeof changeOf>[0]),
           { generation, versionBase, ids: formerIds as NamespaceId[] | undefined },
           options(),
         ),

@@ -6,7 +6,7 @@ import type { LiveKey, RunningCluster } from './running-cluster.ts';
 import type { Observer } from './surroundings.ts';
 
 /** Values that expire within this time are left out on both sides, because the clock of the cluster may differ from this one. */
-const EXPIRING_MS = 60_000;
+export const EXPIRING_MS = 60_000;
 /** Differences are judged as soon as they take about this much memory. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const DIFFERENCE_BYTES = 500;
@@ -119,7 +119,7 @@ function differenceOf({ key, backed, live }: Pair, copiedMs: number, nowMs: numb
 }
 
 /** Walks through both lists, which are in the order of the keys' UTF-8 bytes. */
-async function* paired(
+export async function* paired(
   backed: AsyncGenerator<BackupKey> | undefined,
   listed: AsyncIterable<LiveKey>,
 ): AsyncGenerator<Pair> {

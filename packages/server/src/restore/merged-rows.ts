@@ -58,6 +58,19 @@ export interface BackupKey {
   readonly past?: RegisterPast | undefined;
   /** Of an eventual key that was changed in place: the writes that its values include. */
   readonly includes?: VersionVector | undefined;
+  /** Set if its ledger has values that lost a conflict. They are not among `values`. */
+  readonly hasLedger?: true | undefined;
+}
+
+/** Counts the keys of a namespace that had a value. */
+export interface NamespaceSize {
+  readonly keys: number;
+  /** What they and their values take in a store. */
+  readonly bytes: number;
+  /** Those whose TTL has ended since, and those whose TTL still runs. */
+  readonly expired: number;
+  readonly expiring: number;
+  readonly withLedger: number;
 }
 
 /** A namespace as it was defined at the moment that was read. */
@@ -306,12 +319,14 @@ export class MergedRows {
       for (const key of page) yield { ...key, values: key.values.map((value) => decompressed(value, decompress)) };
   }
 
-  /** Counts the keys of a namespace that had a value, and the bytes that they and their values take in a store. */
-  async sizeOf(namespace: BackupNamespace): Promise<{ readonly keys: number; readonly bytes: number }> {
-    const size = { keys: 0, bytes: 0 };
+  async sizeOf(namespace: BackupNamespace, nowMs: number): Promise<NamespaceSize> {
+    const size = { keys: 0, bytes: 0, expired: 0, expiring: 0, withLedger: 0 };
     for await (const page of this.#pages(namespace)) {
-      for (const { key, values } of page) {
+      for (const { key, values, hasLedger } of page) {
         if (values.length === 0) continue;
+        const endMs = Math.max(...values.map(({ expiresAtMs }) => expiresAtMs ?? Number.POSITIVE_INFINITY));
+        if (Number.isFinite(endMs)) size[endMs > nowMs ? 'expiring' : 'expired'] += 1;
+        if (hasLedger) size.withLedger += 1;
         size.keys += 1;
         size.bytes += values.reduce((sum, { body }) => sum + (body?.length ?? 0), key.length);
       }
@@ -346,7 +361,15 @@ export class MergedRows {
   #eventualKey(key: string, bytes: Uint8Array, isLww: boolean): BackupKey {
     const record = decodeRecord(bytes);
     const values = shownValues(record, { nowMs: this.atMs, isLww, decompress });
-    return { key, values, includes: isPlainRecord(record) ? undefined : record.vector };
+    const hasLedger =
+      record.ledger.some(({ keepUntilMs }) => keepUntilMs > this.atMs) ||
+      (isLww && record.siblings.filter(({ body }) => body !== null).length > 1);
+    return {
+      key,
+      values,
+      includes: isPlainRecord(record) ? undefined : record.vector,
+      hasLedger: hasLedger || undefined,
+    };
   }
 
   /** Applies the intent of a register, if it has one and all keys of that attempt have a trace of it. */

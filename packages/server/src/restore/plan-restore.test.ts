@@ -17,7 +17,7 @@ import type { RestoreCluster, Warning } from './surroundings.ts';
 const AT_MS = Date.UTC(2026, 0, 2);
 const cluster = stub<RestoreCluster>({
   namespaceNames: async () => [],
-  hasNamespace: async (name) => name === 'default',
+  settingsOf: async (name) => (name === 'default' ? { placement: 'all' } : undefined),
   roleNames: async () => ['admin'],
   regions: async () =>
     new Map([
@@ -68,6 +68,26 @@ describe('the plan of a restore', () => {
     ).toMatchObject([planned]);
   });
 
+  it.each<[Wanted, object[]]>([
+    [{ kind: 'namespace', namespace: 'private' }, [{ setting: 'quotaBytes', from: 5, to: null }]],
+    [{ kind: 'copy', namespace: 'private', prefix: '', as: 'new' }, []],
+  ])('keeps the present placement, and lists what else changes: %j', async (wanted, changes) => {
+    const settingsOf = async (name: string) =>
+      name === 'private' ? { placement: { us: 1 }, quotaBytes: 5 } : undefined;
+    expect((await planOf([PRIVATE], wanted, { cluster: { ...cluster, settingsOf } })).namespaces).toMatchObject([
+      { placement: { us: 1 }, keepsPlacement: true, newRegions: [], changes },
+    ]);
+  });
+
+  it.each([
+    ['all', { eu: 1 }],
+    [{ us: 1 }, { us: 1 }],
+  ] as const)('of everything takes `default` to no further region: from %j to %j', async (present, placement) => {
+    const context = { cluster: { ...cluster, settingsOf: async () => ({ placement: present }) } };
+    const rows = [namespaceRow('default', { placement: { eu: 1 } })];
+    expect((await planOf(rows, { kind: 'all' }, context)).namespaces).toMatchObject([{ placement }]);
+  });
+
   it('has the placement to which a namespace was moved', async () => {
     const running = { phase: 'stable', placements: { before: {}, after: { 'default.1': { eu: 2 } } } };
     const { namespaces } = await planOf(
@@ -83,7 +103,7 @@ describe('the plan of a restore', () => {
       await planOf([PRIVATE, namespaceRow('gone', { isDropped: true })], { kind: 'all' }, { region: 'us' }),
     ).toMatchObject({
       namespaces: [{ into: 'default' }],
-      warnings: [{ kind: 'never-held', namespace: 'private' }],
+      skipped: [{ reason: 'never-held', namespace: 'private' }],
     });
   });
 

@@ -1,14 +1,23 @@
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import {
   IDEMPOTENCY_RECORD_PREFIX,
   OVERFLOW_RECORD_PREFIX,
 } from '@meridian/core/consensus/transactions/idempotency-records';
-import { consequencesOf } from './consequences.ts';
-import type { BackupNamespace, MergedRows } from './merged-rows.ts';
+import { consequencesOf, lockWarnings } from './consequences.ts';
+import type { BackupNamespace, MergedRows, NamespaceSize } from './merged-rows.ts';
+import { occupiedIn, type WithOccupied, wasRestored } from './occupied-namespaces.ts';
 import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
 import { RestoreRefused } from './restore-errors.ts';
-import { fittedPlacement, newRegions, type Regions } from './restored-settings.ts';
+import {
+  fittedPlacement,
+  newRegions,
+  type Regions,
+  restoredSettings,
+  type SettingChange,
+  settingChanges,
+} from './restored-settings.ts';
 import { checkSplit } from './split-transactions.ts';
 import type { Observer, RestoreCluster } from './surroundings.ts';
 
@@ -16,8 +25,8 @@ import type { Observer, RestoreCluster } from './surroundings.ts';
 export type Wanted =
   /** No keys, because only roles and tokens are wanted. */
   | { readonly kind: 'none' }
-  /** All namespaces, into a cluster without keys. With `resumes`, those that have keys are left as they are. */
-  | { readonly kind: 'all'; readonly resumes?: boolean }
+  /** All namespaces, by default only into a cluster without keys. */
+  | ({ readonly kind: 'all' } & WithOccupied)
   /** One namespace, in the place of the live one if there is one. */
   | { readonly kind: 'namespace'; readonly namespace: string }
   /** The keys with this prefix, into a new namespace with the name `as`. */
@@ -25,18 +34,28 @@ export type Wanted =
   /** The keys with this prefix, into the live namespace. A key that has a value keeps it, unless `replace` is set. */
   | { readonly kind: 'keys'; readonly namespace: string; readonly prefix: string; readonly replace: boolean };
 
-export interface PlannedNamespace {
+export interface PlannedNamespace extends NamespaceSize {
   readonly from: BackupNamespace;
   /** The name that it has in the cluster. */
   readonly into: string;
-  readonly keys: number;
-  readonly bytes: number;
   /** Whether each of its keys was in a store that could be read whole, and none is in doubt. */
   readonly hasEveryKey: boolean;
   /** The placement that it gets, which may differ from the one in its definition. Keys for a live namespace change none. */
   readonly placement: Placement;
   /** The regions that get its data now, although its placement had kept it out of them. */
   readonly newRegions: readonly string[];
+  /** Whether the placement is that of the live namespace. */
+  readonly keepsPlacement: boolean;
+  /** The settings of the live namespace that change when this one takes its place. */
+  readonly changes: readonly SettingChange[];
+  /** Whether a restore of everything has found keys in the live namespace. */
+  readonly replacesKeys: boolean;
+}
+
+/** A namespace that a restore of everything does not write. */
+export interface Skipped {
+  readonly namespace: string;
+  readonly reason: 'restored' | 'never-held' | 'not-in-backup';
 }
 
 export interface RestorePlan {
@@ -44,6 +63,7 @@ export interface RestorePlan {
   /** Every store that was read is covered up to this time. */
   readonly atMs: number;
   readonly namespaces: readonly PlannedNamespace[];
+  readonly skipped: readonly Skipped[];
   /** The roles, and the tokens that have not expired. They are restored only if `withAccess` is set. */
   readonly access: AccessDefinition;
   readonly withAccess: boolean;
@@ -70,32 +90,29 @@ export interface PlanContext {
 export async function planRestore(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
   // The cluster is checked first, because a large backup takes long to read.
-  const filled = cluster ? await ensurePlace(wanted, cluster) : [];
-  for (const namespace of filled) await observer.warn({ kind: 'has-keys', namespace });
+  if (cluster) await ensurePlace(wanted, cluster);
+  const occupied = cluster && wanted.kind === 'all' ? await occupiedIn(cluster, wanted) : new Map<string, string>();
   const roleNames = withAccess ? await cluster?.roleNames() : [];
   if (cluster && !roleNames) throw new RestoreRefused({ kind: 'cluster-open' });
   const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
   if (regions && asked) ensureFits(asked, regions);
-  const read = await readBackup(
-    source,
-    (namespace, key) => isWanted(wanted, namespace, key) && !filled.includes(namespace),
-    observer,
-  );
+  const read = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
   const { rows } = read;
   try {
     const namespaces: PlannedNamespace[] = [];
-    for (const from of await chosenNamespaces(wanted, read, observer)) {
-      if (filled.includes(from.name)) continue;
+    const { chosen, skipped } =
+      wanted.kind === 'all'
+        ? await chosenOfAll(wanted, read, occupied, cluster, source.nowMs)
+        : { chosen: await chosenByName(wanted, rows), skipped: [] };
+    for (const from of chosen) {
       await checkSplit(wanted, from, rows, context, source.allowsMissing);
-      const before = from.definition.placement;
-      const placement = asked ?? (regions ? fittedPlacement(before, regions) : before);
       namespaces.push({
         from,
         into: wanted.kind === 'copy' ? wanted.as : from.name,
         hasEveryKey: await read.check(from),
-        ...(await rows.sizeOf(from)),
-        placement,
-        newRegions: regions ? newRegions(before, placement, regions) : [],
+        ...(await rows.sizeOf(from, source.nowMs)),
+        ...(await placed(from, wanted, regions, context)),
+        replacesKeys: occupied.has(from.name),
       });
     }
     if ('prefix' in wanted && wanted.prefix !== '' && namespaces.every(({ keys }) => keys === 0))
@@ -108,28 +125,56 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
     };
     if (withAccess && roleNames) ensureRoles(access, roleNames);
     const condition = await cluster?.condition();
-    for (const warning of consequencesOf(wanted, namespaces, condition)) await observer.warn(warning);
-    return { wanted, atMs: rows.earliestAtMs, namespaces, access, withAccess, away: condition?.away ?? [], rows };
+    const locks = await lockWarnings(wanted, namespaces, cluster);
+    for (const warning of [...consequencesOf(wanted, namespaces, condition), ...locks]) await observer.warn(warning);
+    return {
+      wanted,
+      atMs: rows.earliestAtMs,
+      namespaces,
+      skipped,
+      access,
+      withAccess,
+      away: condition?.away ?? [],
+      rows,
+    };
   } catch (error) {
     await rows.close();
     throw error;
   }
 }
 
-/** Returns the namespaces that a resumed restore leaves out. */
-async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<readonly string[]> {
-  if (wanted.kind === 'copy' && (await cluster.hasNamespace(wanted.as)))
+async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<void> {
+  if (wanted.kind === 'copy' && (await cluster.settingsOf(wanted.as)))
     throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
-  if (wanted.kind === 'keys' && !(await cluster.hasNamespace(wanted.namespace)))
+  if (wanted.kind === 'keys' && !(await cluster.settingsOf(wanted.namespace)))
     throw new RestoreRefused({ kind: 'no-live-namespace', namespace: wanted.namespace });
-  if (wanted.kind !== 'all') return [];
-  const filled: string[] = [];
-  for (const namespace of await cluster.namespaceNames()) {
-    if (!(await cluster.hasKeys(namespace))) continue;
-    if (!wanted.resumes) throw new RestoreRefused({ kind: 'cluster-not-empty', namespace });
-    filled.push(namespace);
-  }
-  return filled;
+}
+
+/**
+ * Where a namespace goes, and which settings change. The placement of the live namespace comes before that of the backup, also for a
+ * copy, because data may have been moved out of a region for legal reasons.
+ */
+async function placed(
+  from: BackupNamespace,
+  wanted: Wanted,
+  regions: Regions | undefined,
+  { cluster, placement: asked }: PlanContext,
+): Promise<Pick<PlannedNamespace, 'placement' | 'newRegions' | 'keepsPlacement' | 'changes'>> {
+  const inBackup = from.definition.placement;
+  if (!cluster || !regions) return { placement: asked ?? inBackup, newRegions: [], keepsPlacement: false, changes: [] };
+  const live = await cluster.settingsOf(from.name);
+  const fitted = fittedPlacement(inBackup, regions);
+  const present = live?.placement;
+  // A new cluster has `default` too, in a placement that nobody has chosen for this data.
+  const isPreset = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
+  const kept = present && isPreset && newRegions(present, fitted, regions).length === 0 ? undefined : present;
+  const placement = asked ?? kept ?? fitted;
+  return {
+    placement,
+    newRegions: newRegions(wanted.kind === 'all' ? inBackup : (present ?? inBackup), placement, regions),
+    keepsPlacement: placement === kept && !asked,
+    changes: live && wanted.kind !== 'copy' ? settingChanges(live, restoredSettings(from, placement, regions)) : [],
+  };
 }
 
 function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly string[]): void {
@@ -157,18 +202,36 @@ function ensureFits(placement: Placement, regions: Regions): void {
   }
 }
 
-async function chosenNamespaces(
-  wanted: Wanted,
+async function chosenOfAll(
+  { resumes, replaces }: WithOccupied,
   { rows, isHeld }: ReadBackup,
-  observer: Observer,
+  occupied: ReadonlyMap<string, string>,
+  cluster: RestoreCluster | undefined,
+  nowMs: number,
+): Promise<{ readonly chosen: readonly BackupNamespace[]; readonly skipped: readonly Skipped[] }> {
+  const all = await rows.namespaces();
+  const [chosen, skipped]: [BackupNamespace[], Skipped[]] = [[], []];
+  for (const from of all) {
+    const liveId = occupied.get(from.name);
+    if (!isHeld(from)) skipped.push({ namespace: from.name, reason: 'never-held' });
+    else if (resumes && cluster && liveId && (await wasRestored(from, liveId, rows, cluster, nowMs)))
+      skipped.push({ namespace: from.name, reason: 'restored' });
+    else chosen.push(from);
+  }
+  for (const namespace of occupied.keys())
+    if (!all.some(({ name }) => name === namespace)) skipped.push({ namespace, reason: 'not-in-backup' });
+  const names = chosen.map(({ name }) => name);
+  const namespaces = names.filter((name) => occupied.has(name));
+  if (namespaces.length === 0 || replaces) return { chosen, skipped };
+  throw new RestoreRefused({ kind: 'not-restored', namespaces, empty: names.filter((name) => !occupied.has(name)) });
+}
+
+async function chosenByName(
+  wanted: Exclude<Wanted, { kind: 'all' }>,
+  rows: MergedRows,
 ): Promise<readonly BackupNamespace[]> {
   if (wanted.kind === 'none') return [];
   const all = await rows.namespaces();
-  if (wanted.kind === 'all') {
-    for (const { name } of all.filter((one) => !isHeld(one)))
-      await observer.warn({ kind: 'never-held', namespace: name });
-    return all.filter(isHeld);
-  }
   const { namespace } = wanted;
   const chosen = all.filter(({ name }) => name === namespace);
   if (chosen.length > 0) return chosen;

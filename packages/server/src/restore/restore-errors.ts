@@ -30,7 +30,10 @@ export type Refusal =
   | { readonly kind: 'no-such-role'; readonly token: string; readonly role: string }
   | { readonly kind: 'name-taken'; readonly namespace: string }
   | { readonly kind: 'no-live-namespace'; readonly namespace: string }
-  | { readonly kind: 'cluster-not-empty'; readonly namespace: string }
+  /** These namespaces have keys. Those in `written` have certainly not got them from a restore. */
+  | { readonly kind: 'cluster-not-empty'; readonly namespaces: readonly string[]; readonly written: readonly string[] }
+  /** A resumed restore finds keys in these namespaces, but not those of the backup. `empty` ones are still to be restored too. */
+  | { readonly kind: 'not-restored'; readonly namespaces: readonly string[]; readonly empty: readonly string[] }
   | { readonly kind: 'no-room'; readonly store: string; readonly bytesFree: number; readonly bytesNeeded: number };
 
 /** What may work where the backup is not sure of a moment. */

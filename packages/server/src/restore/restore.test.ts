@@ -1,4 +1,5 @@
 import { tmpdir } from 'node:os';
+import { Readable } from 'node:stream';
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import type { StoreId } from '@meridian/core/base/ids';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
@@ -30,7 +31,10 @@ class Scene {
 
   readonly cluster: RestoreCluster = {
     namespaceNames: async () => ['default'],
-    hasNamespace: async (name) => name === 'default',
+    settingsOf: async (name) => (name === 'default' ? {} : undefined),
+    namespaceId: async (name) => `${name}.1`,
+    hasKeysWithTtl: async () => false,
+    list: () => Readable.from([]),
     hasKeys: async () => true,
     regions: async () => new Map([['us-east', 1]]),
     condition: async () => ({ away: [], earlierNodes: [] }),
@@ -97,7 +101,14 @@ describe('a restore', () => {
       'swap default for default.2',
     ]);
     expect(scene.restored).toEqual([
-      { namespace: 'default', counts: { written: 3, kept: 0, expired: 0 }, former: dropped('default.1'), tookMs: 0 },
+      {
+        namespace: 'default',
+        counts: { written: 3, kept: 0, expired: 0 },
+        changes: [],
+        withLedger: 0,
+        former: dropped('default.1'),
+        tookMs: 0,
+      },
     ]);
   });
 
@@ -125,6 +136,7 @@ describe('a restore', () => {
 describe('a restore changes nothing', () => {
   it.each<[Wanted, string]>([
     [{ kind: 'all' }, 'cluster-not-empty'],
+    [{ kind: 'all', resumes: true }, 'not-restored'],
     [{ kind: 'namespace', namespace: 'other' }, 'not-in-backup'],
     [{ kind: 'copy', namespace: 'default', prefix: '', as: 'default' }, 'name-taken'],
     [{ ...SOME, namespace: 'other' }, 'no-live-namespace'],

@@ -13,7 +13,8 @@ import type { Observer, RestoreCluster, Time } from './surroundings.ts';
  *
  * 1. **Check** that the cluster has a place for what is wanted.
  * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the wanted moment, as replicas would.
- * 3. **Plan** which namespace goes where, with how many keys and bytes. `consequences.ts` warns of what clients will notice.
+ * 3. **Plan** which namespace goes where, with how many keys, which settings change, and what is left out. `consequences.ts` warns of
+ *    what clients will notice.
  *
  * `restore` runs the others, and repeats the last three for each namespace:
  *
@@ -32,7 +33,7 @@ import type { Observer, RestoreCluster, Time } from './surroundings.ts';
 /** The pauses between this many attempts add up to about a minute, which is enough for a node to restart. */
 const ATTEMPTS_MAX = 16;
 
-export interface RestoredNamespace {
+export interface RestoredNamespace extends Pick<PlannedNamespace, 'changes' | 'withLedger'> {
   readonly namespace: string;
   readonly counts: RestoreCounts;
   /** The namespace that it has replaced, if that one can be put back. */
@@ -63,7 +64,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
   const startedMs = time.monotonicMs();
   const regions = await cluster.regions();
   for (const planned of plan.namespaces) {
-    const { into } = planned;
+    const { into, changes, withLedger } = planned;
     let counts: RestoreCounts;
     let former: RestoredNamespace['former'];
     if (wanted.kind === 'keys') {
@@ -76,7 +77,8 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
       });
       former = await swap(into, id, context);
     }
-    await context.onRestored({ namespace: into, counts, former, tookMs: Math.round(time.monotonicMs() - startedMs) });
+    const tookMs = Math.round(time.monotonicMs() - startedMs);
+    await context.onRestored({ namespace: into, counts, changes, withLedger, former, tookMs });
   }
   // A region may have gone away while the keys were written. The restore is done, whether or not the cluster can tell.
   const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));

@@ -1,10 +1,50 @@
-import type { Placement } from '@meridian/core/cluster/placement/layout';
-import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
+import { isDeepStrictEqual } from 'node:util';
+import type { NamespaceSettings } from '@meridian/client/types';
+import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
+import {
+  FORMER_IDS_MAX,
+  KEEP_DELETED_SECONDS_DEFAULT,
+  LEDGER_KEEP_SECONDS_DEFAULT,
+} from '@meridian/core/cluster/placement/namespace';
 import type { BackupNamespace } from './merged-rows.ts';
 import type { RestoredSettings } from './surroundings.ts';
 
 /** How many stores each region of a cluster has. */
 export type Regions = ReadonlyMap<string, number>;
+
+/** A setting that a restore changes, with its name and values in the API. */
+export interface SettingChange {
+  readonly setting: keyof NamespaceSettings;
+  readonly from: unknown;
+  readonly to: unknown;
+}
+
+/** What each setting is if a node does not name it. The type makes a new setting fail to compile until a restore knows of it. */
+const UNNAMED: Required<NamespaceSettings> = {
+  mode: 'eventual',
+  conflict: 'siblings',
+  placement: 'all',
+  partitionBy: 'key',
+  defaultTtl: null,
+  ledger: { keepSeconds: LEDGER_KEEP_SECONDS_DEFAULT },
+  quotaBytes: null,
+  keepDeletedSeconds: KEEP_DELETED_SECONDS_DEFAULT,
+  atomicOnly: false,
+  localReads: 'none',
+};
+
+/** What changes if a namespace with the settings `restored` takes the place of the `present` one. It inherits those that it does not name. */
+export function settingChanges(present: NamespaceSettings, restored: NamespaceSettings): readonly SettingChange[] {
+  const before = { ...UNNAMED, ...present };
+  const after = { ...before, ...(restored.mode === 'eventual' && { localReads: 'none' }), ...restored };
+  const isSame = (setting: keyof NamespaceSettings): boolean =>
+    setting === 'placement'
+      ? isSamePlacement(before.placement, after.placement)
+      : isDeepStrictEqual(before[setting], after[setting]);
+  return (Object.keys(UNNAMED) as (keyof NamespaceSettings)[])
+    .filter((setting) => !isSame(setting))
+    .map((setting) => ({ setting, from: before[setting], to: after[setting] }));
+}
 
 /** The replicas of a placement that the cluster has stores for. If that is none of them, the result is one in each region. */
 export function fittedPlacement(placement: Placement, regions: Regions): Placement {

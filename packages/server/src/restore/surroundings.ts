@@ -8,6 +8,7 @@ import type {
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Pause } from '../bulk/retry-policy.ts';
 import type { Doubt } from './doubts.ts';
+import type { LiveKey } from './running-cluster.ts';
 
 /*
  * What the code in this folder needs from its caller. It opens no connection, reads no clock and prints nothing itself,
@@ -35,8 +36,13 @@ export interface ClusterCondition {
  */
 export interface RestoreCluster {
   namespaceNames(): Promise<readonly string[]>;
-  hasNamespace(name: string): Promise<boolean>;
+  /** `undefined` if there is no such namespace. */
+  settingsOf(name: string): Promise<NamespaceSettings | undefined>;
+  namespaceId(name: string): Promise<string>;
   hasKeys(namespace: string): Promise<boolean>;
+  hasKeysWithTtl(namespace: string, prefix: string): Promise<boolean>;
+  /** Lists the keys in order, as a quorum shows them. */
+  list(namespace: string): AsyncIterable<LiveKey>;
   /** How many stores each region has. */
   regions(): Promise<ReadonlyMap<string, number>>;
   condition(): Promise<ClusterCondition>;
@@ -100,10 +106,6 @@ export type Warning =
   | { readonly kind: 'no-cut'; readonly namespace: string }
   /** The namespace has had transactions, and its latest cut is much older than the copies of the stores. */
   | { readonly kind: 'cut-behind'; readonly namespace: string; readonly atMs: number }
-  /** The target never got this namespace, so a restore of everything leaves it out. */
-  | { readonly kind: 'never-held'; readonly namespace: string }
-  /** A resumed restore leaves this namespace as it is. */
-  | { readonly kind: 'has-keys'; readonly namespace: string }
   /** The backup has no key with this prefix at the wanted moment. */
   | { readonly kind: 'no-match'; readonly namespace: string; readonly prefix: string }
   /** Several clusters have written to the place, and the one with this number is read. */
@@ -115,8 +117,8 @@ export type Warning =
       readonly namespaces: readonly string[];
       readonly isReplaced: boolean;
     }
-  /** These strong namespaces get the locks of the backup. With `takesHeld`, they lose those that are held now. */
-  | { readonly kind: 'locks'; readonly namespaces: readonly string[]; readonly takesHeld: boolean }
+  /** These strong namespaces have keys with a TTL, as locks are. Those that are `held` now are replaced, and `former` ones come back. */
+  | { readonly kind: 'locks'; readonly which: 'held' | 'former'; readonly namespaces: readonly string[] }
   /** These nodes neither bring idempotency keys back, nor wait for the increments that a value includes. */
   | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
   /** The restored cluster could not go on with a backup of its cluster file. */

@@ -4,14 +4,14 @@ import type { RestoreCluster, Time } from '../../restore/surroundings.ts';
 import { type ClientFlags, clientOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { errorLine } from '../failure-text.ts';
-import { readValues } from './running-cluster.ts';
+import { listValues, readValues } from './running-cluster.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
 /** Nodes of that release refuse a restore that sends more than values. */
 const isEarlier = (version: string | null): boolean => version === '0.4.0';
 
-/** Makes the calls of a restore over HTTP, at the node that flags and settings name. Nothing is retried here. */
+/** Makes the calls of a restore over HTTP, at the node that flags and settings name. Only listings are retried here. */
 export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
   let versions: readonly (string | null)[] | undefined;
@@ -22,11 +22,18 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
   };
   return {
     namespaceNames: async () => (await client.namespaces()).map(({ name }) => name),
-    hasNamespace: async (name) => (await findNamespace(client, name)) !== undefined,
+    settingsOf: (name) => findNamespace(client, name),
+    namespaceId: (name) => client.namespaceId(name),
     async hasKeys(namespace) {
       for await (const _key of clientOf(flags, dependencies, namespace).list({ pageSize: 1 })) return true;
       return false;
     },
+    async hasKeysWithTtl(namespace, prefix) {
+      const keys = clientOf(flags, dependencies, namespace).list({ prefix, values: false, pageSize: 1_000 });
+      for await (const { expiresAt } of keys) if (expiresAt) return true;
+      return false;
+    },
+    list: (namespace) => listValues(client, namespace),
     regions: async () =>
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
     async condition() {

@@ -116,13 +116,13 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       '--prefix <TEXT>',
       'only keys that begin with TEXT, into the live namespace; keys that have a value keep it',
     )
-    .option('--replace', 'with --prefix: also replace present values')
+    .option('--replace', 'with --prefix: also replace present values; with --all: also namespaces that have keys')
     .option('--all', 'all namespaces, into an empty cluster')
-    .option('--resume', 'with --all: continue after an interruption, and leave out the namespaces that have keys')
+    .option('--resume', 'with --all: continue after an interruption, and skip the namespaces that are restored already')
     .option('--access', 'the roles and tokens that the cluster lacks')
     .option(
       '--placement <REGIONS>',
-      'the replicas in each region, such as us-east=1,eu-central=2, or all (default: as they were)',
+      'the replicas in each region, such as us-east=1,eu-central=2, or all (default: as they are now, or else as they were)',
       placementOf,
     )
     .option('--plan', 'only say what it would restore')

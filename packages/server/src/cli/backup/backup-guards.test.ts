@@ -3,6 +3,7 @@ import { connect, createServer } from 'node:net';
 import type { StoreId } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
+import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { backupOfCluster } from '../../node/backup/cluster-folders.ts';
@@ -85,7 +86,6 @@ describe('meridian backup restore', () => {
 
   it.each([
     ['--prefix a', '1 key had a value and kept it'],
-    ['--all --resume', 'default has keys already'],
     ['--namespace default --plan --json', '"namespace":"default"'],
   ])('%s replaces no value', async (flags, text) => {
     await node.put('a', 'new', 'text/plain');
@@ -109,6 +109,48 @@ describe('meridian backup restore', () => {
     expect(await backup(`restore ${flags} --yes`)).toMatchObject(said(code, text));
   });
 
+  it.each(['--all', '--all --resume'])('%s takes no keys of a client for restored ones', async (flags) => {
+    await node.put('probe', 'new', 'text/plain');
+    expect(await backup(`restore ${flags} --yes`)).toMatchObject(said(4, 'add --replace'));
+    expect(await backup(`restore ${flags} --replace`, 'y\n')).toMatchObject(said(0, 'It replaces the keys'));
+    expect(await textsIn()).toEqual(['old']);
+  });
+
+  it('--resume skips a namespace only while it has the values of the backup', async () => {
+    await backup('restore --all --yes');
+    await node.put('probe', 'later', 'text/plain');
+    expect(await backup('restore --all --yes')).toMatchObject(said(4, 'add --resume.'));
+    expect(await backup('restore --all --resume --yes --json')).toMatchObject(said(0, '"reason":"restored"'));
+    await node.put('a', 'new', 'text/plain');
+    expect(await backup('restore --all --resume --yes')).toMatchObject(said(4, 'clients have changed them'));
+    expect(await textsIn()).toEqual(['new', 'later']);
+  });
+
+  it('--resume does not skip a namespace that was never restored, even if it has all keys', async () => {
+    await node.put('a', 'old', 'text/plain');
+    expect(await backup('restore --all --resume --yes')).toMatchObject(said(4, 'were not restored'));
+  });
+
+  it.each([
+    ['--plan', 'Its settings change: quotaBytes from 1'],
+    ['--yes', 'Its settings have changed: quotaBytes from 1'],
+    ['--plan --json', '"changes":[{"setting":"quotaBytes","from":1048576,"to":null}]'],
+    ['--yes --json', '"changes":[{"setting":"quotaBytes","from":1048576,"to":null}]'],
+  ])('%s lists the settings that change', async (flags, text) => {
+    await node.putNamespace('default', { quotaBytes: 1_048_576 });
+    expect((await backup(`restore --namespace default ${flags}`)).out).toContain(text);
+  });
+
+  it('says in its plan which values have expired, and that a ledger is left out', async () => {
+    const value = (store: string, more = {}) => sibling(dot(store, 1), 1, { body: Buffer.from('1'), ...more });
+    const records = {
+      short: record([value('us.abc', { expiresAtMs: AT_MS + 1_000 })]),
+      contested: record([value('eu.abc'), value('us.abc')]),
+    };
+    await writeSegment(target, { atMs: AT_MS + 1 }, records, [namespaceRow('default', { conflict: 'lww' })]);
+    expect((await backup('restore --all --plan')).out).toMatch(/1 key whose TTL has ended.*the ledger of 1 key/s);
+  });
+
   it('warns before it takes data out of its regions', async () => {
     await writeSegment(target, { atMs: AT_MS + 1 }, {}, [
       namespaceRow('private', { placement: { eu: 1 } }),
@@ -123,6 +165,7 @@ describe('meridian backup restore', () => {
     await writeSegment(target, { atMs: AT_MS + 1 }, {}, [
       catalogRow(ACCESS_NAME, { roles: [{ name: 'shop', grants: [] }], tokens: [] }),
     ]);
+    expect((await backup('restore --all --plan')).out).toContain('1 role and 0 tokens: left out');
     expect(await backup('restore --all --yes')).toMatchObject(said(0, 'Still missing: 1 role and 0 tokens'));
   });
 

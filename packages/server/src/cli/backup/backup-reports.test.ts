@@ -37,7 +37,7 @@ it.each([true, false])('advises to stop clients only if they would lose writes o
   const stderr = new PassThrough({ encoding: 'utf8' });
   const warnings: Warning[] = [
     { kind: 'away', away: ['eu'], namespaces: ['shop'], isReplaced: loses },
-    { kind: 'locks', namespaces: ['shop'], takesHeld: loses },
+    { kind: 'locks', namespaces: ['shop'], which: loses ? 'held' : 'former' },
   ];
   for (const warning of warnings) {
     await printingObserver({}, { ...stub<Dependencies>({}), stderr }).warn(warning);

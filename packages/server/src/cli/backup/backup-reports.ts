@@ -1,23 +1,23 @@
-import { isDeepStrictEqual } from 'node:util';
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
 import type { Doubt } from '../../restore/doubts.ts';
-import type { PlannedNamespace, RestorePlan } from '../../restore/plan-restore.ts';
 import { RestoreInterrupted, RestoreRefused, type WayOut } from '../../restore/restore-errors.ts';
 import type { Observer, Warning } from '../../restore/surroundings.ts';
-import type { Dependencies, Output } from '../dependencies.ts';
+import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
-import { placementText } from '../input/placement.ts';
-import { printLine, printNote } from '../output/print.ts';
+import { printNote } from '../output/print.ts';
 import { NO_PROGRESS, startProgress } from '../transfer/progress.ts';
 import { asFailure, secondText } from './backup-target.ts';
 
-/* The sentences in which the commands tell what `backup/` reports: its warnings, its plans and its errors. */
+/* The sentences in which the commands tell what `backup/` reports: its warnings and its errors. */
+
+const REPLACED = 'That drops the present keys, which can be put back like a dropped namespace.';
 
 interface ReportFlags {
   readonly json?: boolean;
   readonly at?: string;
   readonly all?: boolean;
+  readonly resume?: boolean;
 }
 
 /** Prints warnings and progress to stderr. */
@@ -63,10 +63,6 @@ function warningText(warning: Warning): string {
       return doubtsText(warning.namespace, warning.doubts);
     case 'dated-ahead':
       return `The store ${warning.store} has an object of ${secondText(warning.atMs)}, which is in the future. Its clock or this one was wrong. Such an object does not count as the latest.`;
-    case 'never-held':
-      return `The namespace ${warning.namespace} is left out, because this target never got it. Restore it from a target in its region.`;
-    case 'has-keys':
-      return `The namespace ${warning.namespace} has keys already, so it stays as it is.`;
     case 'no-match':
       return `Nothing matches: the backup of ${warning.namespace} has no key that begins with ${JSON.stringify(warning.prefix)}. Check --prefix and --namespace. For deleted keys, choose an earlier time with --at.`;
     case 'one-of-several':
@@ -77,12 +73,10 @@ function warningText(warning: Warning): string {
         ? `${away} cannot be reached, and will not learn of the restore until it is back. Clients there go on reading the former data of ${namespaces}. What they write meanwhile is acknowledged, but is dropped with that data. Stop those clients first, or wait until it is back.`
         : `${away} cannot be reached. Clients there do not see the restored keys of ${namespaces} until it is back. Their writes then merge with the restored values, and their increments are added to them.`;
     }
-    case 'locks': {
-      const held = warning.takesHeld
-        ? 'A lock that is held now can be taken by another client at once, and its holder notices only at the next renewal. Stop the holders first, unless they use fencing tokens, which keep rising. '
-        : '';
-      return `If clients keep locks in ${warning.namespaces.join(', ')}: ${held}A lock that was held at the restored moment comes back, and blocks others until its TTL ends.`;
-    }
+    case 'locks':
+      return warning.which === 'held'
+        ? `Keys with a TTL in ${warning.namespaces.join(', ')} are replaced. If they are locks, another client can take them before their holders notice. Stop the holders first, unless they use fencing tokens.`
+        : `Keys with a TTL come back in ${warning.namespaces.join(', ')}. If they are locks, they block others until their TTL ends.`;
     case 'earlier-nodes':
       return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored. A request that is repeated with its idempotency key may be applied again, and increments of a region that is away may count twice. Upgrade all nodes first to avoid that.`;
     case 'not-continued':
@@ -121,39 +115,6 @@ function doubtText({ reason, stores: ids, keys: count, examples }: Doubt): strin
   }
 }
 
-export async function printPlan(
-  output: Output,
-  { atMs, namespaces, access, withAccess, rows }: RestorePlan,
-): Promise<void> {
-  const [earliest, latest] = [secondText(atMs), secondText(rows.atMs)];
-  await printLine(output, `As of ${earliest}${latest === earliest ? '' : `, with later writes up to ${latest}`}:`);
-  for (const planned of namespaces) {
-    const { from, into, keys, bytes } = planned;
-    const place = into === from.name ? '' : ` into ${into}`;
-    await printLine(output, `  ${from.name}${place}: ${plural(keys, 'key')}, ${bytesText(bytes)}`);
-    for (const remark of remarksOn(planned)) await printLine(output, `    ${remark}`);
-  }
-  if (!withAccess) return;
-  await printLine(output, `  ${accessText(access.roles.length, access.tokens.length)}`);
-  if (access.tokens.length > 0)
-    await printLine(output, `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}.`);
-  await printLine(
-    output,
-    '    Tokens that were revoked after that time will work again. Roles that exist keep their rights.',
-  );
-}
-
-export const accessText = (roles: number, tokens: number): string =>
-  `${plural(roles, 'role')} and ${plural(tokens, 'token')}`;
-
-function* remarksOn({ from, hasEveryKey, placement, newRegions }: PlannedNamespace): Generator<string> {
-  const before = from.definition.placement;
-  if (!hasEveryKey) yield 'Keys may be missing or old, or may have been deleted.';
-  if (!isDeepStrictEqual(before, placement))
-    yield `Its placement was ${placementText(before)}, and will be ${placementText(placement)}. --placement chooses another.`;
-  if (newRegions.length > 0) yield `Its data leaves its regions, and goes to ${newRegions.join(', ')}.`;
-}
-
 /**
  * Returns a handler for `catch` that gives the errors of `backup/` their sentence and exit code, and passes other errors
  * on. `given` is the target as the user has named it.
@@ -163,7 +124,7 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
     if (error instanceof RestoreRefused) throw refusalFailure(error, given, flags);
     if (!(error instanceof RestoreInterrupted)) return asFailure(error);
     const reason = errorLine(error.cause).replace(/\.?$/, '.');
-    const next = flags.all ? 'Run the command again with --resume.' : 'Run the command again.';
+    const next = flags.all && !flags.resume ? 'Run the command again with --resume.' : 'Run the command again.';
     const text = `${reason} Clients see no change of ${error.namespace} yet. ${next}`;
     throw new CommandFailure(exitCodeOf(error.cause), text);
   };
@@ -276,11 +237,28 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
         EXIT.notFound,
         `There is no namespace "${refusal.namespace}" to restore keys into. Leave out --prefix to restore it whole.`,
       );
-    case 'cluster-not-empty':
+    case 'cluster-not-empty': {
+      const { namespaces, written } = refusal;
+      const mayResume = written.length < namespaces.length;
+      const advice =
+        written.length === 0
+          ? 'To finish an interrupted restore, add --resume.'
+          : `The keys in ${written.join(', ')} come from clients, not from a restore. If this is the right cluster, stop what writes there, and add ${mayResume ? '--resume --replace' : '--replace'}. ${REPLACED}`;
       return new CommandFailure(
         EXIT.conflict,
-        `The cluster is not empty: the namespace "${refusal.namespace}" has keys. To finish an interrupted restore, add --resume. To replace a namespace, use --namespace.`,
+        `The cluster is not empty: it has keys in ${namespaces.join(', ')}. Nothing was changed. ${advice}`,
       );
+    }
+    case 'not-restored': {
+      const others =
+        refusal.empty.length > 0
+          ? ` To keep them instead, restore only ${refusal.empty.join(', ')}, each with --namespace.`
+          : '';
+      return new CommandFailure(
+        EXIT.conflict,
+        `The keys in ${refusal.namespaces.join(', ')} were not restored from this moment of the backup, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACED}${others}`,
+      );
+    }
     case 'no-room':
       return new CommandFailure(
         EXIT.failed,

@@ -11,3 +11,13 @@ it('advises a restore only if a namespace that differs has lost writes', () => {
   expect(advice('orders')).toMatch(/writes to orders that the cluster lost.*backup restore/);
   expect(advice('carts')).toContain('an empty place');
 });
+
+it('passes beside a dropped namespace, and does not vouch for the restore of a former cluster', () => {
+  const counts = { equal: 1, changed: 0, missing: 0, extra: 0, different: 0, perhapsDeleted: 0, undecided: 0 };
+  const compared = { namespaces: [{ namespace: 'carts', counts, examples: {} }], notCompared: ['orders'] };
+  const { lines, failure } = comparisonReport(compared, [], 2);
+  expect([lines.at(-1), failure]).toEqual([
+    expect.stringContaining('whether all of cluster 1 was restored'),
+    undefined,
+  ]);
+});

@@ -11,10 +11,14 @@ const FINDINGS: readonly (readonly [Finding, string])[] = [
   ['perhapsDeleted', 'only in the backup, and perhaps deleted since'],
 ];
 
-/** What `backup drill --compare` prints, and the failure with which it then ends, if any. `recovered` names the namespaces with writes from lost disks. */
+/**
+ * What `backup drill --compare` prints, and the failure with which it then ends, if any. `recovered` names the namespaces with writes from
+ * lost disks, and `clusterNumber` says which of the clusters that have written to the place was read.
+ */
 export function comparisonReport(
   { namespaces, notCompared }: LiveComparison,
   recovered: readonly string[] = [],
+  clusterNumber = 1,
 ): {
   readonly lines: readonly string[];
   readonly failure: CommandFailure | undefined;
@@ -30,8 +34,12 @@ export function comparisonReport(
     lines.push(
       `Not compared, because they were dropped or replaced since, or this target does not get them: ${notCompared.join(', ')}.`,
     );
-  // Every cluster has the namespace `default`, so an empty one in common proves nothing.
-  const hasKeys = sum('equal') + sum('changed') + sum('perhapsDeleted') > 0;
+  if (clusterNumber > 1)
+    lines.push(
+      `This is the backup of cluster ${clusterNumber}. It does not show whether all of cluster ${clusterNumber - 1} was restored.`,
+    );
+  // Every cluster has the namespace `default`, so it proves nothing that one is empty, or has only keys that were written later.
+  const hasKeys = sum('equal') > 0;
   const hasCompared = hasKeys || (namespaces.length > 0 && notCompared.length === 0);
   const differing = namespaces.filter(
     ({ counts }) => counts.missing + counts.extra + counts.different + counts.undecided > 0,
@@ -55,8 +63,8 @@ function problemOf(wrong: number, undecided: number, hasCompared: boolean): stri
   if (wrong > 0)
     return `The backup differs from the cluster in ${plural(wrong, 'key')} that no client has changed since. Keep it, back up to an empty place, and compare that.`;
   if (undecided > 0)
-    return `It is not known whether the backup is right about ${plural(undecided, 'key')}. A node does not answer at its own address, or stores were replaced or moved since. Run "meridian backup create" when all nodes are up, and compare again.`;
+    return `It is not known whether the backup is right about ${plural(undecided, 'key')}. A node does not answer at its own address, or stores were replaced or moved since. If the cluster was rebuilt, restore it first. Otherwise run "meridian backup create" when all nodes are up, and compare again.`;
   return hasCompared
     ? undefined
-    : 'Nothing was compared, because the cluster has none of the namespaces that have keys in the backup.';
+    : 'Nothing was compared, because the cluster has no key of the backup unchanged. Its namespaces were dropped or replaced since, or it is another cluster.';
 }

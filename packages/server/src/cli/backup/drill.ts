@@ -7,6 +7,7 @@ import { compareLive } from '../../restore/compare-live.ts';
 import { compareReads } from '../../restore/compare-reads.ts';
 import { storesWithLostEnd } from '../../restore/lost-ends.ts';
 import { restore } from '../../restore/restore.ts';
+import type { Observer } from '../../restore/surroundings.ts';
 import { planOrAdvise } from '../../restore/ways-out.ts';
 import { type ClientFlags, clientOf, settingsFor } from '../connection/client.ts';
 import { freePort } from '../demo/free-ports.ts';
@@ -16,9 +17,10 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printOutcome } from '../output/answers.ts';
 import { REAL_TIME, readingClusterOf, restoreClusterOf } from './backup-cluster.ts';
-import { explained, printingObserver, printPlan } from './backup-reports.ts';
+import { explained, printingObserver } from './backup-reports.ts';
 import { openSource, type ReadingFlags, targetText } from './backup-target.ts';
 import { comparisonReport } from './comparison-report.ts';
+import { printPlan } from './plan-report.ts';
 import { runningClusterOf } from './running-cluster.ts';
 import { inScratchFolder, scratchFull } from './scratch-folder.ts';
 
@@ -63,7 +65,16 @@ async function drillAt(
   const copies = flags.compare && isLatest ? (await clientOf(flags, dependencies).backups()).stores : [];
   const reports = copies.filter(({ target }) => target === targetText(given, dependencies));
   const cluster = restoreClusterOf(access, dependencies);
-  const observer = printingObserver(flags, dependencies);
+  const printing = printingObserver(flags, dependencies);
+  let clusterNumber = source.clusterNumber ?? 1;
+  const observer: Observer = {
+    ...printing,
+    async warn(warning) {
+      if (warning.kind === 'one-of-several') clusterNumber = warning.number;
+      // No client uses the drill's cluster.
+      if (warning.kind !== 'locks') await printing.warn(warning);
+    },
+  };
   const plan = await planOrAdvise(source, { kind: 'all' }, { cluster, observer });
   try {
     // Where the drill's one node puts the keys says nothing about a real restore.
@@ -71,6 +82,7 @@ async function drillAt(
       ...one,
       placement: one.from.definition.placement,
       newRegions: [],
+      changes: [],
     }));
     if (!flags.json) await printPlan(dependencies.stderr, { ...plan, namespaces });
     const readMs = performance.now() - startedMs;
@@ -93,8 +105,13 @@ async function drillAt(
     const recovered = plan.namespaces.flatMap(({ from: { id, name } }) =>
       plan.rows.sourceOf(id).recovered.has(id) ? name : [],
     );
-    const { lines = [], failure } = compared ? comparisonReport(compared, recovered) : {};
-    await printOutcome([line, ...lines].join('\n'), { keys, tookMs, compared }, flags, dependencies);
+    const { lines = [], failure } = compared ? comparisonReport(compared, recovered, clusterNumber) : {};
+    await printOutcome(
+      [line, ...lines].join('\n'),
+      { keys, tookMs, compared, skipped: plan.skipped },
+      flags,
+      dependencies,
+    );
     if (failure) throw failure;
     const shortened = storesWithLostEnd(reports, plan.rows.point);
     if (shortened.length > 0)

@@ -13,8 +13,9 @@ import type { Placement } from '../input/placement.ts';
 import { printOutcome } from '../output/answers.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
-import { accessText, explained, printingObserver, printPlan } from './backup-reports.ts';
+import { explained, printingObserver } from './backup-reports.ts';
 import { openSource, type ReadingFlags, secondText } from './backup-target.ts';
+import { accessText, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
 import { inScratchFolder } from './scratch-folder.ts';
 
 interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
@@ -41,20 +42,21 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     try {
       await showPlan(plan, flags, dependencies);
       if (flags.plan) return;
-      let postponed = 0;
+      let [postponed, beganMs] = [0, 0];
       const added = await restore(plan, {
         cluster,
         observer,
         time: REAL_TIME,
         confirm: () => confirm(questionOf(wanted), flags, dependencies),
-        onRestored: (restored) => {
+        onRestored: async (restored) => {
           postponed += restored.counts.postponed ?? 0;
-          return showRestored(restored, flags, dependencies);
+          await showRestored(restored, beganMs, flags, dependencies);
+          beganMs = restored.tookMs;
         },
       });
       if (withAccess)
         await printOutcome(`Restored ${accessText(added.roles, added.tokens)}.`, added, flags, dependencies);
-      else if (flags.all) await noteMissingAccess(plan, flags, dependencies);
+      await showLeftOut(plan, flags, dependencies);
       if (postponed > 0) throw postponedFailure(postponed);
     } finally {
       await plan.rows.close();
@@ -69,18 +71,23 @@ function postponedFailure(keys: number): CommandFailure {
   );
 }
 
-async function noteMissingAccess(
-  { access }: RestorePlan,
-  flags: RestoreFlags,
-  { stderr }: Dependencies,
-): Promise<void> {
+/** The roles and tokens of the backup that a restore of everything does not bring back, if there are any. */
+function missingAccess({ wanted, access, withAccess }: RestorePlan) {
   const [roles, tokens] = [access.roles.length, access.tokens.length];
-  if (roles + tokens === 0) return;
-  await printNote(
-    stderr,
-    `Still missing: ${accessText(roles, tokens)}. Run this command with only --access to restore them.`,
-    flags,
+  return wanted.kind === 'all' && !withAccess && roles + tokens > 0 ? { roles, tokens } : undefined;
+}
+
+/** The plan has said this too, but hours may have passed since, and `--json` shows no plan. */
+async function showLeftOut(plan: RestorePlan, flags: RestoreFlags, { stderr }: Dependencies): Promise<void> {
+  for (const skipped of plan.skipped)
+    await printNote(stderr, skippedText(skipped), flags, { note: skippedText(skipped), skipped });
+  const missing = missingAccess(plan);
+  if (!missing) return;
+  const ofKeys = (['all', 'resume', 'replace', 'placement'] as const).flatMap((flag) =>
+    flags[flag] ? `--${flag}` : [],
   );
+  const note = `Still missing: ${accessText(missing.roles, missing.tokens)}. To restore them, run this command with --access in place of ${ofKeys.join(' ')}.`;
+  await printNote(stderr, note, flags, { note, missingAccess: missing });
 }
 
 /** A plan is also made while no cluster runs, as after the loss of everything. */
@@ -115,10 +122,11 @@ function wantedOf({
       throw usage('--as, --placement and --replace are for keys. Add --namespace or --prefix, or leave them out.');
     throw usage('Say what to restore: --namespace NAME, --prefix TEXT, --all or --access.');
   }
-  if (replace && prefix === undefined) throw usage('--replace is for --prefix: a whole namespace is always replaced.');
+  if (replace && prefix === undefined && !all)
+    throw usage('--replace is for --prefix and --all: a single namespace is always replaced.');
   if (placement && prefix !== undefined && as === undefined)
     throw usage('--placement is for a whole namespace, or for a new one with --as.');
-  if (all) return { kind: 'all', resumes: resume };
+  if (all) return { kind: 'all', resumes: resume, replaces: replace };
   const name = namespace ?? DEFAULT_NAMESPACE;
   if (as !== undefined) return { kind: 'copy', namespace: name, prefix: prefix ?? '', as };
   if (prefix !== undefined) return { kind: 'keys', namespace: name, prefix, replace };
@@ -127,14 +135,28 @@ function wantedOf({
 
 /** With `--plan`, the plan is the result and goes to stdout. Otherwise it only comes before the question, on stderr. */
 async function showPlan(plan: RestorePlan, flags: RestoreFlags, { stdout, stderr }: Dependencies): Promise<void> {
-  if (!flags.json) return printPlan(flags.plan ? stdout : stderr, plan);
+  const missing = missingAccess(plan);
+  if (!flags.json) {
+    const output = flags.plan ? stdout : stderr;
+    await printPlan(output, plan);
+    if (missing)
+      await printLine(output, `  ${accessText(missing.roles, missing.tokens)}: left out, unless you add --access.`);
+    return;
+  }
   if (!flags.plan) return;
   const namespaces = plan.namespaces.map(({ from, ...planned }) => ({ namespace: from.name, ...planned }));
   const { roles, tokens } = plan.access;
   const access = plan.withAccess && { roles: roles.map(({ name }) => name), tokens: tokens.map(({ name }) => name) };
   await printLine(
     stdout,
-    JSON.stringify({ atMs: plan.atMs, latestAtMs: plan.rows.atMs, parts: namespaces, ...(access && { access }) }),
+    JSON.stringify({
+      atMs: plan.atMs,
+      latestAtMs: plan.rows.atMs,
+      parts: namespaces,
+      skipped: plan.skipped,
+      ...(access && { access }),
+      missingAccess: missing,
+    }),
   );
 }
 
@@ -143,19 +165,34 @@ function questionOf(wanted: Wanted): string {
     return `Write these keys to ${wanted.namespace}? ${wanted.replace ? 'Present values are replaced.' : 'Keys that have a value keep it.'}`;
   if (wanted.kind === 'namespace')
     return `Put this in the place of ${wanted.namespace}? What it has now is dropped, and can be put back like any dropped namespace.`;
-  return 'Restore this?';
+  return wanted.kind === 'all' && wanted.replaces
+    ? 'Restore this? What these namespaces have now is dropped, and can be put back like any dropped namespace.'
+    : 'Restore this?';
 }
 
+/** `beganMs` is how long the namespaces before this one have taken. */
 function showRestored(
-  { namespace, counts, former, tookMs }: RestoredNamespace,
+  { namespace, counts, changes, withLedger, former, tookMs }: RestoredNamespace,
+  beganMs: number,
   flags: RestoreFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const kept = counts.kept > 0 ? ` ${plural(counts.kept, 'key')} had a value and kept it.` : '';
   const expired = counts.expired > 0 ? ` ${plural(counts.expired, 'key')} had expired.` : '';
-  const undo = former
-    ? ` To undo this until ${secondText(Date.parse(former.restorableUntil))}: meridian namespace restore ${namespace} --id ${former.id} --replace`
-    : '';
-  const line = `Restored ${plural(counts.written, 'key')} of ${namespace} in ${durationText(tookMs)}.${kept}${expired}${undo}`;
-  return printOutcome(line, { namespace, ...counts, former: former?.id, tookMs }, flags, dependencies);
+  const lines = [
+    `Restored ${plural(counts.written, 'key')} of ${namespace} in ${durationText(tookMs - beganMs)}.${kept}${expired}`,
+    ...(withLedger > 0 ? [ledgerText(withLedger)] : []),
+    ...(changes.length > 0
+      ? [
+          `Its settings have changed: ${changesText(changes)}. "meridian namespace create ${namespace} --update" sets others.`,
+        ]
+      : []),
+    ...(former
+      ? [
+          `To undo this until ${secondText(Date.parse(former.restorableUntil))}: meridian namespace restore ${namespace} --id ${former.id} --replace`,
+        ]
+      : []),
+  ];
+  const outcome = { namespace, ...counts, changes, withLedger, former: former?.id, tookMs };
+  return printOutcome(lines.join('\n  '), outcome, flags, dependencies);
 }

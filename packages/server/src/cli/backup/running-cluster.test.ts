@@ -108,7 +108,10 @@ it('names a namespace that was created anew, and fails if that leaves no key to 
   await node.putNamespace('shop');
   expect((await compare()).problem).toContain('Nothing was compared');
   await new MeridianClient({ endpoint: node.endpoint }).put('other', 1);
-  expect(await compare()).toEqual({ text: expect.stringMatching(/Not compared.*: shop\.$/) });
+  expect(await compare()).toEqual({
+    text: expect.stringMatching(/Not compared.*: shop\.$/),
+    problem: expect.stringContaining('Nothing was compared'),
+  });
 });
 
 it('lists every page at a quorum, with all values of a key and the time of the last', async () => {

@@ -21,7 +21,7 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
     nowMs: Date.now,
     namespaceNames: async () => (await retrying(() => client.namespaces())).map(({ name }) => name),
     namespaceId: (name) => unless('NAMESPACE_NOT_FOUND', () => client.namespaceId(name)),
-    list: (namespace) => list(client, namespace),
+    list: (namespace) => listValues(client, namespace),
     async layoutVersion() {
       const { phase, version } = await retrying(() => client.layout());
       return phase === 'stable' ? version : undefined;
@@ -41,7 +41,8 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
   };
 }
 
-async function* list(client: MeridianClient, namespace: string): AsyncGenerator<LiveKey> {
+/** Lists the keys in order, as a quorum shows them. */
+export async function* listValues(client: MeridianClient, namespace: string): AsyncGenerator<LiveKey> {
   let cursor: string | undefined;
   do {
     const page = await retrying(() =>

@@ -1,0 +1,73 @@
+import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
+import { isSamePlacement } from '@meridian/core/cluster/placement/layout';
+import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan-restore.ts';
+import type { SettingChange } from '../../restore/restored-settings.ts';
+import type { Output } from '../dependencies.ts';
+import { type Placement, placementText } from '../input/placement.ts';
+import { printLine } from '../output/print.ts';
+import { secondText } from './backup-target.ts';
+
+/* The sentences in which a restore says what it writes, what else it changes, and what it leaves out. */
+
+const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
+  restored: 'skipped, because it is restored already and has all keys of the backup.',
+  'never-held': 'left out, because this target never got it. Restore it from a target in its region.',
+  'not-in-backup': 'not in the backup, so it stays as it is.',
+};
+
+export async function printPlan(output: Output, plan: RestorePlan): Promise<void> {
+  for (const line of linesOf(plan)) await printLine(output, line);
+}
+
+function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows }: RestorePlan): Generator<string> {
+  const [earliest, latest] = [secondText(atMs), secondText(rows.atMs)];
+  yield `As of ${earliest}${latest === earliest ? '' : `, with later writes up to ${latest}`}:`;
+  for (const planned of namespaces) {
+    const { from, into, keys, bytes } = planned;
+    yield `  ${from.name}${into === from.name ? '' : ` into ${into}`}: ${plural(keys, 'key')}, ${bytesText(bytes)}`;
+    for (const remark of remarksOn(planned)) yield `    ${remark}`;
+  }
+  for (const one of skipped) yield `  ${skippedText(one)}`;
+  if (!withAccess) return;
+  yield `  ${accessText(access.roles.length, access.tokens.length)}`;
+  if (access.tokens.length > 0)
+    yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any that was revoked after that time will work again.`;
+  if (access.roles.length > 0) yield '    Roles that exist keep their rights.';
+}
+
+function* remarksOn(planned: PlannedNamespace): Generator<string> {
+  const { from, hasEveryKey, placement, keepsPlacement, newRegions, changes, expired, withLedger } = planned;
+  const before = from.definition.placement;
+  if (planned.replacesKeys) yield 'It replaces the keys that the namespace has now.';
+  if (!hasEveryKey) yield 'Keys may be missing or old, or may have been deleted.';
+  if (expired > 0) yield `Left out: ${plural(expired, 'key')} whose TTL has ended since.`;
+  if (withLedger > 0) yield ledgerText(withLedger);
+  if (!isSamePlacement(before, placement))
+    yield keepsPlacement
+      ? `It keeps the present placement ${placementText(placement)}. The backup has ${placementText(before)}, and --placement chooses another.`
+      : `Its placement was ${placementText(before)}, and will be ${placementText(placement)}. --placement chooses another.`;
+  if (newRegions.length > 0) yield `Its data leaves its regions, and goes to ${newRegions.join(', ')}.`;
+  if (changes.length > 0) yield `Its settings change: ${changesText(changes)}.`;
+}
+
+export const skippedText = ({ namespace, reason }: Skipped): string => `${namespace}: ${SKIPPED[reason]}`;
+
+export const ledgerText = (keys: number): string =>
+  `Left out: the ledger of ${plural(keys, 'key')}, with the values that lost a conflict.`;
+
+export const accessText = (roles: number, tokens: number): string =>
+  `${plural(roles, 'role')} and ${plural(tokens, 'token')}`;
+
+export function changesText(changes: readonly SettingChange[]): string {
+  return changes
+    .map(({ setting, from, to }) => `${setting} from ${valueText(setting, from)} to ${valueText(setting, to)}`)
+    .join(', ');
+}
+
+function valueText(setting: SettingChange['setting'], value: unknown): string {
+  if (value === null) return 'none';
+  if (setting === 'placement') return placementText(value as Placement);
+  if (setting === 'ledger') return durationText((value as { keepSeconds: number }).keepSeconds * 1_000);
+  if (typeof value === 'number') return setting === 'quotaBytes' ? bytesText(value) : durationText(value * 1_000);
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
