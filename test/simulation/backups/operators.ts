@@ -1,6 +1,7 @@
 import { SegmentWriter, segmentRows } from '@meridian/server/node/backup/segment';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
+import { playSilentChanges } from './nothing-in-silence.ts';
 import { Operator } from './operator.ts';
 import { ALL_EVENTS, EVERYDAY_EVENTS, olderDisks } from './operator-events.ts';
 import { restoreSimulated } from './simulated-restore.ts';
@@ -12,10 +13,17 @@ const EARLIER_MOMENTS = 3;
 /**
  * Plays a random history of an operator, and judges restores by one law: a restore that succeeds gives each key the newest state that any
  * replica had copied by the requested time. Even seeds have a continuous backup, and every fifth has the segments of release 0.6.0.
+ * Every seventh then plays `nothing-in-silence.ts` on a cluster of its own.
  */
 export async function runSeed(seed: number): Promise<Outcome> {
+  const outcome = await outcomeOf(play, seed);
+  if (outcome.failure || seed % 7 !== 6) return outcome;
+  return { ...outcome, failure: (await outcomeOf(playSilentChanges, seed)).failure };
+}
+
+async function outcomeOf(history: typeof play, seed: number): Promise<Outcome> {
   const operator = new Operator(seed);
-  const failure = await play(operator, seed).then(
+  const failure = await history(operator, seed).then(
     () => undefined,
     (error: unknown) => ({
       message: String(error instanceof InvariantBroken ? error.message : (error as Error).stack),

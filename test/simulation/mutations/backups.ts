@@ -188,6 +188,28 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('recoveries', 'slowOperatorIsToldTheTime'),
   },
+  'resume-skips-any-keys': {
+    rule: 'a resumed restore skips only the namespaces that have the keys of the backup',
+    edits: [
+      {
+        file: 'packages/server/src/restore/occupied-namespaces.ts',
+        find: 'values.length > 0 && !areSame(',
+        replacement: 'values.length < 0 && !areSame(',
+      },
+    ],
+    foundBy: seeds('operators', 120),
+  },
+  'restore-moves-namespace-back': {
+    rule: 'a restore keeps the placement of the live namespace',
+    edits: [
+      {
+        file: 'packages/server/src/restore/plan-restore.ts',
+        find: 'asked ?? kept ?? fitted',
+        replacement: 'asked ?? fitted',
+      },
+    ],
+    foundBy: seeds('operators', 80),
+  },
   'restore-stops-at-damage': {
     rule: 'a restore goes on past a damaged object',
     edits: [
