@@ -233,7 +233,7 @@ export class SimulatedCluster {
     const { store, releaseStore } = this.#open(member, clock, random);
     for (const watcher of this.watchers) watchStore(store, member, watcher);
     if (this.pageBytesMax !== undefined) shortenPages(store, this.pageBytesMax);
-    const transport = this.network.transport(member.name, (fire) => clock.whenAwake(fire));
+    const transport = this.network.transport(member.name, (fire) => clock.whenReachable(fire));
     transport.newestVersion = member.protocol;
     // Every node reads its own copy of the cluster file.
     const placement = new PlacementTable(member.file ?? this.layout, xxh3Hashes.text);
@@ -352,6 +352,12 @@ export class SimulatedCluster {
 
   resume(member: Member): void {
     member.process?.clock.resume();
+  }
+
+  /** Puts the machine to sleep. It counts as a wrong clock, because the cluster's clock is behind there until a ping comes. */
+  async suspendDuring(member: Member, work: () => Promise<unknown>, lateMs: number): Promise<void> {
+    this.#hasHadWrongClock = true;
+    await member.process?.clock.suspendDuring(work, lateMs);
   }
 
   /** Whether any clock has been wrong since the run began. */

@@ -8,6 +8,7 @@ import { lossyCalls } from './lossy-calls.ts';
 import { NamespaceMoves } from './namespace-moves.ts';
 import { namespaceSwaps } from './namespace-swaps.ts';
 import { RandomFaults } from './random-faults.ts';
+import { sleeps } from './sleeps.ts';
 import { Upgrades } from './upgrades.ts';
 
 /** One injector takes turns among these. */
@@ -56,7 +57,15 @@ export const FAULTS: Readonly<Record<string, Spec<Fault>>> = {
     about: 'a message, or one lane of one direction, is held for up to 30 seconds while others pass',
     create: heldMessages,
     share: 0.1,
-    isDrawnLast: true,
+    round: 2,
+  },
+  sleeps: {
+    about: 'a machine sleeps while its monotonic clock stands still, and then gets its packets late',
+    create: sleeps,
+    share: 0.1,
+    round: 3,
+    // A sleep can be noticed only by a wall clock that is not set back meanwhile.
+    excludes: ['wrong-clocks'],
   },
   'cache-faults': {
     about: 'a cache in front of the shared database stalls, is emptied and fails over',

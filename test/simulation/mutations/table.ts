@@ -16,6 +16,7 @@ import { RIGHTS_MUTATIONS } from './rights.ts';
 import { SETTING_MUTATIONS } from './settings.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
 import { SLOW_BACKUP_MUTATIONS } from './slow-backups.ts';
+import { SLEEP_MUTATIONS } from './sleeps.ts';
 import { SLOW_PART_MUTATIONS } from './slow-parts.ts';
 import { STEP_MUTATIONS } from './steps.ts';
 import { TRANSACTION_MUTATIONS } from './transactions.ts';
@@ -43,4 +44,5 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LINK_MUTATIONS,
   ...OFFER_MUTATIONS,
   ...SETTING_MUTATIONS,
+  ...SLEEP_MUTATIONS,
 };

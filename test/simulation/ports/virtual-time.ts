@@ -102,6 +102,9 @@ export class ProcessClock implements Clock {
   /** How fast its monotonic clock and its timers run. Set it before the process uses the clock. */
   rate = 1;
   #sleptMs = 0;
+  #asleepFromMs: number | undefined;
+  /** The packets that have not come since the machine fell asleep, in order. */
+  #latePackets: (() => void)[] | undefined;
   #isDead = false;
   /** What arrived while the process was paused, in order. */
   #held: (() => void)[] | undefined;
@@ -116,14 +119,17 @@ export class ProcessClock implements Clock {
   }
 
   monotonicMs(): number {
-    return (this.#time.nowMs - this.#sleptMs) * this.rate;
+    return ((this.#asleepFromMs ?? this.#time.nowMs) - this.#sleptMs) * this.rate;
   }
 
   timer(delayMs: number, fire: () => void): CancelTimer {
     let isCancelled = false;
-    const cancel = this.#time.at(delayMs / this.rate, () =>
+    const [dueMs, sleptMs] = [this.monotonicMs() + delayMs, this.#sleptMs];
+    let cancel = this.#time.at(delayMs / this.rate, () =>
       this.whenAwake(() => {
-        if (!isCancelled) fire();
+        if (isCancelled) return;
+        if (this.#sleptMs === sleptMs) fire();
+        else cancel = this.timer(dueMs - this.monotonicMs(), fire);
       }),
     );
     return () => {
@@ -143,6 +149,12 @@ export class ProcessClock implements Clock {
     else fire();
   }
 
+  /** Like `whenAwake`, for what comes from other nodes. */
+  whenReachable(fire: () => void): void {
+    if (this.#latePackets) this.#latePackets.push(fire);
+    else this.whenAwake(fire);
+  }
+
   get isPaused(): boolean {
     return this.#held !== undefined;
   }
@@ -153,18 +165,23 @@ export class ProcessClock implements Clock {
   }
 
   resume(): void {
+    this.#sleptMs += this.#time.nowMs - (this.#asleepFromMs ?? this.#time.nowMs);
+    this.#asleepFromMs = undefined;
     const held = this.#held;
     this.#held = undefined;
     for (const fire of held ?? []) this.#time.at(0, () => this.whenAwake(fire));
   }
 
-  /** Suspends the machine, whose monotonic clock misses that time. Unlike real timers, those that were due meanwhile fire when it wakes. */
-  async suspendDuring(work: () => Promise<unknown>): Promise<void> {
-    const fromMs = this.#time.nowMs;
+  /** Suspends the machine: its monotonic clock and its timers stand still. Packets come again `lateMs` after it has woken. */
+  async suspendDuring(work: () => Promise<unknown>, lateMs = 0): Promise<void> {
+    this.#asleepFromMs = this.#time.nowMs;
+    this.#latePackets = [];
     this.pause();
     await work();
-    this.#sleptMs += this.#time.nowMs - fromMs;
     this.resume();
+    await this.#time.sleep(lateMs);
+    for (const fire of this.#latePackets) this.#time.at(0, () => this.whenAwake(fire));
+    this.#latePackets = undefined;
   }
 
   kill(): void {

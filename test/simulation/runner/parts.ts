@@ -83,10 +83,10 @@ export interface PartSpec extends Rules {
   /** How likely a seed is to draw it. */
   readonly share: number;
   /**
-   * Such a fault or setting is drawn after the other parts, so the seeds that do not draw it run as if it did not exist. A kind that names
+   * Such a part is drawn after those of earlier rounds, so the seeds that do not draw it run as if it did not exist. A kind that names
    * a fault has it only by name.
    */
-  readonly isDrawnLast?: true;
+  readonly round?: 2 | 3;
   /** The faults of a run last about as long as the longest of these. */
   readonly faultsMs?: number;
   /** After every few faults, the cluster gets up to the longest of these without a new one. */

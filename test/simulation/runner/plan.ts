@@ -36,15 +36,16 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
   if (refusal) throw new Error(refusal);
   let plan = withNeeds(names);
   const hasOneOf = (table: object): boolean => [...plan].some((name) => name in table);
-  const drawFrom = (table: Readonly<Record<string, PartSpec>>, isLast = false): void => {
-    const parts = Object.entries(table).filter(([, { isDrawnLast = false }]) => isDrawnLast === isLast);
+  const drawFrom = (table: Readonly<Record<string, PartSpec>>, drawn = 1): void => {
+    const parts = Object.entries(table).filter(([, { round = 1 }]) => round === drawn);
     // In random order, so that of two parts that exclude each other neither is preferred.
     for (const [name, { share }] of random.shuffled(parts)) {
       const more = random.chance(share) ? withNeeds([...plan, name]) : plan;
       if (!conflictIn(more)) plan = more;
     }
   };
-  if (writersIn(plan) === 0) {
+  const drawsWorkloads = writersIn(plan) === 0;
+  if (drawsWorkloads) {
     // Small runs are quick, and their failures are easy to read. Over many seeds, any two workloads still meet.
     const [given, countMax] = [plan, random.pick([1, 2, 2, 3])];
     do {
@@ -56,8 +57,10 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
   const drawsFaults = !namesFaults && !names.includes('calm') && !random.chance(CALM_SHARE);
   if (drawsFaults) drawFrom(FAULTS);
   if (!names.includes('plain')) drawFrom(SETTINGS);
-  if (drawsFaults) drawFrom(FAULTS, true);
-  if (!namesFaults && !names.includes('plain')) drawFrom(SETTINGS, true);
+  if (drawsFaults) drawFrom(FAULTS, 2);
+  if (!namesFaults && !names.includes('plain')) drawFrom(SETTINGS, 2);
+  if (drawsFaults) drawFrom(FAULTS, 3);
+  if (drawsWorkloads && !namesFaults) drawFrom(WORKLOADS, 3);
   return new Set(Object.keys(PARTS).filter((name) => plan.has(name)));
 }
 

@@ -26,31 +26,31 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
   'new-defaults': {
     about: 'namespaces have the default placement of this release, and `default` has hash tags',
     share: 0.6,
-    isDrawnLast: true,
+    round: 2,
   },
   'two-regions': {
     about: 'there are two regions, and with two-stores each has two stores',
     share: 0.2,
-    isDrawnLast: true,
+    round: 2,
     excludes: ['five-regions'],
   },
   'one-region': {
     about: 'there is one region of three stores, or of four with two-stores',
     share: 0.25,
-    isDrawnLast: true,
+    round: 2,
     needs: ['new-defaults'],
     excludes: ['two-regions', 'five-regions', 'many-stores', 'shared-store'],
   },
   'small-pages': {
     about: 'the pages of listings, copies, repair and removal end after a few rows',
     share: 0.3,
-    isDrawnLast: true,
+    round: 2,
   },
-  'small-caches': { about: 'the caches of a node hold only a few entries', share: 0.25, isDrawnLast: true },
+  'small-caches': { about: 'the caches of a node hold only a few entries', share: 0.25, round: 2 },
   'small-memos': {
     about: 'the core remembers even the smallest objects, collections and attempts, but only a few',
     share: 0.4,
-    isDrawnLast: true,
+    round: 2,
   },
 };
 

@@ -1,5 +1,6 @@
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Spec, Workload } from '../runner/parts.ts';
+import { BoundedReadWorkload } from './bounded-reads.ts';
 import { KeyValueWorkload } from './key-values/workload.ts';
 import { LargeValueWorkload } from './large-values.ts';
 import { MixedWorkload } from './mixed/workload.ts';
@@ -84,6 +85,17 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     share: 0.02,
     onlyWith: [],
     excludes: ['two-stores', 'shared-store', 'five-regions', 'two-regions', 'one-region'],
+  },
+  'bounded-reads': {
+    about: 'reads and listings with `max-staleness`, and the staleness that receipts state',
+    create: (run, random) => new BoundedReadWorkload(run, random),
+    share: 0.1,
+    round: 3,
+    faultsMs: 30_000,
+    restMs: 8_000,
+    needs: ['wide-windows'],
+    // A store that has lost its disk, or is left out, vouches for nothing that it had.
+    excludes: ['lost-disks', 'retirements'],
   },
   'watch-all': {
     about: 'two watchers of the namespaces of the other workloads',

@@ -24,5 +24,7 @@ export interface JwtVerifier {
   onKeysChange(listener: () => void): void;
   /** The issuers whose keys could not be loaded the last time. Known keys stay in use for a while. */
   unavailable(): readonly string[];
+  /** Begins to load the keys of all issuers, before they are due. */
+  reloadKeys(): void;
   stop(): void;
 }

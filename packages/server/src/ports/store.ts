@@ -210,6 +210,10 @@ export interface Shared {
   readonly notesAsOfMs: number;
   /** Makes sure that `notesAsOfMs` is at most `ageMs` before this call. Unlike `refresh`, it reads no rows. @throws StoreFailedError */
   refreshNotes(ageMs: number): Promise<void> | undefined;
+  /** The machine may have slept until now. What the store has learned so far, or has already asked for, may be of any age. */
+  onWake(): void;
+  /** The monotonic time of the last `onWake`. */
+  readonly wokeAtMs: number;
   /** Tells the store that at the monotonic time `atMs`, no other node had seen a sequence higher than `sequence`. */
   othersReached(sequence: Sequence, atMs: number): void;
   /** Passes on a commit that another node has reported. This only saves a query, so reports may come late, twice, or never. */

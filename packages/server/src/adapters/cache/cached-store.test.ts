@@ -433,6 +433,16 @@ describe('a commit that the cache has missed', () => {
       expect([store.reads, cached.cacheMetrics.hits]).toEqual([2, 2]);
     }));
 
+  it('may have been made while this machine slept, so it does not ask the cache', () =>
+    onCachedStore(async ({ cached, store, time }) => {
+      await putText(store, A, 'one');
+      await cached.getRecent(A);
+      await time.sleep(1);
+      [store.shared.caughtUpAsOfMs, store.shared.wokeAtMs] = [time.nowMs, time.nowMs];
+      await cached.getRecent(A);
+      expect([store.reads, cached.cacheMetrics.hits]).toEqual([2, 0]);
+    }));
+
   it('delays an update no longer than the limit', () =>
     onCachedStore(async ({ cached, server, time }) => {
       server.stall();

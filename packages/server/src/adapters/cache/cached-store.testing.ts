@@ -20,9 +20,11 @@ export class HeldStore extends SimulatedStore {
   reads = 0;
   #held: (() => void)[] | undefined;
   #onRegressed: (seen: Sequence) => void = () => {};
-  readonly shared: Shared & { caughtUpAsOfMs: number } = {
+  readonly shared: Shared & { caughtUpAsOfMs: number; wokeAtMs: number } = {
     isAnswering: true,
     notesAsOfMs: 0,
+    wokeAtMs: Number.NEGATIVE_INFINITY,
+    onWake: () => undefined,
     refreshNotes: () => undefined,
     caughtUpAsOfMs: Number.POSITIVE_INFINITY,
     othersReached: () => undefined,

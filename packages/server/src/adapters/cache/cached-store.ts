@@ -148,7 +148,13 @@ export class CachedStore implements Store {
 
   /** While true, other nodes may have changed any key without this node's knowledge. */
   get #isBehind(): boolean {
-    return this.shared !== undefined && this.#clock.monotonicMs() - this.shared.caughtUpAsOfMs > BEHIND_MS_MAX;
+    return this.shared !== undefined && this.#isOld(this.shared.caughtUpAsOfMs);
+  }
+
+  #isOld(atMs: number): boolean {
+    return (
+      this.#clock.monotonicMs() - atMs > BEHIND_MS_MAX || atMs <= (this.shared?.wokeAtMs ?? Number.NEGATIVE_INFINITY)
+    );
   }
 
   /** Callers that ask for the same key at the same time share one lookup. */
@@ -202,7 +208,7 @@ export class CachedStore implements Store {
 
   /** Does not join an old read: if the store hangs, its answer may have been outdated for a long time. */
   #canJoin({ store, claims, startedAtMs }: StoreRead, isEnough?: (claims: VersionVector) => boolean): boolean {
-    if (store !== this.#store.id || this.#clock.monotonicMs() - startedAtMs > BEHIND_MS_MAX) return false;
+    if (store !== this.#store.id || this.#isOld(startedAtMs)) return false;
     return !isEnough || isEnough(claims);
   }
 

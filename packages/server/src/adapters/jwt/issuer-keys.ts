@@ -54,6 +54,10 @@ export class IssuerKeys {
     return this.#problem !== undefined;
   }
 
+  reload(): void {
+    void this.#load();
+  }
+
   stop(): void {
     this.#stopping.abort();
     this.#cancelTimer();

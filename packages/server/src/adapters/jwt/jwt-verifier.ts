@@ -43,6 +43,9 @@ export function jwtVerifier(rules: readonly IssuerRule[], { clock, log }: System
     },
     unavailable: () => [...new Set(issuers.filter(({ keys }) => keys.hasFailed).map(({ rule }) => rule.issuer))],
     onKeysChange: (listener) => void listeners.push(listener),
+    reloadKeys: () => {
+      for (const { keys } of issuers) keys.reload();
+    },
     stop: () => {
       for (const { keys } of issuers) keys.stop();
     },

@@ -67,6 +67,7 @@ export class SharedView implements Shared {
   #silentPolls = 0;
   #usedAtMs: number;
   notesAsOfMs = Number.NEGATIVE_INFINITY;
+  wokeAtMs = Number.NEGATIVE_INFINITY;
   /** What the other nodes of the store have reported last. */
   #others = { sequence: NO_SEQUENCE, atMs: Number.NEGATIVE_INFINITY };
   /** Whether rows wait to be removed. */
@@ -109,6 +110,10 @@ export class SharedView implements Shared {
 
   get caughtUpAsOfMs(): number {
     return this.#caughtUp.asOfMs(this.#commits.deliveredTo);
+  }
+
+  onWake(): void {
+    this.wokeAtMs = this.#clock.monotonicMs();
   }
 
   othersReached(sequence: Sequence, atMs: number): void {
@@ -311,8 +316,9 @@ export class SharedView implements Shared {
   /** Does not wait for `refresh`, which may have much of the index to read. */
   refreshNotes(ageMs: number): Promise<void> | undefined {
     const askedAtMs = this.#clock.monotonicMs();
-    if (askedAtMs - this.notesAsOfMs <= ageMs) return undefined;
-    if (this.#readingNotes && askedAtMs - this.#readingNotes.askedAtMs <= ageMs) return this.#readingNotes.done;
+    if (this.#isRecent(this.notesAsOfMs, askedAtMs, ageMs)) return undefined;
+    if (this.#readingNotes && this.#isRecent(this.#readingNotes.askedAtMs, askedAtMs, ageMs))
+      return this.#readingNotes.done;
     const { epoch, seen } = this.known;
     const done = this.ask(() => this.#database.readState(seen))
       .then((found) => {
@@ -324,6 +330,10 @@ export class SharedView implements Shared {
       });
     this.#readingNotes = { askedAtMs, done };
     return done;
+  }
+
+  #isRecent(atMs: number, nowMs: number, ageMs: number): boolean {
+    return atMs > this.wokeAtMs && nowMs - atMs <= ageMs;
   }
 
   async #readState(): Promise<void> {

@@ -54,7 +54,7 @@ it.each(['during', 'after'])('verifies a JWT again if the keys of its issuer cha
   const valid = { rule: { rolesClaim: 'roles' }, claims: {}, expiresAtMs: Infinity };
   const verify = vi.fn().mockResolvedValueOnce(valid).mockResolvedValue({ problem: 'unknown key' });
   const onKeysChange = vi.fn<JwtVerifier['onKeysChange']>();
-  const access = accessWith({}, { verify, onKeysChange, unavailable: () => [], stop() {} });
+  const access = accessWith({}, { verify, onKeysChange, unavailable: () => [], reloadKeys() {}, stop() {} });
   const first = access.identify('Bearer a.b.c');
   if (when === 'after') await first;
   onKeysChange.mock.lastCall?.[0]();

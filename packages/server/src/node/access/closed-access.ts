@@ -157,6 +157,11 @@ export class ClosedAccess implements ServiceAccess {
     return jwtVerifier && JWT.test(token) ? this.#verify(token, jwtVerifier) : this.#unknown;
   }
 
+  /** An issuer may have withdrawn a key while the machine slept. */
+  onWake(): void {
+    this.#parts.jwtVerifier?.reloadKeys();
+  }
+
   #byToken(token: string): Client | undefined {
     const client = this.#byHash.get(this.#parts.sha256(token));
     return client && this.#isValid(client) ? client : undefined;

@@ -5,6 +5,7 @@ import { ANSWER, type Message, REQUEST, type Request } from '@meridian/core/prot
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { CallFailed, type CallHandler, Calls } from './calls.ts';
 
 const PEER = 'peer' as NodeName;
@@ -23,7 +24,8 @@ function setUp(handler: CallHandler = () => Promise.resolve([1, 2, 3])) {
     isUp: () => state.isUp,
     send: () => state.isUp,
   };
-  const calls = new Calls(links as never, new ProcessClock(time, 0), 100, handler, () => 0);
+  const clock = new ProcessClock(time, 0);
+  const calls = new Calls(links as never, clock, new Sleeps(clock), 100, handler, () => 0);
   const call = () => calls.call(PEER, 'r', 1_000, [STATUS], statusResult);
   return { calls, call, sent, state, time };
 }

@@ -21,6 +21,7 @@ import type { Links } from '../links/links.ts';
 import { FLOW, trafficOfCall } from '../links/traffic.ts';
 import type { WritePermit } from '../runtime/deadline.ts';
 import { CALLS_PENDING_MAX, SUSPECT_MS } from '../runtime/limits.ts';
+import type { Sleeps } from '../runtime/sleeps.ts';
 import type { Traffic } from '../service/status.ts';
 import { WritePermits } from './write-permits.ts';
 
@@ -111,6 +112,7 @@ export type CallHandler = (from: NodeName, request: Request, permit?: WritePermi
 export class Calls {
   readonly #links: Links;
   readonly #clock: Clock;
+  readonly #sleeps: Sleeps;
   readonly #handler: CallHandler;
   readonly #epoch: () => number;
   readonly #pending = new Map<number, Pending>();
@@ -130,9 +132,10 @@ export class Calls {
    * `firstId` is random, so that late answers to calls from before a restart match no new call. `epoch` returns the number of the current
    * phase of the layout, or 0 if the layout was never changed online. Each call carries it, because the peer may be in another phase.
    */
-  constructor(links: Links, clock: Clock, firstId: number, handler: CallHandler, epoch: () => number) {
+  constructor(links: Links, clock: Clock, sleeps: Sleeps, firstId: number, handler: CallHandler, epoch: () => number) {
     this.#links = links;
     this.#clock = clock;
+    this.#sleeps = sleeps;
     this.#lastId = firstId;
     this.#handler = handler;
     this.#epoch = epoch;
@@ -235,7 +238,7 @@ export class Calls {
   }
 
   onUp(node: NodeName): void {
-    this.#permits.set(node, new WritePermits(this.#clock));
+    this.#permits.set(node, new WritePermits(this.#clock, this.#sleeps));
   }
 
   permitsOf(node: NodeName): WritePermits | undefined {

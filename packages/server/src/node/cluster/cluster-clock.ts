@@ -57,6 +57,14 @@ export class ClusterClock implements WallClock {
     return 2 * this.#knownCount >= this.#peers.count;
   }
 
+  /**
+   * After a sleep, the estimates are behind by its length, so any later time in a ping is better. Until one comes, the cluster's time is
+   * behind too. Following the own clock instead would let one clock that is set ahead end all values.
+   */
+  onWake(): void {
+    for (const peer of this.#peers.all()) this.#rough.add(peer);
+  }
+
   /** Updates the estimate of a peer's clock. `wallMs` is the time at which the peer sent the ping, by its own clock. */
   onPing(peer: Peer, wallMs: number): void {
     const nowMs = this.#clock.monotonicMs();

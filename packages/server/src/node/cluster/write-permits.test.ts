@@ -3,6 +3,7 @@ import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
 import { PING, type Ping, PONG, type Pong, REQUEST, type Request } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { WritePermits } from './write-permits.ts';
 
 const UNDATED: Request = [REQUEST, 7, 'r', 5_000, [STATUS]];
@@ -14,8 +15,10 @@ describe.each([
 ])('a permit from a node that has run for %i ms to one that has run for %i ms', (senderMs, receiverMs) => {
   function connect() {
     const time = { nowMs: 0, sleptMs: 0 };
-    const endAt = (startMs: number) =>
-      new WritePermits({ monotonicMs: () => startMs + time.nowMs, wallMs: () => time.nowMs + time.sleptMs } as Clock);
+    const endAt = (startMs: number) => {
+      const clock = { monotonicMs: () => startMs + time.nowMs, wallMs: () => time.nowMs + time.sleptMs } as Clock;
+      return new WritePermits(clock, new Sleeps(clock));
+    };
     const [sender, receiver] = [endAt(senderMs), endAt(receiverMs)];
     const plain = [PING, 0, 'a.b', 0, true, [], 0, true] as unknown as Ping;
     const ping = (tookMs: number) =>

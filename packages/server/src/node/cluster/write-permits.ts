@@ -10,15 +10,15 @@ import {
 } from '@meridian/core/protocol/extra-fields';
 import type { Ping, Pong, Request } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
-import { ClockJumps } from '../runtime/clock-jumps.ts';
 import type { WritePermit } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
+import type { Sleeps } from '../runtime/sleeps.ts';
 
 /** The receiver uses this share of each time that the sender waits, because two clocks never run at quite the same rate. */
 const USED_SHARE = 0.99;
 /** The quickest of so many pings tells the peer's clock, so that one which was held up does no harm. */
 const PINGS_KEPT = 4;
-/** A smaller step of the wall clock is not taken for a sleep of the machine, because that refuses writes until the next pong. */
+/** A shorter sleep ends no permit, because each small step of the wall clock would then refuse writes until the next pong. */
 const SLEEP_MS_MIN = 500;
 
 /**
@@ -32,7 +32,7 @@ const SLEEP_MS_MIN = 500;
 export class WritePermits {
   readonly #clock: Clock;
   readonly #openedAtMs: number;
-  readonly #sleeps: ClockJumps;
+  readonly #sleeps: Sleeps;
   #isClosed = false;
   /** By how much the peer's clock is at least ahead, for each of its last pings. */
   #samplesMs: readonly number[] = [];
@@ -42,9 +42,9 @@ export class WritePermits {
   /** When this node sent the last ping that the peer has answered. */
   #renewedAtMs = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, sleeps: Sleeps) {
     this.#clock = clock;
-    this.#sleeps = new ClockJumps(clock, (ms) => ms >= SLEEP_MS_MIN);
+    this.#sleeps = sleeps;
     this.#openedAtMs = clock.monotonicMs();
   }
 
@@ -58,7 +58,6 @@ export class WritePermits {
   }
 
   onPong(pong: Pong): void {
-    this.#sleeps.compare();
     const [pingedAtMs = 0, givenUp = 0] = extraOf(pong, EXTRA.permit, permitRenewal) ?? [];
     this.#renewedAtMs = Math.max(this.#renewedAtMs, pingedAtMs);
     this.#givenUpThere = Math.max(this.#givenUpThere, givenUp);
@@ -86,7 +85,7 @@ export class WritePermits {
     const nowMs = this.#clock.monotonicMs();
     const sentAtMs = sent ? Math.min(nowMs, sent[0] ?? this.#openedAtMs) : nowMs;
     const endMs = sentAtMs + USED_SHARE * (sent?.[1] ?? timeoutMs);
-    const renewedAtMs = this.#renewedAtMs;
+    const renewedAtMs = Math.max(this.#renewedAtMs, this.#openedAtMs);
     let isOver = false;
     return {
       end: () => {
@@ -97,7 +96,7 @@ export class WritePermits {
         const atMs = this.#clock.monotonicMs();
         const leftMs = Math.min(endMs, heardUntilMs) - atMs;
         // After a sleep, only a write that follows the answer to a new ping is known to be fresh.
-        if (sent && this.#sleeps.lastAtMs(atMs) >= renewedAtMs) isOver = true;
+        if (sent && this.#sleeps.sleptSinceMs(renewedAtMs, atMs) >= SLEEP_MS_MIN) isOver = true;
         isOver ||= leftMs <= 0 || this.#isClosed || id <= this.#givenUpThere;
         return isOver ? 0 : leftMs;
       },

@@ -20,7 +20,8 @@ import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
 import { NO_TOKEN, type RecordReads } from './record-reads.ts';
 import { countsAllRegions } from './record-writes.ts';
 
-type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'lostKeys' | 'sharedCalls'>;
+type Dependencies = DeciderContext &
+  Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'lostKeys' | 'sharedCalls' | 'sleeps'>;
 
 type Outcomes = readonly ReadOutcome[];
 /** It is told how many bytes were read so far, and may end the read by throwing. A read of a single key has none. */

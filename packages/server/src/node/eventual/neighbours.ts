@@ -13,7 +13,7 @@ import type { NodeContext } from '../store/context.ts';
 import { storeWithin } from '../store/readiness.ts';
 import { type DeciderContext, decidersIn, hasChoiceOfDecider, neighboursOf } from './deciders.ts';
 
-type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
+type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'sleeps'>;
 
 /**
  * A decider's neighbours are the other replicas of a key in its region. A majority of the region has every acknowledged write, but a store
@@ -25,13 +25,15 @@ export const FETCH_MS = SILENCE_MS / 2;
 
 /** Whether a neighbour may have decided something of which this store does not know yet. */
 export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean {
-  const { catalog, clock, peers, self } = context;
+  const { catalog, clock, peers, self, sleeps } = context;
   if (catalog.layout.isChanging) return neighboursOf(context, key).length > 0;
   if (!hasChoiceOfDecider(context, key)) return false;
   const [first, ...others] = decidersIn(context, key, self.region);
   if (others.length === 0) return false;
   if (first?.store !== self.store || clock.monotonicMs() < peers.own.doubtedUntilMs) return true;
   const nowMs = clock.monotonicMs();
+  // After a sleep, the reports from before it count for `SILENCE_MS`, and hide the gap.
+  if (sleeps.sleptSinceMs(nowMs - SILENCE_MS - SUSPECT_MS, nowMs) > 0) return true;
   // Other nodes may go on sending to the neighbour until they have noticed that this one is back.
   const isFresh = ({ freshAtMs, freshSinceMs = nowMs, rivalAtMs }: Peer): boolean =>
     freshAtMs !== undefined && nowMs - freshAtMs < SILENCE_MS && nowMs - Math.max(freshSinceMs, rivalAtMs) > SUSPECT_MS;

@@ -27,7 +27,7 @@ import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'upgrade' | 'sleeps'>;
 
 export interface WriteParts {
   readonly brake: WriterBrake;

@@ -94,6 +94,19 @@ describe('an acknowledged change of a namespace', () => {
       expect(await written).toBe(true);
     }));
 
+  it('is read by a machine that has slept, before its next write', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await createKnown(cluster);
+      const { clock } = cluster.member('ap-1').process ?? {};
+      const changed = Promise.withResolvers<void>();
+      const woken = clock?.suspendDuring(() => changed.promise, 300);
+      await setTtl(cluster, 'eu-1', 'eventual');
+      changed.resolve();
+      await cluster.time.sleep(1);
+      expect(await expires(cluster, 'ap-1', 'eventual')).toBe(true);
+      await woken;
+    }));
+
   it('applies to the next write in every region, though the disk of the node that made it is full', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await createKnown(cluster);

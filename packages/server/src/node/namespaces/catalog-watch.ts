@@ -11,7 +11,7 @@ import type { NodeContext } from '../store/context.ts';
 import { untilReady } from '../store/readiness.ts';
 import type { Namespaces } from './namespaces.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'store' | 'askToWrite'>;
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'sleeps' | 'store' | 'askToWrite'>;
 
 const READ_TIMEOUT_MS = 5_000;
 /**
@@ -42,6 +42,7 @@ export class CatalogWatch {
   #asking: Promise<void> | undefined;
   /** Counts the interruptions (silent peers, suspensions of the process) in which this node may have missed a change of a definition. */
   #gaps = 0;
+  /** By `Sleeps.uptimeMs`. */
   #tickedAtMs: number;
   /**
    * True while a new store has yet to check its definition of the namespace "default" against a peer's, which it does at the first ping. It
@@ -53,7 +54,7 @@ export class CatalogWatch {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#isFresh = context.store.isNew || context.peers.count === 0;
-    this.#tickedAtMs = context.clock.monotonicMs();
+    this.#tickedAtMs = context.sleeps.uptimeMs();
     // A peer that was silent may have changed a namespace meanwhile. A new store ignores its first contact with each peer, because it has
     // no definitions yet that could be outdated.
     context.peers.listen((silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onGap());
@@ -65,12 +66,12 @@ export class CatalogWatch {
    * the monotonic clock.
    */
   isFresh(nowMs: number): boolean {
-    return this.#isFresh && !this.#wasSuspended(nowMs);
+    return this.#isFresh && !this.#wasSuspended(this.#context.sleeps.uptimeMs(nowMs));
   }
 
   /** Called every `PING_MS`. A tick that comes much too late reveals that the process was suspended. */
   onTick(): void {
-    const nowMs = this.#context.clock.monotonicMs();
+    const nowMs = this.#context.sleeps.uptimeMs();
     if (this.#wasSuspended(nowMs)) this.#onGap();
     this.#tickedAtMs = nowMs;
   }

@@ -31,7 +31,7 @@ interface Backlog {
 }
 
 /**
- * Knows whether this store still lacks what was written while its node was down, cut off or paused. Until it has that, requests fetch
+ * Knows whether this store still lacks what was written while its node was down, cut off, paused or asleep. Until it has that, requests fetch
  * their keys from other replicas (`node/eventual/missed-writes.ts`). That is slower, so the node is not ready while the end is in sight.
  */
 export class Absence {
@@ -57,15 +57,18 @@ export class Absence {
   onTick(): void {
     const nowMs = this.#context.clock.monotonicMs();
     const { isCutOff } = this;
-    if (isCutOff || nowMs - this.#tickedAtMs > SUSPECT_MS) {
-      this.#backlogs.clear();
-      this.#isBehind = true;
-      this.#reportsFromMs = nowMs;
-    }
+    if (isCutOff || nowMs - this.#tickedAtMs > SUSPECT_MS) this.onMissed(nowMs);
     // A pause leaves the node ready, because an overload can pause all nodes at once.
     if (isCutOff) [this.#isWaiting, this.#returnedAtMs] = [true, nowMs];
     this.#tickedAtMs = nowMs;
     this.onProgress();
+  }
+
+  /** The other stores may have gone on without this one until now. */
+  onMissed(nowMs = this.#context.clock.monotonicMs()): void {
+    this.#backlogs.clear();
+    this.#isBehind = true;
+    this.#reportsFromMs = nowMs;
   }
 
   /** The first node of a new cluster has lost nobody. */

@@ -18,6 +18,7 @@ import type { Links } from '../links/links.ts';
 import type { RequestLimits } from '../rate-limits/request-limits.ts';
 import type { CacheLimits } from '../runtime/limits.ts';
 import type { LoadShedding } from '../runtime/load-window.ts';
+import type { Sleeps } from '../runtime/sleeps.ts';
 import type { Absence } from './absence.ts';
 import type { Bootstrap } from './bootstrap/bootstrap.ts';
 import type { Catalog } from './catalog.ts';
@@ -105,6 +106,8 @@ export interface NodeContext {
   readonly shedding: LoadShedding;
   readonly quotas: NamespaceQuotas;
   readonly clock: Clock;
+  /** For ages that must hold although the monotonic clock stands still while the machine sleeps. */
+  readonly sleeps: Sleeps;
   /** For times that several nodes must agree on: when a value was written, and when it expires. */
   readonly clusterClock: ClusterClock;
   readonly seal: Seal;

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { manualClock, stub } from './context.testing.ts';
 import { stalenessMsIn } from './staleness.ts';
 
@@ -12,8 +13,9 @@ it.each([
   'after 10 s, a namespace of mode %s in eu whose other store in %s was caught up with at %j is stale by %j ms',
   (mode, region, timesMs, expected) => {
     const nodes = timesMs.map((atMs) => ({ region, [mode === 'strong' ? 'registersFreshAtMs' : 'freshAtMs']: atMs }));
+    const clock = manualClock(10_000);
     expect(
-      stalenessMsIn(stub({ clock: manualClock(10_000), peers: { otherStores: () => [['other', nodes]] } }), {
+      stalenessMsIn(stub({ clock, sleeps: new Sleeps(clock), peers: { otherStores: () => [['other', nodes]] } }), {
         mode,
         placement: { eu: 1 },
       }),

@@ -10,7 +10,7 @@ import type { NodeContext } from './context.ts';
  * held. `null` if one of them has not reported yet. Without a namespace, all stores count.
  */
 export function stalenessMs(
-  context: Pick<NodeContext, 'peers' | 'clock' | 'catalog'>,
+  context: Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>,
   id?: NamespaceId,
 ): number | null {
   const namespace = id === undefined ? undefined : context.catalog.byId(id);
@@ -22,7 +22,7 @@ export type NamespaceKind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>
 
 /** Like `stalenessMs`, for namespaces that need not exist. */
 export function stalenessMsIn(
-  { peers, clock }: Pick<NodeContext, 'peers' | 'clock'>,
+  { peers, clock, sleeps }: Pick<NodeContext, 'peers' | 'clock' | 'sleeps'>,
   namespace: NamespaceKind | undefined,
 ): number | null {
   const ofRegisters = namespace?.mode === 'strong';
@@ -33,7 +33,10 @@ export function stalenessMsIn(
     if (freshAtMs === undefined) return null;
     if (freshAtMs < oldestMs) oldestMs = freshAtMs;
   }
-  return oldestMs === Number.POSITIVE_INFINITY ? 0 : Math.max(0, Math.round(clock.monotonicMs() - oldestMs));
+  const nowMs = clock.monotonicMs();
+  // A report is dated by the ping that preceded it, so one that was sent before a sleep stays old when it arrives.
+  const sleptMs = sleeps.sleptSinceMs(oldestMs, nowMs);
+  return oldestMs === Number.POSITIVE_INFINITY ? 0 : Math.max(0, Math.round(nowMs - oldestMs + sleptMs));
 }
 
 /**

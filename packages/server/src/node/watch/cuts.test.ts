@@ -2,6 +2,7 @@ import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { describe, expect, it } from 'vitest';
 import { UNFLAGGED_MS } from '../runtime/limits.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { Cuts } from './cuts.ts';
@@ -24,6 +25,7 @@ function tracking(situation: Partial<typeof USUAL>) {
   const cuts = new Cuts(
     stub<NodeContext>({
       clock,
+      sleeps: new Sleeps(clock),
       store,
       unstreamed: () => own,
       catalog: { all: () => [] },

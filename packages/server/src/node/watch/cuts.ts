@@ -8,7 +8,10 @@ import { replicasPerRegion } from '../store/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type NamespaceKind, stalenessMsIn } from '../store/staleness.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'placement' | 'status' | 'store' | 'unstreamed'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'peers' | 'placement' | 'sleeps' | 'status' | 'store' | 'unstreamed'
+>;
 
 /** A report can wait for twice `UNFLAGGED_MS` if the store lags. This keeps more reports than are taken in that time. */
 const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;

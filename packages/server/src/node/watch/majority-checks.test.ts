@@ -4,6 +4,7 @@ import { majorityOf } from '@meridian/core/cluster/placement/quorum';
 import { describe, expect, it, vi } from 'vitest';
 import type { StoreComparison } from '../repair/compare-stores.ts';
 import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { manualClock, SILENT_LOG, stub } from '../store/context.testing.ts';
 import { replicasOn } from '../store/replicas.testing.ts';
 import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
@@ -26,6 +27,7 @@ function watching(situation: Partial<typeof USUAL> = {}) {
   const replicas = replicasOn('us', 'eu', 'ap');
   const context = stub<MajorityContext>({
     clock,
+    sleeps: new Sleeps(clock),
     store,
     log: SILENT_LOG,
     self: { store: 'us' },

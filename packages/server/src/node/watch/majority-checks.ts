@@ -8,7 +8,8 @@ import { inBackground } from '../runtime/timing.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 
-export type MajorityContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'placement' | 'status'>;
+export type MajorityContext = ClusterView &
+  Pick<NodeContext, 'bootstrap' | 'clock' | 'log' | 'placement' | 'sleeps' | 'status'>;
 
 /** The shortest pause between two checks of a namespace. After a long check, the pause is twice as long as the check. */
 const PAUSE_MS = 2_000;
@@ -37,7 +38,7 @@ export class MajorityChecks {
     this.#comparison = comparison;
   }
 
-  /** This store has accepted every value that was acknowledged by this time, or a later one. Begins the next check if it is due. */
+  /** This store has accepted every value that was acknowledged by this time of `Sleeps.uptimeMs`, or a later one. Begins the next check if it is due. */
   freshAtMs(id: NamespaceId): number {
     const { catalog, clock, log, store } = this.#context;
     const basis = `${store.id} ${catalog.layout.epoch}`;
@@ -57,12 +58,13 @@ export class MajorityChecks {
   }
 
   async #check(namespace: Namespace, checked: Checked): Promise<void> {
-    const { clock } = this.#context;
+    const { clock, sleeps } = this.#context;
     const beganAtMs = clock.monotonicMs();
+    const freshAtMs = sleeps.uptimeMs(beganAtMs);
     checked.dueAtMs = Number.POSITIVE_INFINITY;
     this.#running += 1;
     try {
-      if (await this.#compare(namespace, beganAtMs)) checked.freshAtMs = beganAtMs;
+      if (await this.#compare(namespace, beganAtMs)) checked.freshAtMs = freshAtMs;
     } finally {
       this.#running -= 1;
       checked.dueAtMs = clock.monotonicMs() + Math.max(PAUSE_MS, 2 * (clock.monotonicMs() - beganAtMs));

@@ -13,8 +13,8 @@ it.each([
 ])('a page %s', async (_title, changes, expected) => {
   const page = async () => ({ epoch: 5, clockMs: 500, waitedMs: 30, stalenessMs: 110, ...changes });
   const views = { onPage: vi.fn(), onFailure: vi.fn() };
-  const clock = { monotonicMs: () => 100, timer: () => () => {} };
-  const pages = new Pages(stub({ clock, self: { store: 'us' } }), stub({ page }), stub(views), stub({}));
+  const [clock, sleeps] = [{ timer: () => () => {} }, { uptimeMs: () => 100 }];
+  const pages = new Pages(stub({ clock, sleeps, self: { store: 'us' } }), stub({ page }), stub(views), stub({}));
   const fetched = await pages.fetch(stub({ epoch: 5 }), 'us.a' as StoreId, stub({}), stub({ timeMs: 400 }));
   expect(fetched).toEqual(expected && expect.objectContaining(expected));
   expect(expected ? views.onPage : views.onFailure).toHaveBeenCalledWith('us.a');

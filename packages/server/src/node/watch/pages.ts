@@ -20,7 +20,7 @@ import { partialEndsOf } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
 
-type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'clock' | 'log' | 'peers' | 'self'>;
+type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'clock' | 'log' | 'peers' | 'self' | 'sleeps'>;
 
 /** How long a store may take for a page, besides the time that it waits for a change. */
 const PAGE_MS = 2_000;
@@ -34,7 +34,7 @@ export interface FetchedPage extends Page {
   readonly from: Place | null;
   /** The time by which its values are shown. */
   readonly shownAtMs: number;
-  /** On this node's monotonic clock, the time as of which the source had all writes. */
+  /** By this node's `Sleeps.uptimeMs`, the time as of which the source had all writes. */
   readonly freshAtMs: number | null;
 }
 
@@ -72,7 +72,7 @@ export class Pages {
     from: Place | null,
     waitMs = 0,
   ): Promise<FetchedPage | undefined> {
-    const askedAtMs = this.#context.clock.monotonicMs();
+    const askedAtMs = this.#context.sleeps.uptimeMs();
     const page = await this.#ask({ namespace: view.namespace, store: source, keys, from, waitMs }).catch(
       (error: unknown) => {
         const level = error instanceof BrokenInvariant ? 'error' : 'debug';

@@ -4,6 +4,7 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { expect, it, vi } from 'vitest';
 import { codeOf } from '../cluster.testing.ts';
 import { WATCH_LIMITS } from '../runtime/limits.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { onStore } from '../store/store.testing.ts';
 import type { PageRequest } from './page.ts';
@@ -35,7 +36,7 @@ it.each([
       peers: { otherStores: () => [] },
     });
     const source = new WatchSource(
-      { ...context, store, clock },
+      { ...context, store, clock, sleeps: new Sleeps(clock) },
       stub({ of: vi.fn() }),
       stub({}),
       stub({}),

@@ -22,7 +22,8 @@ import { PartialExpiries } from './partial-expiries.ts';
 import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
 import type { UnshownValues } from './unshown-values.ts';
 
-type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'status' | 'store'>;
+type Dependencies = Clocks &
+  Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'sleeps' | 'status' | 'store'>;
 
 /** The clocks of two nodes differ by less than this. A place that is further ahead comes from a clock that was wrong. */
 const CLOCKS_APART_MS = 5_000;

@@ -3,6 +3,7 @@ import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { ballot, proposal, state } from '@meridian/core/consensus/paxos/register.testing';
 import { expect, it, vi } from 'vitest';
 import { PING_MS } from '../runtime/limits.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { manualClock, putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
 import { onStore } from '../store/store.testing.ts';
 import { UnshownValues } from './unshown-values.ts';
@@ -16,6 +17,7 @@ it('a key with an open proposal is only as fresh as the last version that its ro
     const values = new UnshownValues(
       stub({
         clock,
+        sleeps: new Sleeps(clock),
         log: SILENT_LOG,
         store: { getRow: (of) => store.getRow(of) },
         peers: { otherStores: () => [] },

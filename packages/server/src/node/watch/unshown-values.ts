@@ -60,7 +60,7 @@ export class UnshownValues {
 
   /** The rows of these keys show every write that was acknowledged this long ago. `null` if that is unknown. */
   stalenessMs(request: PageRequest): number | null {
-    const nowMs = this.#context.clock.monotonicMs();
+    const nowMs = this.#context.sleeps.uptimeMs();
     const last = this.#looks.get(request.namespace);
     const look = last && last.atMs > nowMs - LOOK_MS ? last : this.#look(request.namespace, last, nowMs);
     let { freshAtMs } = look;

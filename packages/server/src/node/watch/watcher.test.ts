@@ -24,6 +24,7 @@ function newWatcher() {
   };
   const parts = {
     clock: { monotonicMs: () => 0 },
+    sleeps: { uptimeMs: () => 0 },
     cursors: { tagOf: () => '', textOf: () => 'end' },
     batchBytesMax: 10,
     reachIn: () => 1,

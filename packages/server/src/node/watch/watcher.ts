@@ -1,6 +1,7 @@
 import { invariant } from '@meridian/core/base/invariant';
 import { isWalking, type Position, type ResetReason } from '@meridian/core/replication/watch/position';
 import type { Clock } from '../../ports/clock.ts';
+import type { Sleeps } from '../runtime/sleeps.ts';
 import type { RequestOptions } from '../service/request.ts';
 import {
   type Freshness,
@@ -17,6 +18,7 @@ import type { Review } from './review.ts';
 
 export interface WatcherParts {
   readonly clock: Clock;
+  readonly sleeps: Sleeps;
   readonly cursors: Cursors;
   readonly batchBytesMax: number;
   readonly reachIn: (namespace: string) => number;
@@ -155,7 +157,7 @@ export class Watcher {
   }
 
   #freshnessOf(reading: Reading | undefined): Freshness {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#parts.sleeps.uptimeMs();
     const reach = this.#parts.reachIn(this.namespace);
     return {
       stalenessMs: reading && this.isReady ? stalenessOf(reading, nowMs) : null,
@@ -165,7 +167,7 @@ export class Watcher {
   }
 
   #send(events: readonly WatchEvent[], position: Position | undefined): void {
-    this.#firstSentAtMs ??= this.#parts.clock.monotonicMs();
+    this.#firstSentAtMs ??= this.#parts.sleeps.uptimeMs();
     this.#sink.send(events, position && this.#parts.cursors.textOf(position, this.#tag));
   }
 

@@ -38,6 +38,7 @@ type Dependencies = ViewDependencies &
     | 'calls'
     | 'clusterClock'
     | 'lifecycle'
+    | 'sleeps'
     | 'log'
     | 'seal'
     | 'unstreamed'
@@ -73,7 +74,7 @@ export class Watches implements WatchService {
   #isTicking = false;
 
   constructor(context: Dependencies, parts: WatchParts, limits: WatchLimits) {
-    const { clock, log, seal, hashes } = context;
+    const { clock, sleeps, log, seal, hashes } = context;
     this.#context = context;
     this.#parts = parts;
     this.#limits = limits;
@@ -94,6 +95,7 @@ export class Watches implements WatchService {
     this.#catchUp = catchUp;
     this.#watcherParts = {
       clock,
+      sleeps,
       cursors: new Cursors(seal, hashes),
       batchBytesMax: limits.batchBytesMax,
       reachIn: (name) => this.#reachIn(name),

@@ -2,6 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { PauseWatch } from '../cluster/pause-watch.ts';
 import { FLOW } from '../links/traffic.ts';
 import { Deadline } from '../runtime/deadline.ts';
+import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import { gradeParts } from '../store/slow-parts.ts';
 import type { NodeParts } from './connect-parts.ts';
@@ -60,6 +61,8 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.leftoverBytes.job, // Erases data that has left the region from the files.
 
     // The health of this node and its peers.
+    context.sleeps, // Notices that the machine has slept.
+    { start: () => context.sleeps.listen((ms) => onWake(parts, ms)) }, // Tells the parts that must act on it.
     context.peers, // Notices pauses of this process, so that it does not blame its peers for them.
     context.links, // Keeps the bulk lanes moving.
     context.absence, // Notices that this node is cut off, or has caught up.
@@ -123,6 +126,15 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     { start: () => backups.onStart(), stop: () => backups.stop() }, // At the stop, copies the last writes.
     ...backups.jobs, // For each target: copies new writes, renews the full copy, and prunes.
   ];
+}
+
+/** Most parts ask `Sleeps` when they judge an age. These keep a verdict, or cannot ask. */
+function onWake({ context, closedAccess }: NodeParts, sleptMs: number): void {
+  context.clusterClock.onWake();
+  context.store.shared?.onWake();
+  if (sleptMs <= SUSPECT_MS) return;
+  context.absence.onMissed();
+  closedAccess?.onWake();
 }
 
 async function flush({ context, sender, chosenFlags, heartbeat }: NodeParts): Promise<void> {

@@ -5,6 +5,7 @@ import { CurrentPlacement } from '../layout/current-placement.ts';
 import { Links } from '../links/links.ts';
 import { noteLostMajority } from '../repair/lost-majority.ts';
 import { LINK_LIMITS } from '../runtime/limits.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import type { JobStatus } from '../service/jobs.ts';
 import { WriteGate } from '../store/write-gate.ts';
 import { buildContext } from './context.ts';
@@ -33,15 +34,17 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     limits: { ...LINK_LIMITS, ...options.linkLimits },
     isFar: (node) => placement.node(node)?.region !== options.region,
   });
+  const sleeps = new Sleeps(clock);
   const calls = new Calls(
     links,
     clock,
+    sleeps,
     random.uint32() * 2 ** 16,
     (...call) => peerCalls.onCall(...call),
     () => context.catalog.layout.epoch,
   );
   const adapterProblems = () => [...(options.adapterProblems?.() ?? []), ...upkeep.backups.problems()];
-  const context = buildContext({ ...options, placement, adapterProblems }, { links, calls }, gate, {
+  const context = buildContext({ ...options, placement, adapterProblems }, { links, calls, sleeps }, gate, {
     addChosen: (key, state) => registers.chosenFlags.withChosen(key, state),
     onOwnWriteMissing: (sequence) => streams.identity.takeNewIdIfBehind(sequence),
     onDamaged: (key) => upkeep.damagedRecords.onDamaged(key),

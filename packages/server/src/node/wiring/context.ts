@@ -42,7 +42,7 @@ export interface LaterParts extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWr
 /** Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every part of the node uses. */
 export function buildContext(
   options: NodeOptions,
-  { links, calls }: Pick<NodeContext, 'links' | 'calls'>,
+  { links, calls, sleeps }: Pick<NodeContext, 'links' | 'calls' | 'sleeps'>,
   gate: WriteGate,
   later: LaterParts,
 ): NodeContext {
@@ -124,6 +124,7 @@ export function buildContext(
     shedding: options.shedding ?? { isOn: true, refused: 0 },
     quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),
     clock,
+    sleeps,
     clusterClock,
     seal,
     hashes,

@@ -120,15 +120,17 @@ export class PeerCalls {
   }
 
   /**
-   * Whether a forwarded write may have waited so long, while this process was paused, that its caller has given up. This is for writes that
+   * Whether a forwarded write may have waited so long, while this process was paused or asleep, that its caller has given up. This is for writes that
    * do not say when they were sent, such as those before the first ping of a connection.
    */
   #isLate(from: NodeName, request: wire.Request): boolean {
     const [, , , timeoutMs, call] = request;
     if (!isForwardedWrite(call) || extraOf(request, EXTRA.permit, sentPermit)?.[0]) return false;
-    const { peers } = this.#context;
-    const peer = peers.get(from);
-    return peer !== undefined && peers.mayBeOld(peer, Math.min(timeoutMs, SUSPECT_MS));
+    const { clock, peers, sleeps } = this.#context;
+    const [peer, ms] = [peers.get(from), Math.min(timeoutMs, SUSPECT_MS)];
+    if (!peer) return false;
+    const heardAtMs = Math.max(peer.answeredAtMs, peer.upAtMs);
+    return peers.mayBeOld(peer, ms) || sleeps.sleptSinceMs(heardAtMs, clock.monotonicMs()) >= ms;
   }
 
   /**

@@ -66,6 +66,7 @@ type Dependencies = Clocks &
     | 'shedding'
     | 'status'
     | 'valueCompressor'
+    | 'sleeps'
   >;
 
 /**

@@ -38,6 +38,7 @@ type Dependencies = Pick<
   | 'placement'
   | 'status'
   | 'store'
+  | 'sleeps'
 >;
 
 /** One page of the rows that a store holds in a range of keys. */

@@ -41,7 +41,17 @@ import { expanded, leaveOutKnownValues } from './known-values.ts';
 type Dependencies = Clocks &
   Pick<
     NodeContext,
-    'askToWrite' | 'catalog' | 'hashes' | 'links' | 'localStore' | 'log' | 'losses' | 'peers' | 'status' | 'store'
+    | 'askToWrite'
+    | 'catalog'
+    | 'hashes'
+    | 'links'
+    | 'localStore'
+    | 'log'
+    | 'losses'
+    | 'peers'
+    | 'status'
+    | 'store'
+    | 'sleeps'
   >;
 
 /** A proposer's message that an acceptor can answer only after a write to its disk. */
@@ -162,6 +172,7 @@ export class DurableAcceptor {
     }
     if (answering.length > 0) await Promise.all(answering);
     // Other processes of a shared store grant leases too, so reload the list of leases if the cached copy is too old.
+    if (this.#context.store.shared) this.#context.sleeps.look();
     const reading = this.#context.store.shared?.refreshNotes(LEASE_HELD_MS);
     if (reading) await reading.catch(asMeridianError);
     // An error would say that nothing was stored, so the replies are only left out.

@@ -4,6 +4,7 @@ import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import type { Accept } from '@meridian/core/consensus/paxos/messages';
 import { describe, expect, it } from 'vitest';
 import { begin } from '../../runtime/deadline.ts';
+import { Sleeps } from '../../runtime/sleeps.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { ChosenFlags } from './chosen/chosen-flags.ts';
 import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
@@ -49,6 +50,7 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
       },
     },
     clock,
+    sleeps: new Sleeps(clock),
     store,
   } as unknown as NodeContext;
   const noted: number[] = [];

@@ -14,7 +14,7 @@ import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './chosen/visible-register.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'metrics' | 'sharedCalls'>;
+  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'metrics' | 'sharedCalls' | 'sleeps'>;
 
 export interface RelaxedAnswer {
   readonly value: RegisterValue | null;

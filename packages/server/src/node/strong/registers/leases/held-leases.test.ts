@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
 import { SLOW, WELL } from '../../../cluster/grade.ts';
 import { LEASE_HELD_MS, PING_MS } from '../../../runtime/limits.ts';
+import { Sleeps } from '../../../runtime/sleeps.ts';
 import { onStore, type StoreAlone } from '../../../store/store.testing.ts';
 import { HeldLeases } from './held-leases.ts';
 
@@ -14,6 +15,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
   const facts = { view: 'first', number: 'a' as string | null, localReads: ['us'], isStalled: false, grade: WELL };
   const context = {
     clock,
+    sleeps: new Sleeps(clock),
     store,
     self: { region: 'us' },
     localStore: facts,
@@ -27,6 +29,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
   };
   const held = new HeldLeases(context as never, { fingerprint: () => facts.view } as never, new SeededRandom(1));
   const afterTick = async () => {
+    context.sleeps.onTick();
     held.onTick();
     await time.sleep(PING_MS);
     return held.in(SHOP);

@@ -4,19 +4,16 @@ import { LEASE, type LeaseCall, leaseResult } from '@meridian/core/protocol/call
 import type { Random } from '../../../../ports/random.ts';
 import { WELL } from '../../../cluster/grade.ts';
 import type { Peer } from '../../../cluster/peer.ts';
-import { ClockJumps } from '../../../runtime/clock-jumps.ts';
 import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
 import { inBackground } from '../../../runtime/timing.ts';
 import { replicasPerRegion } from '../../../store/catalog.ts';
 import type { ClusterView, NodeContext } from '../../../store/context.ts';
 import { type LeaseView, SHARED_LEASES_NOTE } from './lease-view.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'localStore' | 'log'>;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'localStore' | 'log' | 'sleeps'>;
 
 /** A namespace that nobody has read here for this long needs no leases, whose renewals would cost traffic for ever. */
 const UNREAD_MS_MAX = 60 * 60_000;
-/** Even if the machine slept for this long between all ticks, a lease would end here before it does at its grantor. */
-const JUMP_MS_MAX = 80;
 
 /**
  * A read lease that another store has granted to this one for one namespace. A renewal updates this object in place, while a lease that
@@ -45,7 +42,6 @@ export class HeldLeases {
   readonly #context: Dependencies;
   readonly #view: LeaseView;
   readonly #random: Random;
-  readonly #jumps: ClockJumps;
   #run: string | undefined;
   #term: Term | undefined;
   #isStopped = false;
@@ -56,13 +52,11 @@ export class HeldLeases {
     this.#context = context;
     this.#view = view;
     this.#random = random;
-    this.#jumps = new ClockJumps(context.clock, (ms) => Math.abs(ms) > JUMP_MS_MAX);
   }
 
   onTick(): void {
-    const { peers, localStore, store, log } = this.#context;
-    this.#jumps.compare();
-    const jumpedAtMs = this.#jumps.lastAtMs(this.#context.clock.monotonicMs());
+    const { clock, peers, localStore, sleeps, store, log } = this.#context;
+    const jumpedAtMs = sleeps.jumpedAtMs(clock.monotonicMs());
     if (jumpedAtMs !== this.#term?.jumpedAtMs) this.drop();
     const wanted = this.#wanted();
     // Ask for no leases while this store's writes fail or are slow, because every write in the namespace waits for all lease holders.
@@ -138,7 +132,7 @@ export class HeldLeases {
   /** The unexpired leases that this store holds in the namespace. */
   in(namespace: NamespaceId): readonly Lease[] {
     const nowMs = this.#context.clock.monotonicMs();
-    if (this.#jumps.lastAtMs(nowMs) !== this.#term?.jumpedAtMs) return [];
+    if (this.#context.sleeps.jumpedAtMs(nowMs) !== this.#term?.jumpedAtMs) return [];
     return [...(this.#term.leases.get(namespace)?.values() ?? [])].filter(({ untilMs }) => untilMs > nowMs);
   }
 
