@@ -209,6 +209,14 @@ describe('a lock', () => {
     expect(call.outcome).toMatchObject({ code: 'LOCK_LOST' });
   });
 
+  it('aborts its signal soon after such a sleep', async () => {
+    const call = locking({}, untilLost);
+    await vi.advanceTimersByTimeAsync(0);
+    vi.setSystemTime(Date.now() + 15_000);
+    await vi.advanceTimersByTimeAsync(250);
+    expect(call.outcome).toMatchObject({ code: 'LOCK_LOST' });
+  });
+
   it('of another holder is neither renewed, nor released, nor taken', async () => {
     const others = { value: { holder: 'other' }, etag: '"v9.1"' };
     const first = locking({}, untilLost);

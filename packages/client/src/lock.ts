@@ -16,6 +16,8 @@ const MARGIN_MS_MAX = 2_000;
 /** One read waits this long for the lock to become free. After that, a node that has stopped is noticed. */
 const HOLD_MS = 5_000;
 const RETRY_MS = 250;
+/** Timers stand still while the machine sleeps, so a holder looks this often whether its time is over. */
+const LOOK_MS = 250;
 const REQUEST_MS_MAX = 10_000;
 /** The pause after a refusal that needs a fix, and between the tries to remove a lock in the background. */
 const SLOW_RETRY_MS = 1_000;
@@ -218,7 +220,8 @@ class Lock {
 
   #watchTtl(): void {
     clearTimeout(this.#lossTimer);
-    this.#lossTimer = setTimeout(() => this.#loseByTime(), timerDelayMs(this.#leftMs()));
+    const look = (): void => (this.#leftMs() > 0 ? this.#watchTtl() : this.#loseByTime());
+    this.#lossTimer = setTimeout(look, timerDelayMs(Math.min(LOOK_MS, this.#leftMs())));
   }
 
   async #keepRenewing(): Promise<void> {

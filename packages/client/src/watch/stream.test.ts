@@ -65,6 +65,18 @@ it('counts the time for which an event has waited to be read', async () => {
   await watch.return?.();
 });
 
+it('counts a sleep of its machine for an event that was sent before, and connects anew', async () => {
+  const progress = 'event: progress\ndata: {"stalenessMs":100,"elapsedMs":0}\n\n';
+  const watch = clientOf(() => stream(READY + progress)).watch('', { progressMs: 1_000 });
+  await watch.next();
+  vi.setSystemTime(Date.now() + 60_000);
+  expect((await watch.next()).value).toMatchObject({ type: 'progress', stalenessMs: 60_100 });
+  const next = watch.next();
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect((await next).value).toMatchObject({ stalenessMs: 100 });
+  await watch.return?.();
+});
+
 it('logs failures that could pass, once they have lasted', async () => {
   const warn = vi.spyOn(console, 'warn').mockReturnValue();
   const client = clientOf(

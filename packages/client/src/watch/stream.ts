@@ -69,6 +69,7 @@ export async function* sentEvents(
         for await (const sent of eventsIn(answer, endpoint, Math.max(SILENCE_MS_MIN, 3 * progressMs), ended)) {
           if (sent.type === 'error') throw errorIn(sent);
           const [event, freshness] = delays.corrected(sent);
+          if (delays.mayHaveSlept) dropping.abort();
           if (event.type === 'ready') [failures, isReady, wasReady, wasRefused] = [0, true, true, false];
           // Another node would go on from before the reset.
           if (event.type === 'reset') discard(better.end());
