@@ -1,4 +1,4 @@
-import { type Mutation, seeds } from './mutation.ts';
+import { type Mutation, scenario, seeds } from './mutation.ts';
 
 const NODE = 'packages/server/src/node';
 
@@ -19,5 +19,15 @@ export const SLEEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     foundBy: seeds('bounded-reads+sleeps+plain'),
+  },
+  'watcher-misses-sleep': {
+    rule: 'the time that a machine has slept counts toward the staleness of its watchers',
+    edits: [{ file: `${NODE}/runtime/sleeps.ts`, find: 'return nowMs + this.#sleptMs;', replacement: 'return nowMs;' }],
+    foundBy: scenario('sleeps', 'watchersNodeHasSlept'),
+  },
+  'cache-misses-sleep': {
+    rule: 'after a sleep, a node trusts its cache only once it has caught up with the database',
+    edits: [{ file: `${NODE}/wiring/background-tasks.ts`, find: 'context.store.shared?.onWake();', replacement: '' }],
+    foundBy: scenario('cache', 'cacheIsReadAfterSleep'),
   },
 };

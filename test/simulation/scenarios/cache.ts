@@ -48,3 +48,29 @@ export function cacheFailsOverToReplacedValue(): Promise<void> {
     },
   );
 }
+
+/** The cache has a replaced value, and the node that reads it has slept through the write. */
+export function cacheIsReadAfterSleep(): Promise<void> {
+  return onCluster(
+    { us: { sharing: 2 } },
+    async (cluster) => {
+      const { simulated, time } = cluster;
+      const { server } = simulated.caches as ScriptedCaches;
+      await cluster.put('us-1', 'key', 'old');
+      await cluster.get('us-2', 'key');
+      await cluster.settle();
+      server.stopReplica();
+      const replaced = Promise.withResolvers<void>();
+      void simulated.suspendDuring(cluster.member('us-2'), () => replaced.promise, 1_000);
+      await cluster.put('us-1', 'key', 'new');
+      server.failOver();
+      await time.sleep(BEHIND_MS_MAX + 1);
+      replaced.resolve();
+      await time.sleep(0);
+      deepStrictEqual(await cluster.get('us-2', 'key'), ['new'], 'us-2 shows a replaced value');
+    },
+    (cluster) => {
+      cluster.simulated.caches = new ScriptedCaches(cluster);
+    },
+  );
+}
