@@ -36,6 +36,17 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: BACKUPS, find: 'copy.isAskedAgain || isRepeated)', replacement: 'copy.isAskedAgain)' }],
     foundBy: scenario('slow-backups', 'requestBehindACut'),
   },
+  'restart-forgets-transactions': {
+    rule: 'a store whose backup has had a transaction needs cuts, also after a restart before the first',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/cuts.ts',
+        find: 'if (!wereNeeded && this.areNeeded)',
+        replacement: 'if (wereNeeded && !this.areNeeded)',
+      },
+    ],
+    foundBy: scenario('slow-backups', 'restartBeforeFirstCut'),
+  },
   'age-ignores-absent-store': {
     rule: 'the age of a backup is known only if the stores that answer have all keys',
     edits: [{ file: BACKUPS, find: 'areEnoughFor(namespaces, stores,', replacement: 'areEnoughFor([], stores,' }],

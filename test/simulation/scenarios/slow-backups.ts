@@ -14,6 +14,12 @@ import {
 import type { SimulatedTarget } from '../ports/simulated-target.ts';
 
 const CALL_MS = 2_000;
+/** By then the keys of a transaction change no more. */
+const TRACES_GONE_MS = 30_000;
+
+function schedule({ simulated }: TestCluster): void {
+  simulated.backupSchedules = [{ name: 'main', everyMs: 10_000, keepMs: 3_600_000 }];
+}
 
 /** Plays a story after a first transfer has been backed up. Returns the balance of `b` in a restore of the latest moment. */
 async function restoredAfter(story: (cluster: TestCluster) => Promise<void>): Promise<number | undefined> {
@@ -27,9 +33,7 @@ async function restoredAfter(story: (cluster: TestCluster) => Promise<void>): Pr
     for (const { name } of cluster.simulated.alive) cluster.crash(name);
     target.onWrite = async () => {};
   };
-  await onCluster(THREE_REGIONS, play, ({ simulated }) => {
-    simulated.backupSchedules = [{ name: 'main', everyMs: 10_000, keepMs: 3_600_000 }];
-  });
+  await onCluster(THREE_REGIONS, play, schedule);
   return (await restored(target)).balances.b;
 }
 
@@ -121,6 +125,29 @@ export async function requestBehindACut(): Promise<void> {
   });
 }
 
+/** All nodes restart after their first copies with a transaction, and before any cut. Their next copies read no such row. */
+export async function restartBeforeFirstCut(): Promise<void> {
+  let target!: SimulatedTarget;
+  const play = async (cluster: TestCluster) => {
+    const { simulated, time } = cluster;
+    target = simulated.backups;
+    await cluster.node('us-1').service.namespaces.put('bank', { mode: 'strong' }, optionsOf());
+    await time.sleep(12_000);
+    target.onWrite = () => Promise.reject(new Error('refused'));
+    await transfer(cluster);
+    await time.sleep(TRACES_GONE_MS);
+    // The nodes do not learn that the target has taken these copies, so they ask for no cut.
+    target.onWrite = (_name, _bytes, store) => new Promise(() => store());
+    await time.sleep(12_000);
+    for (const { name } of simulated.members) cluster.crash(name);
+    target.onWrite = async (_name, _bytes, store) => store();
+    for (const { name } of simulated.members) await cluster.start(name);
+    await time.sleep(25_000);
+  };
+  await onCluster(THREE_REGIONS, play, schedule);
+  deepStrictEqual((await restored(target)).warnings, []);
+}
+
 /** The other two stores have all keys, until a namespace has its only replica in the third. */
 export async function ageWithStoreDown(): Promise<void> {
   const balance = await restoredAfter(async (cluster) => {
@@ -137,4 +164,10 @@ export async function ageWithStoreDown(): Promise<void> {
   deepStrictEqual(balance, 2);
 }
 
-export const FOR_CI = [cutWithSlowTarget, cutThatIsNotStored, requestBehindACut, ageWithStoreDown];
+export const FOR_CI = [
+  cutWithSlowTarget,
+  cutThatIsNotStored,
+  requestBehindACut,
+  restartBeforeFirstCut,
+  ageWithStoreDown,
+];

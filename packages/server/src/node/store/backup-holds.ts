@@ -36,6 +36,11 @@ export function wasEverHeld(store: Store): boolean {
   return store.note(HOLDS_NOTE) !== undefined;
 }
 
+/** Makes `wasEverHeld` true, without a hold. @throws StoreFullError, StoreFailedError */
+export function expectHolds(store: Store): Promise<void> {
+  return store.update([], (view) => ({ writes: [], notes: new Map([noteOf(holdsIn(view))]), result: undefined }));
+}
+
 /** @throws StoreFullError, StoreFailedError */
 export function hold(store: Store, cut: string, nowMs: number): Promise<void> {
   return store.update([], (view) => {
