@@ -45,17 +45,20 @@ export async function runSeed(seed: number): Promise<Outcome> {
     laterMs: random.pick([0, 8 * DAY_MS, 22 * DAY_MS]),
     isContinuous: random.chance(0.5),
   };
+  return playRecovery(plot, seed);
+}
+
+export async function playRecovery(plot: Plot, seed = 1): Promise<Outcome> {
   try {
-    await playRecovery(plot, seed);
+    await play(plot, seed);
     return {};
   } catch (error) {
-    const message = String(error instanceof InvariantBroken ? error.message : (error as Error).stack);
-    return { failure: { message, story: [JSON.stringify(plot)] } };
+    if (!(error instanceof InvariantBroken)) throw error;
+    return { failure: { message: error.message, story: [JSON.stringify(plot)] } };
   }
 }
 
-/** @throws InvariantBroken */
-export async function playRecovery(plot: Plot, seed = 1): Promise<void> {
+async function play(plot: Plot, seed: number): Promise<void> {
   // The operator of a multiple of three has two stores in us-east.
   const shop = new Shop(new Operator(3 * seed + (plot.loses === 'only-replica' ? 0 : 1)), plot);
   await shop.open();
