@@ -448,7 +448,7 @@ export class Backups implements BackupService {
       return [state, place.target, copy.startedAtMs, restorableAtMs, records, bytes, thousandths, copy.problem];
     }
     // The store is read for a cut before the copy that uploads it starts.
-    const startedAtMs = Math.min(copy.startedAtMs, completeAtMs ?? copy.startedAtMs);
+    const startedAtMs = Math.min(copy.startedAtMs, copy.last?.atMs ?? copy.startedAtMs);
     return [state, place.target, startedAtMs, restorableAtMs, records, bytes, 1_000, lacksCut ? NO_CUT : null];
   }
 
