@@ -10,7 +10,17 @@ import { type Failure, Soak } from './soak.ts';
  * These share the time. A seed of `flapping-links` takes milliseconds, so that kind would get nearly all seeds. One seed of `engine` takes
  * minutes, and the other kinds have only a fixed number of cases.
  */
-const KINDS = [CLUSTER, 'laws', 'leases', 'slow-parts', 'backups', 'backup-months', 'restores', 'operators', 'recoveries'];
+const KINDS = [
+  CLUSTER,
+  'laws',
+  'leases',
+  'slow-parts',
+  'backups',
+  'backup-months',
+  'restores',
+  'operators',
+  'recoveries',
+];
 /** These find a fault that one seed in a hundred has, with a probability of 95%. */
 const USUAL_SEEDS = 300;
 const SEED_MAX = 1_000_000;
