@@ -209,8 +209,12 @@ class RestoresRun {
       let token = 0;
       for (let left = LATE_TOKENS; left > 0; left--) token = await inVirtualTime(cluster, this.#takeToken(name));
       if (this.#way !== 'namespace') await inVirtualTime(cluster, this.#recreate(name, settings));
-      for (let times = 1 + this.#random.below(2); times > 0; times--)
-        await restoreAt(this.#random.pick(cluster.members), cluster, this.#requests, this.#wanted(name));
+      for (let done = 0, times = 1 + this.#random.below(2); done < times; done++) {
+        // The first restore leaves live keys, and only `--allow-missing` puts all keys of transactions among those.
+        const isForced = done > 0 && this.#way !== 'namespace';
+        const member = this.#random.pick(cluster.members);
+        await restoreAt(member, cluster, this.#requests, this.#wanted(name), undefined, isForced);
+      }
       await inVirtualTime(cluster, this.#repeatOrders(name, token, values));
     }
   }

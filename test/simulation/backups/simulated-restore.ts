@@ -65,12 +65,13 @@ export async function restoreAt(
   requests: Requests,
   wanted: Wanted,
   atMs?: number,
+  allowsMissing = false,
 ): Promise<SimulatedRestore> {
   const calls = callsOf(member, cluster, requests);
   const time = timeOf(cluster);
   const warnings: Warning[] = [];
   const observer = { ...SILENT, warn: async (warning: Warning) => void warnings.push(warning) };
-  const plan = await planRestore(sourceOf(cluster, atMs), wanted, { cluster: calls, observer });
+  const plan = await planRestore({ ...sourceOf(cluster, atMs), allowsMissing }, wanted, { cluster: calls, observer });
   let postponed = 0;
   const onRestored = async ({ counts }: RestoredNamespace): Promise<void> => {
     postponed += counts.postponed ?? 0;
