@@ -130,3 +130,9 @@ export function needlessSince<Segment extends SegmentName>(
   }
   return segments.filter((segment) => !needed.has(copyOf(segment))).reverse();
 }
+
+/**
+ * A store is held for a cut for at most this long, so the segments of one cut end within this time. The next write that an expired hold
+ * would have blocked removes it.
+ */
+export const HOLD_MS_MAX = 4_000;

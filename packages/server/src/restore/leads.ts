@@ -1,7 +1,6 @@
 import { storeNameOf } from '@meridian/core/base/ids';
-import { firstMsOf } from '@meridian/core/protocol/backup-names';
+import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../node/backup/listing.ts';
-import { HOLD_MS_MAX } from '../node/store/backup-holds.ts';
 import type { Doubt, DoubtReason } from './doubts.ts';
 import type { MergedRows } from './merged-rows.ts';
 import type { Leads } from './restore-errors.ts';

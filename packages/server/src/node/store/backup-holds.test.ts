@@ -1,8 +1,9 @@
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { ballot, state } from '@meridian/core/consensus/paxos/register.testing';
+import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { expect, it } from 'vitest';
 import type { Store } from '../../ports/store.ts';
-import { HOLD_MS_MAX, hold, release, unlessHeld } from './backup-holds.ts';
+import { hold, release, unlessHeld } from './backup-holds.ts';
 import { manualClock, putRow, storedKey } from './context.testing.ts';
 import { onStore } from './store.testing.ts';
 

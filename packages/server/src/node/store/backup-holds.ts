@@ -8,6 +8,7 @@ import {
 import { sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import { mayResolveIntent } from '@meridian/core/consensus/transactions/traces';
+import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { WallClock } from '../../ports/clock.ts';
 import type { Store, UpdateDecision, UpdateView } from '../../ports/store.ts';
@@ -19,8 +20,6 @@ import type { Store, UpdateDecision, UpdateView } from '../../ports/store.ts';
  * so that they apply to all nodes that share the store.
  */
 
-/** A hold that nobody has released expires after this time. The next write that it would have blocked then removes it. */
-export const HOLD_MS_MAX = 4_000;
 export const HELD_RETRY_MS = 40;
 const HOLDS_NOTE = 'backup-holds';
 const NO_HOLDS = '[]';
