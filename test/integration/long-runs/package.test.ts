@@ -107,6 +107,7 @@ describe('the packages, installed outside of the checkout', () => {
         "[ [ 'bulb' ], [ 'lamp' ] ]",
         '1',
         '2',
+        'false',
         'gold',
         'true',
         'leader 1',
