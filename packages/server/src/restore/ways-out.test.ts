@@ -10,6 +10,8 @@ import type { Warning } from './surroundings.ts';
 import { readOrAdvise } from './ways-out.ts';
 
 const NOW_MS = 100;
+/** At this moment, the backup has no keys. */
+const EMPTY_MS = 5;
 const refusal = (earlierMs: readonly number[], ...lostDisks: string[]) =>
   new RestoreRefused({ kind: 'access-in-doubt' }, { earlierMs, lostDisks: lostDisks as StoreId[] });
 
@@ -23,7 +25,7 @@ async function advice(atMs: number | undefined, errorAt: (source: BackupSource) 
     await observer.warn({ kind: 'cut-behind', namespace: 'shop', atMs: 1 });
     const error = errorAt(one);
     if (error) throw error;
-    return { rows: stub<MergedRows>({ close: async () => {} }) };
+    return { rows: stub<MergedRows>({ close: async () => {} }), namespaces: [{ keys: Number(one.atMs !== EMPTY_MS) }] };
   }).then(
     () => undefined,
     ({ waysOut }: RestoreRefused) => waysOut,
@@ -43,6 +45,10 @@ it('follows the leads of each refusal, past a time that needs another key', asyn
     [30, new BackupTargetError('LOCKED', 'locked')],
   ]);
   expect((await advice(50, ({ atMs }) => errors.get(atMs) ?? false)).ways).toEqual([{ kind: 'earlier', atMs: 20 }]);
+});
+
+it('advises no moment that restores nothing', async () => {
+  expect((await advice(undefined, ({ atMs }) => atMs !== EMPTY_MS && refusal([EMPTY_MS]))).ways).toEqual([]);
 });
 
 it('tries six earlier times, and then the latest', async () => {

@@ -1,5 +1,5 @@
 import { BackupTargetError } from '../ports/backup-target.ts';
-import type { MergedRows } from './merged-rows.ts';
+import type { MergedRows, NamespaceSize } from './merged-rows.ts';
 import { type PlanContext, planRestore, type RestorePlan, type Wanted } from './plan-restore.ts';
 import type { BackupSource } from './read-backup.ts';
 import { type Leads, RestoreRefused, type WayOut } from './restore-errors.ts';
@@ -20,7 +20,7 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
 ]);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
-type Read = { readonly rows: MergedRows };
+type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
 /** Returns the refusal, or `undefined` if this source works. */
 type Try = (source: BackupSource) => Promise<{ readonly leads?: Leads | undefined } | undefined>;
 
@@ -65,9 +65,10 @@ export async function readOrAdvise<Result extends Read>(
 function trying(attempt: Attempt<Read>, observer: Observer): Try {
   return async (source) => {
     try {
-      const { rows } = await attempt(source, { ...observer, warn: async () => {} });
+      const { rows, namespaces = [] } = await attempt(source, { ...observer, warn: async () => {} });
       await rows.close();
-      return undefined;
+      // A moment before the first key is in no doubt, and of no use.
+      return namespaces.length > 0 && namespaces.every(({ keys }) => keys === 0) ? {} : undefined;
     } catch (error) {
       if (error instanceof RestoreRefused) return error;
       // Another time may need another key, and that must not hide why this one was refused.

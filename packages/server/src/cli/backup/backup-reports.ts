@@ -242,7 +242,7 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
       const mayResume = written.length < namespaces.length;
       const advice =
         written.length === 0
-          ? 'To finish an interrupted restore, add --resume.'
+          ? 'To finish an interrupted restore, give the same --at as then, if it had one, and add --resume.'
           : `The keys in ${written.join(', ')} come from clients, not from a restore. If this is the right cluster, stop what writes there, and add ${mayResume ? '--resume --replace' : '--replace'}. ${REPLACED}`;
       return new CommandFailure(
         EXIT.conflict,

@@ -10,7 +10,8 @@ import { secondText } from './backup-target.ts';
 /* The sentences in which a restore says what it writes, what else it changes, and what it leaves out. */
 
 const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
-  restored: 'skipped, because it is restored already and has all keys of the backup.',
+  restored:
+    'skipped, because it is restored already and has all keys of the backup. Keys that were added since stay, as do its settings.',
   'never-held': 'left out, because this target never got it. Restore it from a target in its region.',
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
