@@ -32,6 +32,7 @@ const USUAL = {
   epoch: 0,
   isStopping: false,
   wasPaused: false,
+  sleptMs: 0,
   isHeld: true,
 };
 
@@ -42,6 +43,7 @@ function outcomeOf(call: readonly unknown[], changes: Partial<typeof USUAL> = {}
     self: {},
     store: {},
     clock: { monotonicMs: () => 0 },
+    sleeps: { sleptSinceMs: () => facts.sleptMs },
     lifecycle: facts,
     peers: { get: () => facts, isRetired: () => facts.isRetired, mayBeOld: () => facts.wasPaused },
     catalog: { layout: facts, knows: () => true, learnRows() {}, isHeldHere: () => facts.isHeld },
@@ -96,6 +98,7 @@ it.each([{ placesOtherwise: true }, { epoch: 2 }])(
 it.each([
   ['rows of which it is no replica', [MERGE, [[KEY, ROW]]], { isHeld: false }, 'REPLICA_UNAVAILABLE'],
   ['a write that has waited while it was paused', [WRITE, KEY], { wasPaused: true }, givenUp().code],
+  ['a write that has waited while it slept', [WRITE, KEY], { sleptMs: 1_000 }, givenUp().code],
   ['calls while it stops', [READ, KEY], { isStopping: true }, 'SHUTTING_DOWN'],
 ])('refuses %s', async (_what, call, changes, code) => {
   expect([await outcomeOf(call), await outcomeOf(call, changes)]).toEqual(['no error', code]);

@@ -19,6 +19,8 @@ function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, counts
       status,
       store: { scan },
       lostKeys: { refuse: vi.fn() },
+      clock: { monotonicMs: () => 0 },
+      sleeps: { sleptSinceMs: () => 0 },
       peers: { otherStores: () => [] },
       catalog: {
         byId: () => (isDropped ? 'dropped' : { mode: 'eventual' }),
