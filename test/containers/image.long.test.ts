@@ -34,6 +34,13 @@ describe('the image', () => {
   it('has the command line', async () => {
     expect(await engine.run('docker run --rm meridian --version')).toContain(JSON.parse(read('package.json')).version);
   });
+
+  it('runs as another user, who may write to its working folder as a member of group 0', async () => {
+    expect(await engine.run('docker run --rm --user 12345:0 meridian secret one.secret && echo made')).toContain(
+      'made',
+    );
+    expect(await engine.run('docker run --rm --user 12345:12345 meridian status 2>&1 || true')).not.toContain('EACCES');
+  });
 });
 
 describe('one node on an embedded store', () => {
