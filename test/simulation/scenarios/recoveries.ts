@@ -4,8 +4,8 @@ import { failureOf } from '../kinds.ts';
 
 const QUICK = { isCopiedLast: false, slowMs: 0, goesOn: false, laterMs: 0 };
 
-async function keepsLaws(plot: Plot): Promise<void> {
-  const failure = failureOf(await playRecovery(plot));
+async function keepsLaws(plot: Plot, seed?: number): Promise<void> {
+  const failure = failureOf(await playRecovery(plot, seed));
   strictEqual(failure, undefined, failure);
 }
 
@@ -24,4 +24,15 @@ export function slowOperatorIsToldTheTime(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority', slowMs: 300_000 });
 }
 
-export const FOR_CI = [restoreJoinsNoHalfTransfers, restoreForgetsHarmlessLoss, slowOperatorIsToldTheTime];
+/** The survivor is idle from the last snapshot until it learns of the loss. That must not make the snapshot look like a later one. */
+export function snapshotKnowsNoLaterLoss(): Promise<void> {
+  const plot = { ...QUICK, loses: 'majority', isCopiedLast: true, laterMs: 8 * 24 * 3_600_000 } as const;
+  return keepsLaws({ ...plot, isContinuous: true }, 16_414);
+}
+
+export const FOR_CI = [
+  snapshotKnowsNoLaterLoss,
+  restoreJoinsNoHalfTransfers,
+  restoreForgetsHarmlessLoss,
+  slowOperatorIsToldTheTime,
+];

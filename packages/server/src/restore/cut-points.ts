@@ -156,6 +156,8 @@ function latestAmong(segments: readonly Segment[], isGood: (cut: Point) => boole
 }
 
 function pointOf({ store: id, copy, upTo, atMs }: Segment, all: readonly Segment[]): StorePoint {
-  const segments = all.filter((one) => one.store === id && one.copy === copy && one.upTo <= upTo);
+  // An idle store adds segments without rows. Their summaries may tell of a loss that came after the cut.
+  const isUpToEnd = (one: Segment): boolean => one.upTo < upTo || (one.upTo === upTo && one.atMs <= atMs);
+  const segments = all.filter((one) => one.store === id && one.copy === copy && isUpToEnd(one));
   return { store: storeNameOf(id), id, atMs, segments, isCutShort: false };
 }
