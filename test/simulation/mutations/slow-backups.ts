@@ -1,6 +1,8 @@
 import { type Mutation, scenario } from './mutation.ts';
 
 const BACKUPS = 'packages/server/src/node/backup/backups.ts';
+const CHECKS = 'packages/server/src/node/backup/backup-checks.ts';
+const ALL_STORES = 'packages/server/src/node/backup/all-stores.ts';
 const STORED_CUTS = 'packages/server/src/node/backup/stored-cuts.ts';
 
 /** Bugs in making cuts beside a slow target, and in the age that a backup is said to have. */
@@ -28,7 +30,7 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'old-cut-is-not-late': {
     rule: 'a backup is late if its last usable cut is old, although its copies are not',
-    edits: [{ file: BACKUPS, find: '(isCutLate ? LATE_CUT', replacement: '(isCutLate && !copy ? LATE_CUT' }],
+    edits: [{ file: CHECKS, find: '(isCutLate ? LATE_CUT', replacement: '(isCutLate && !copy ? LATE_CUT' }],
     foundBy: scenario('slow-backups', 'cutThatIsNotStored'),
   },
   'request-ends-with-earlier-cut': {
@@ -49,7 +51,7 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'age-ignores-absent-store': {
     rule: 'the age of a backup is known only if the stores that answer have all keys',
-    edits: [{ file: BACKUPS, find: 'areEnoughFor(namespaces, stores,', replacement: 'areEnoughFor([], stores,' }],
+    edits: [{ file: ALL_STORES, find: 'areEnoughFor(namespaces, stores,', replacement: 'areEnoughFor([], stores,' }],
     foundBy: scenario('slow-backups', 'ageWithStoreDown'),
   },
 };

@@ -43,7 +43,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     (...call) => peerCalls.onCall(...call),
     () => context.catalog.layout.epoch,
   );
-  const adapterProblems = () => [...(options.adapterProblems?.() ?? []), ...upkeep.backups.problems()];
+  const adapterProblems = () => [...(options.adapterProblems?.() ?? []), ...upkeep.backups.checks.problems()];
   const context = buildContext({ ...options, placement, adapterProblems }, { links, calls, sleeps }, gate, {
     addChosen: (key, state) => registers.chosenFlags.withChosen(key, state),
     onOwnWriteMissing: (sequence) => streams.identity.takeNewIdIfBehind(sequence),

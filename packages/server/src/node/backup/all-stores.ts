@@ -1,0 +1,78 @@
+import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/protocol/calls';
+import type { BackupPlace, BackupSchedule } from '../../ports/backup-target.ts';
+import type { BackupStatus, StoreBackup, TargetBackup } from '../service/backups.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
+import { unscheduled } from './backup-checks.ts';
+import { isCovered } from './copy-notes.ts';
+import { NO_CUT } from './copy-state.ts';
+import { areEnoughFor } from './enough-stores.ts';
+
+type Dependencies = ClusterView & Pick<NodeContext, 'calls'> & Parameters<typeof areEnoughFor>[2];
+type OnCall = (call: BackupCall) => readonly BackupResult[];
+
+/** Passes a request about backups on to all nodes, since each store is copied by one of its own, and joins their answers. */
+export class AllStores {
+  readonly #context: Dependencies;
+  readonly #schedules: readonly BackupSchedule[];
+  readonly #askSelf: OnCall;
+
+  constructor(context: Dependencies, schedules: readonly BackupSchedule[], askSelf: OnCall) {
+    this.#context = context;
+    this.#schedules = schedules;
+    this.#askSelf = askSelf;
+  }
+
+  start({ target, publicKey }: BackupPlace, options: RequestOptions): Promise<BackupStatus> {
+    return this.#ask([BACKUP, target, publicKey ?? null], options);
+  }
+
+  async status(options: RequestOptions): Promise<BackupStatus> {
+    const status = await this.#ask([BACKUP, null, null], options);
+    // A store that lacks a cut may have answered just before the last store told it of its part.
+    const lacking = new Set(status.stores.flatMap(({ target, problem }) => (problem === NO_CUT ? [target] : [])));
+    for (const { target, state } of status.stores) if (state === 'running') lacking.delete(target);
+    return lacking.size > 0 ? this.#ask([BACKUP, null, null], options) : status;
+  }
+
+  async #ask(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
+    const { peers, calls, self } = this.#context;
+    const stores: StoreBackup[] = [];
+    const add = (
+      { node, region, store }: Pick<StoreBackup, 'node' | 'region' | 'store'>,
+      results: readonly BackupResult[],
+    ): void => {
+      for (const [state, target, startedAtMs, completeAtMs, records, bytes, thousandths, problem] of results) {
+        const share = thousandths / 1_000;
+        stores.push({ store, region, node, state, target, startedAtMs, completeAtMs, records, bytes, share, problem });
+      }
+    };
+    add(self, this.#askSelf(call));
+    await Promise.all(
+      [...peers.all()].map(async (peer) => {
+        const { node, region, storeName } = peer;
+        if (!peers.isLive(peer)) return;
+        const results = await calls.call(node, requestId, timeoutMs, call, backupResult).catch(() => []);
+        add({ node, region, store: storeName }, results);
+      }),
+    );
+    const told = new Set(stores.map(({ store }) => store));
+    const missing = peers.otherStores().flatMap(([store]) => (told.has(store) ? [] : [store]));
+    const uncovered = unscheduled(this.#context, this.#schedules);
+    const targets = [...new Set(stores.flatMap(({ target }) => target ?? []))].map((one) => this.#ofAll(one, stores));
+    return { stores: stores.sort((a, b) => (a.store < b.store ? -1 : 1)), missing, uncovered, targets };
+  }
+
+  /** A backup is as old as its oldest store. Those that are retired or do not answer count only if the others lack keys without them. */
+  #ofAll(target: string, all: readonly StoreBackup[]): TargetBackup {
+    const { catalog, peers } = this.#context;
+    const retired = new Set([...peers.all()].flatMap((peer) => (peers.isRetired(peer) ? peer.node : [])));
+    const stores = new Set(all.flatMap(({ node, store }) => (retired.has(node) ? [] : store)));
+    const atMsOf = (store: string) => all.find((one) => one.store === store && one.target === target)?.completeAtMs;
+    const region = this.#schedules.find(({ name }) => name === target)?.region;
+    const namespaces = catalog.all().filter(({ placement }) => isCovered(region, placement));
+    const atMs =
+      areEnoughFor(namespaces, stores, this.#context) && Math.min(...[...stores].map((one) => atMsOf(one) ?? 0));
+    return { target, restorableAtMs: atMs || null };
+  }
+}

@@ -1,0 +1,99 @@
+import type { BackupSchedule } from '../../ports/backup-target.ts';
+import type { BackupHealth } from '../service/status.ts';
+import type { NodeContext } from '../store/context.ts';
+import { isCovered } from './copy-notes.ts';
+import type { Copy } from './copy-state.ts';
+import type { DueCopies } from './due-copies.ts';
+
+/** A problem names at most this many namespaces. */
+const NAMES_MAX = 5;
+const LATE_CUT = 'the target has no recent snapshot of transactions from enough stores';
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock'>;
+
+/** What the checks read of the copying. */
+interface Checked {
+  readonly schedules: readonly BackupSchedule[];
+  readonly copies: ReadonlyMap<string, Copy>;
+  readonly due: DueCopies;
+  readonly dueCuts: DueCopies;
+  isDoneHere(): boolean;
+  restorableAtMs(copy: Copy | undefined): number | null;
+  maintenanceProblems(target: string): readonly string[];
+}
+
+/** Judges the backups of this node's store, for its status and its metrics. */
+export class BackupChecks {
+  readonly #context: Dependencies;
+  readonly #checked: Checked;
+
+  constructor(context: Dependencies, checked: Checked) {
+    this.#context = context;
+    this.#checked = checked;
+  }
+
+  /**
+   * For each backup target, the age of the newest moment that can be restored, and its error, if any. It covers the targets in the cluster file, and any others
+   * that were used since the node started. Of the nodes that share a store, only the one that copies it knows.
+   */
+  health(): readonly BackupHealth[] {
+    if (!this.#checked.isDoneHere()) return [];
+    const nowMs = this.#context.clusterClock.wallMs();
+    const names = new Set([...this.#checked.schedules.map(({ name }) => name), ...this.#checked.copies.keys()]);
+    return [...names].map((target) => {
+      const copy = this.#checked.copies.get(target);
+      const atMs = this.#checked.restorableAtMs(copy);
+      const ageSeconds = atMs === null ? null : Math.max(0, Math.round((nowMs - atMs) / 1_000));
+      return { target, ageSeconds, problem: copy?.problem ?? null };
+    });
+  }
+
+  /** Describes for operators what keeps the scheduled backups from having all data. */
+  problems(): readonly string[] {
+    if (this.#checked.schedules.length === 0 || !this.#checked.isDoneHere()) return [];
+    const ofTargets = this.#checked.schedules.flatMap((schedule) => {
+      const { name } = schedule;
+      const problem = this.#checked.copies.get(name)?.problem;
+      if (problem) return `it cannot copy its store to the backup ${name}: ${problem}`;
+      const reason = this.whyLate(schedule);
+      return reason ? `its copy in the backup ${name} is late: ${reason}` : this.#checked.maintenanceProblems(name);
+    });
+    const uncovered = this.uncovered();
+    if (uncovered.length === 0) return ofTargets;
+    const names = uncovered.slice(0, NAMES_MAX).join(', ') + (uncovered.length > NAMES_MAX ? ', ...' : '');
+    return [...ofTargets, `no backup gets ${names}, because no target is in a region of its placement`];
+  }
+
+  /** The targets of the cluster file that have missed a copy of this store. */
+  late(): readonly string[] {
+    return this.#checked.schedules
+      .filter((one) => this.whyLate(one) && this.#checked.isDoneHere())
+      .map(({ name }) => name);
+  }
+
+  /** Says why the copy of this schedule is late, or returns `undefined`. */
+  whyLate(schedule: BackupSchedule): string | undefined {
+    const copy = this.#checked.copies.get(schedule.name);
+    const ageOf = (atMs?: number | null) => (atMs ? this.#context.clusterClock.wallMs() - atMs : undefined);
+    const restorableAtMs = this.#checked.restorableAtMs(copy);
+    const isCutLate =
+      restorableAtMs !== copy?.completeAtMs && this.#checked.dueCuts.isOld(schedule, ageOf(restorableAtMs));
+    return this.#checked.due.whyLate(schedule, ageOf(copy?.completeAtMs)) ?? (isCutLate ? LATE_CUT : undefined);
+  }
+
+  /** The namespaces that no target gets, in a cluster whose file has some. */
+  uncovered(): readonly string[] {
+    return this.#checked.schedules.length === 0 ? [] : unscheduled(this.#context, this.#checked.schedules);
+  }
+}
+
+/** The names of the namespaces that none of these schedules copies. */
+export function unscheduled(
+  { catalog }: Pick<NodeContext, 'catalog'>,
+  schedules: readonly BackupSchedule[],
+): readonly string[] {
+  return catalog
+    .all()
+    .filter(({ placement }) => !schedules.some(({ region }) => isCovered(region, placement)))
+    .map(({ name }) => name);
+}
