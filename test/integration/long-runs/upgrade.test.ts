@@ -36,10 +36,10 @@ describe.each(PEERS)('after an upgrade from %s is finished', (release) => {
   afterAll(() => server?.remove());
 
   const stores = [
-    ['an embedded store', 'written by another version (format 8)', () => 'us-1'],
+    ['an embedded store', 'written by another version (format 9)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      'made by a newer version (0007_protocol_15)',
+      'made by a newer version (0008_protocol_16)',
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;

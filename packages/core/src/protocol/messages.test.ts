@@ -13,6 +13,7 @@ import { wireShapes } from './wire-shapes.testing.ts';
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   14: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
   15: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
+  16: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
 };
 
 /** All versions that this program supports. */

@@ -238,9 +238,9 @@ describe('a store that was damaged while it was closed', () => {
 
   it.each([
     { needed: PROTOCOL_VERSION_MIN, hasOtherStores: false, format: 7 },
-    { needed: PROTOCOL_VERSION, hasOtherStores: true, format: 8 },
+    { needed: PROTOCOL_VERSION, hasOtherStores: true, format: 9 },
     { needed: undefined, hasOtherStores: true, format: 7 },
-    { needed: undefined, hasOtherStores: false, format: 8 },
+    { needed: undefined, hasOtherStores: false, format: 9 },
   ])('gets a format although its head is lost: %o', async ({ needed, hasOtherStores, format }) => {
     const store = await open();
     if (needed) await store.setNote(PROTOCOL_NOTE, JSON.stringify({ needed }));
@@ -332,7 +332,8 @@ describe('a store that is damaged while it is open', () => {
 
 it.each([
   [PROTOCOL_VERSION_MIN, 7],
-  [PROTOCOL_VERSION, 8],
+  [15, 8],
+  [PROTOCOL_VERSION, 9],
 ])(
   'a store that needs version %i keeps format %i through later writes and a salvage',
   { tags: 'ci' },
