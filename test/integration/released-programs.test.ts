@@ -18,6 +18,8 @@ import { CLIENT_PROGRAM as fifthClient } from '../released/0.5.0/client-program.
 import { HTTP_PROGRAM as fifthHttp } from '../released/0.5.0/http-program.ts';
 import { CLIENT_PROGRAM as sixthClient } from '../released/0.6.0/client-program.ts';
 import { HTTP_PROGRAM as sixthHttp } from '../released/0.6.0/http-program.ts';
+import { CLIENT_PROGRAM as seventhClient } from '../released/0.7.0/client-program.ts';
+import { HTTP_PROGRAM as seventhHttp } from '../released/0.7.0/http-program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { sessionSteps } from '../released/shell-session.ts';
@@ -34,6 +36,7 @@ const PROGRAMS = [
   { release: '0.4.0', overHttp: fourthHttp, withClient: fourthClient, files: ['export.ndjson', 'transfer.ndjson'] },
   { release: '0.5.0', overHttp: fifthHttp, withClient: fifthClient, files: ['export.ndjson'] },
   { release: '0.6.0', overHttp: sixthHttp, withClient: sixthClient, files: ['export.ndjson'] },
+  { release: '0.7.0', overHttp: seventhHttp, withClient: seventhClient, files: ['export.ndjson'] },
 ];
 
 let cluster: Cluster;

@@ -8,6 +8,7 @@ const COMMITS = {
   '0.4.0': 'b3470861',
   '0.5.0': 'd1016794',
   '0.6.0': 'dac2110c',
+  '0.7.0': '0425e26f',
 } as const;
 
 export type Release = keyof typeof COMMITS;
@@ -17,7 +18,7 @@ export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 export const FIRST = '0.1.0';
 
 /** It offered all that earlier releases did, so only its folder says what was offered. */
-export const NEWEST = '0.6.0';
+export const NEWEST = '0.7.0';
 
 /** The oldest release that today's nodes talk to. */
 export const OLDEST_PEER = '0.6.0';

@@ -29,6 +29,22 @@ regions:
         peer: 127.0.0.1:9004
         store: "postgresql://shop@127.0.0.1/shop?sslmode=disable&password_file=/run/secrets/db"
         cache: "rediss+cluster://shop@one.example:6380,two.example:6380?password_file=/run/secrets/cache"
+  - name: sa-east
+    latitude: -23.5
+    longitude: -46.6
+    nodes:
+      - name: sa-1
+        http: 127.0.0.1:8005
+        peer: 127.0.0.1:9005
+        store: "postgres://shop:secret@hosted.example/shop?ssl=true&channel_binding=require&options=endpoint%3Dshop&application_name=shop&connect_timeout=15"
+      - name: sa-2
+        http: 127.0.0.1:8006
+        peer: 127.0.0.1:9006
+        store: "postgres://shop:secret@pooler.example:6543/shop?pgbouncer=true&connection_limit=1&supa=base-pooler.x&workaround=supabase-pooler.vercel&uselibpqcompat=true"
+      - name: sa-3
+        http: 127.0.0.1:8007
+        peer: 127.0.0.1:9007
+        store: "postgresql://shop:secret@/shop?host=/run/postgresql&port=5433"
 wan:
   rtt: { us-east|eu-central: 90 }
 links:
