@@ -585,6 +585,8 @@ export interface BackupStatus {
   readonly targets?: readonly {
     readonly target: string;
     readonly restorableAtMs: number | null;
+    /** Namespaces for which too few stores are known to have a copy. */
+    readonly lacking: readonly string[];
   }[];
 }
 

@@ -76,7 +76,7 @@ export async function cutThatIsNotStored(): Promise<void> {
     await cluster.time.sleep(55_000);
     const { ageSeconds, problems } = await healthOf(cluster);
     ok(ageSeconds >= 55, `the backup is said to be ${ageSeconds} s old`);
-    match(problems.join(), /is late: the target has no recent snapshot of transactions/);
+    match(problems.join(), /is late: the target has no recent snapshot of transactions .*\(this affects \w+\)/);
     deepStrictEqual(cluster.node('us-1').metrics().lateBackups, ['main']);
   });
   deepStrictEqual(balance, 1);
@@ -160,6 +160,7 @@ export async function ageWithStoreDown(): Promise<void> {
     deepStrictEqual([await isKnown(), (await healthOf(cluster)).ageSeconds <= 10], [true, true]);
     await namespaces.put('away', { placement: { eu: 1 } }, optionsOf());
     deepStrictEqual(await isKnown(), false);
+    deepStrictEqual((await backups.status(optionsOf())).targets[0]?.lacking, ['away']);
   });
   deepStrictEqual(balance, 2);
 }

@@ -102,9 +102,10 @@ function worstBackupLines({ stores, missing, targets: ofAll }: BackupStatus, now
     );
     const unknown = [...missing, ...names.filter((_name, at) => times[at] === 0)];
     // Nodes of 0.7.0 do not say whether the stores that have answered have all keys.
-    const atMs =
-      ofAll?.find((one) => one.target === target)?.restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...times));
-    if (atMs === 0) return style('yellow', `it is not known up to when ${target} has ${unknown.join(', ')}`);
+    const { restorableAtMs, lacking = [] } = ofAll?.find((one) => one.target === target) ?? {};
+    const atMs = restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...times));
+    const affected = lacking.length > 0 ? ` (this affects ${lacking.join(', ')})` : '';
+    if (atMs === 0) return style('yellow', `it is not known up to when ${target} has ${unknown.join(', ')}${affected}`);
     const which = unknown.length > 0 ? `all stores but ${unknown.join(', ')}` : 'all stores';
     return style('dim', `${which} were backed up ${durationText(Math.max(0, nowMs - atMs))} ago to ${target}`);
   });

@@ -27,9 +27,9 @@ describe('meridian status', () => {
       },
     ],
     [
-      'not known up to when main has c',
+      'not known up to when main has c (this affects far)',
       200,
-      { stores: [copy('a', 1)], missing: ['c'], targets: [{ target: 'main', restorableAtMs: null }] },
+      { stores: [copy('a', 1)], missing: ['c'], targets: [{ target: 'main', restorableAtMs: null, lacking: ['far'] }] },
     ],
     ['us-east-1 was backed up 20 s ago', 403, { code: 'FORBIDDEN' }],
   ])('calls a backup no newer than it knows: %s', async (line, status, body) => {

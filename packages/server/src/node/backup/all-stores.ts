@@ -73,6 +73,8 @@ export class AllStores {
     const namespaces = catalog.all().filter(({ placement }) => isCovered(region, placement));
     const atMs =
       areEnoughFor(namespaces, stores, this.#context) && Math.min(...[...stores].map((one) => atMsOf(one) ?? 0));
-    return { target, restorableAtMs: atMs || null };
+    const copied = new Set([...stores].filter(atMsOf));
+    const lacking = atMs ? [] : namespaces.filter((one) => !areEnoughFor([one], copied, this.#context));
+    return { target, restorableAtMs: atMs || null, lacking: lacking.map(({ name }) => name) };
   }
 }

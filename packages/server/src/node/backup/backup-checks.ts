@@ -4,12 +4,16 @@ import type { NodeContext } from '../store/context.ts';
 import { isCovered } from './copy-notes.ts';
 import type { Copy } from './copy-state.ts';
 import type { DueCopies } from './due-copies.ts';
+import { strongAmong } from './enough-stores.ts';
 
 /** A problem names at most this many namespaces. */
 const NAMES_MAX = 5;
 const LATE_CUT = 'the target has no recent snapshot of transactions from enough stores';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock'>;
+const namesText = (names: readonly string[]): string =>
+  names.slice(0, NAMES_MAX).join(', ') + (names.length > NAMES_MAX ? ', ...' : '');
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
 
 /** What the checks read of the copying. */
 interface Checked {
@@ -54,14 +58,23 @@ export class BackupChecks {
     const ofTargets = this.#checked.schedules.flatMap((schedule) => {
       const { name } = schedule;
       const problem = this.#checked.copies.get(name)?.problem;
-      if (problem) return `it cannot copy its store to the backup ${name}: ${problem}`;
+      if (problem) return `it cannot copy its store to the backup ${name}: ${problem}${this.#affected(schedule)}`;
       const reason = this.whyLate(schedule);
-      return reason ? `its copy in the backup ${name} is late: ${reason}` : this.#checked.maintenanceProblems(name);
+      if (!reason) return this.#checked.maintenanceProblems(name);
+      return `its copy in the backup ${name} is late: ${reason}${this.#affected(schedule, reason === LATE_CUT)}`;
     });
     const uncovered = this.uncovered();
     if (uncovered.length === 0) return ofTargets;
-    const names = uncovered.slice(0, NAMES_MAX).join(', ') + (uncovered.length > NAMES_MAX ? ', ...' : '');
-    return [...ofTargets, `no backup gets ${names}, because no target is in a region of its placement`];
+    return [...ofTargets, `no backup gets ${namesText(uncovered)}, because no target is in a region of its placement`];
+  }
+
+  /** Names the namespaces that the target gets from this node's region. Only strong ones need a snapshot of transactions. */
+  #affected({ region }: BackupSchedule, isOnlyCut = false): string {
+    const { catalog, self } = this.#context;
+    const names = (isOnlyCut ? strongAmong(catalog.all()) : catalog.all())
+      .filter(({ placement }) => isCovered(region, placement) && isCovered(self.region, placement))
+      .map(({ name }) => name);
+    return names.length > 0 ? ` (this affects ${namesText(names)})` : '';
   }
 
   /** The targets of the cluster file that have missed a copy of this store. */

@@ -104,6 +104,8 @@ export interface TargetBackup {
   readonly target: string;
   /** The newest time up to which all namespaces can be restored. `null` if that is not known. */
   readonly restorableAtMs: number | null;
+  /** The namespaces for which too few stores are known to have a copy in the target. */
+  readonly lacking: readonly string[];
 }
 
 export interface StoreBackup {
