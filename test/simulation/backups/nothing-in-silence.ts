@@ -90,7 +90,7 @@ async function rebuild(former: Operator, source: BackupSource, seed: number): Pr
 async function followAdvice(operator: Operator, source: BackupSource, wanted: Wanted, left: number): Promise<void> {
   try {
     await restoreAndJudge(operator, source, wanted).catch((error: unknown) => {
-      if (error instanceof RestoreRefused) explained('main', { all: true })(error);
+      if (error instanceof RestoreRefused) explained('main', {})(error);
       throw error;
     });
   } catch (error) {

@@ -37,7 +37,8 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
     : '. Check that node, or name another with --endpoint.';
 }
 
-function jsonFields(error: unknown): object {
+/** What `--json` says of an error besides its message. */
+export function jsonFields(error: unknown): object {
   if (error instanceof MeridianRequestError) return { ...error.figures, code: error.code, status: error.status };
   return error instanceof CommandFailure ? error.fields : {};
 }

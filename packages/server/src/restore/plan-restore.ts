@@ -7,7 +7,7 @@ import {
 } from '@meridian/core/consensus/transactions/idempotency-records';
 import { consequencesOf, lockWarnings } from './consequences.ts';
 import type { BackupNamespace, MergedRows, NamespaceSize } from './merged-rows.ts';
-import { occupiedIn, type WithOccupied, wasRestored } from './occupied-namespaces.ts';
+import { foundRestored, occupiedIn, type WithOccupied } from './occupied-namespaces.ts';
 import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
 import { RestoreRefused } from './restore-errors.ts';
 import {
@@ -56,6 +56,8 @@ export interface PlannedNamespace extends NamespaceSize {
 export interface Skipped {
   readonly namespace: string;
   readonly reason: 'restored' | 'never-held' | 'not-in-backup';
+  /** How many keys a restored namespace has besides those of the backup. They stay. */
+  readonly otherKeys?: number;
 }
 
 export interface RestorePlan {
@@ -203,7 +205,7 @@ function ensureFits(placement: Placement, regions: Regions): void {
 }
 
 async function chosenOfAll(
-  { resumes, replaces }: WithOccupied,
+  may: WithOccupied,
   { rows, isHeld }: ReadBackup,
   occupied: ReadonlyMap<string, string>,
   cluster: RestoreCluster | undefined,
@@ -212,17 +214,21 @@ async function chosenOfAll(
   const all = await rows.namespaces();
   const [chosen, skipped]: [BackupNamespace[], Skipped[]] = [[], []];
   for (const from of all) {
+    if (!isHeld(from)) {
+      skipped.push({ namespace: from.name, reason: 'never-held' });
+      continue;
+    }
     const liveId = occupied.get(from.name);
-    if (!isHeld(from)) skipped.push({ namespace: from.name, reason: 'never-held' });
-    else if (resumes && cluster && liveId && (await wasRestored(from, liveId, rows, cluster, nowMs)))
-      skipped.push({ namespace: from.name, reason: 'restored' });
+    const restored =
+      may.resumes && cluster && liveId && (await foundRestored(from, liveId, may, { rows, cluster, nowMs }));
+    if (restored) skipped.push({ namespace: from.name, reason: 'restored', ...restored });
     else chosen.push(from);
   }
   for (const namespace of occupied.keys())
     if (!all.some(({ name }) => name === namespace)) skipped.push({ namespace, reason: 'not-in-backup' });
   const names = chosen.map(({ name }) => name);
   const namespaces = names.filter((name) => occupied.has(name));
-  if (namespaces.length === 0 || replaces) return { chosen, skipped };
+  if (namespaces.length === 0 || may.replaces) return { chosen, skipped };
   throw new RestoreRefused({ kind: 'not-restored', namespaces, empty: names.filter((name) => !occupied.has(name)) });
 }
 

@@ -34,6 +34,8 @@ export type Refusal =
   | { readonly kind: 'cluster-not-empty'; readonly namespaces: readonly string[]; readonly written: readonly string[] }
   /** A resumed restore finds keys in these namespaces, but not those of the backup. `empty` ones are still to be restored too. */
   | { readonly kind: 'not-restored'; readonly namespaces: readonly string[]; readonly empty: readonly string[] }
+  /** A resumed restore has no fixed time, and the moment that was read is a copy of this live namespace. */
+  | { readonly kind: 'moment-needed'; readonly namespace: string }
   | { readonly kind: 'no-room'; readonly store: string; readonly bytesFree: number; readonly bytesNeeded: number };
 
 /** What may work where the backup is not sure of a moment. */
@@ -61,6 +63,17 @@ export class RestoreRefused extends Error {
     super(`The restore was refused: ${refusal.kind}`);
     this.refusal = refusal;
     this.leads = leads;
+  }
+}
+
+/** The keys of a live namespace could not be listed, for the reason in `cause`. Nothing was changed. */
+export class NamespaceUnreadable extends Error {
+  override readonly name = 'NamespaceUnreadable';
+  readonly namespace: string;
+
+  constructor(namespace: string, cause: unknown) {
+    super(`The keys of ${namespace} cannot be listed`, { cause });
+    this.namespace = namespace;
   }
 }
 

@@ -193,7 +193,7 @@ describe('meridian backup', () => {
     };
     expect(await backup('restore', './backups', '--all', '--yes')).toMatchObject({
       code: 1,
-      err: expect.stringContaining('Clients see no change of default yet. Run the command again with --resume.'),
+      err: expect.stringMatching(/no change of default yet. To continue, run: meridian backup restore .* --resume\n/),
     });
   });
 

@@ -118,7 +118,10 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .option('--replace', 'with --prefix: also replace present values; with --all: also namespaces that have keys')
     .option('--all', 'all namespaces, into an empty cluster')
-    .option('--resume', 'with --all: continue after an interruption, and skip the namespaces that are restored already')
+    .option(
+      '--resume',
+      'with --all: continue after an interruption, with the same --at; skips the namespaces that are restored already',
+    )
     .option('--access', 'the roles and tokens that the cluster lacks')
     .option(
       '--placement <REGIONS>',

@@ -126,6 +126,14 @@ describe('meridian backup restore', () => {
     expect(await textsIn()).toEqual(['new', 'later']);
   });
 
+  it('--resume --replace skips no namespace with keys that the moment lacks', async () => {
+    await backup('restore --all --yes');
+    await node.put('mistake', 'later', 'text/plain');
+    expect(await backup('restore --all --resume --yes')).toMatchObject(said(0, 'keeps 1 other key'));
+    expect(await backup('restore --all --resume --replace --yes')).toMatchObject({ code: 0 });
+    expect(await textsIn()).toEqual(['old']);
+  });
+
   it('--resume does not skip a namespace that was never restored, even if it has all keys', async () => {
     await node.put('a', 'old', 'text/plain');
     expect(await backup('restore --all --resume --yes')).toMatchObject(said(4, 'were not restored'));

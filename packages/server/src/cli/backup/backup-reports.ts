@@ -16,8 +16,6 @@ const REPLACED = 'That drops the present keys, which can be put back like a drop
 interface ReportFlags {
   readonly json?: boolean;
   readonly at?: string;
-  readonly all?: boolean;
-  readonly resume?: boolean;
 }
 
 /** Prints warnings and progress to stderr. */
@@ -123,9 +121,7 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
   return (error) => {
     if (error instanceof RestoreRefused) throw refusalFailure(error, given, flags);
     if (!(error instanceof RestoreInterrupted)) return asFailure(error);
-    const reason = errorLine(error.cause).replace(/\.?$/, '.');
-    const next = flags.all && !flags.resume ? 'Run the command again with --resume.' : 'Run the command again.';
-    const text = `${reason} Clients see no change of ${error.namespace} yet. ${next}`;
+    const text = `The restore of ${error.namespace} has failed: ${errorLine(error.cause)}`;
     throw new CommandFailure(exitCodeOf(error.cause), text);
   };
 }
@@ -259,6 +255,11 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
         `The keys in ${refusal.namespaces.join(', ')} were not restored from this moment of the backup, or clients have changed them since. Nothing was changed. To get the keys of the backup, stop what writes there, and add --replace. ${REPLACED}${others}`,
       );
     }
+    case 'moment-needed':
+      return new CommandFailure(
+        EXIT.conflict,
+        `--resume cannot tell which moment the interrupted restore was of: the one that was read is only a copy of the present namespace ${refusal.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or give its moment as a time with --at.`,
+      );
     case 'no-room':
       return new CommandFailure(
         EXIT.failed,

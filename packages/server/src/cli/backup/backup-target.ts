@@ -88,6 +88,9 @@ const WITH_ZONE = /^\d{4}-\d\d-\d\d$|:\d\d(?:\.\d+)? ?(?:Z|UTC|GMT|[+-]\d\d)/i;
 /** Printed times are rounded up, and the clocks of two machines differ a little. */
 const AHEAD_MS_MAX = 5_000;
 
+/** Whether `--at` names the same moment whenever the command runs. */
+export const isFixedTime = (at: string | undefined): boolean => at !== undefined && WITH_ZONE.test(at);
+
 /** The time that `--at` names. */
 function momentOf(at: string, nowMs: number): number {
   const secondsAgo = /[smhd]$/.test(at) ? secondsOf(at) : undefined;

@@ -43,7 +43,7 @@ export function drill(given: string, flags: DrillFlags, dependencies: Dependenci
     } finally {
       await node.stop();
     }
-  }).catch(explained(given, { ...flags, all: true }));
+  }).catch(explained(given, flags));
 }
 
 function isStoreFull(error: unknown): boolean {

@@ -10,8 +10,7 @@ import { secondText } from './backup-target.ts';
 /* The sentences in which a restore says what it writes, what else it changes, and what it leaves out. */
 
 const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
-  restored:
-    'skipped, because it is restored already and has all keys of the backup. Keys that were added since stay, as do its settings.',
+  restored: 'skipped, because it has all keys of this moment already. Its settings stay as they are.',
   'never-held': 'left out, because this target never got it. Restore it from a target in its region.',
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
@@ -51,7 +50,10 @@ function* remarksOn(planned: PlannedNamespace): Generator<string> {
   if (changes.length > 0) yield `Its settings change: ${changesText(changes)}.`;
 }
 
-export const skippedText = ({ namespace, reason }: Skipped): string => `${namespace}: ${SKIPPED[reason]}`;
+export function skippedText({ namespace, reason, otherKeys }: Skipped): string {
+  const others = otherKeys ? ` It also keeps ${plural(otherKeys, 'other key')}, unless you add --replace.` : '';
+  return `${namespace}: ${SKIPPED[reason]}${others}`;
+}
 
 export const ledgerText = (keys: number): string =>
   `Left out: the ledger of ${plural(keys, 'key')}, with the values that lost a conflict.`;

@@ -14,9 +14,10 @@ import { printOutcome } from '../output/answers.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
 import { explained, printingObserver } from './backup-reports.ts';
-import { openSource, type ReadingFlags, secondText } from './backup-target.ts';
+import { isFixedTime, openSource, type ReadingFlags, secondText } from './backup-target.ts';
 import { accessText, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
 import { inScratchFolder } from './scratch-folder.ts';
+import { UnfinishedRestore } from './unfinished-restore.ts';
 
 interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly as?: string;
@@ -31,7 +32,8 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
 
 /** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `restore/restore.ts`. */
 export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
-  return inScratchFolder(dependencies.signals, async (folder) => {
+  const unfinished = new UnfinishedRestore(flags, dependencies);
+  const inFolder = async (folder: string): Promise<void> => {
     const wanted = wantedOf(flags);
     const source = await openSource(given, folder, flags, dependencies);
     const cluster = restoreClusterOf(flags, dependencies);
@@ -41,14 +43,19 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     const plan = await planOrAdvise(source, wanted, { cluster: asked, observer, placement, withAccess });
     try {
       await showPlan(plan, flags, dependencies);
+      await showAssumedMoment(plan, flags, dependencies);
       if (flags.plan) return;
       let [postponed, beganMs] = [0, 0];
       const added = await restore(plan, {
         cluster,
         observer,
         time: REAL_TIME,
-        confirm: () => confirm(questionOf(wanted), flags, dependencies),
+        confirm: async () => {
+          await confirm(questionOf(wanted), flags, dependencies);
+          unfinished.onBegun(given, source.atMs ?? Math.max(source.nowMs, plan.rows.atMs), plan.namespaces);
+        },
         onRestored: async (restored) => {
+          unfinished.onRestored(restored.namespace);
           postponed += restored.counts.postponed ?? 0;
           await showRestored(restored, beganMs, flags, dependencies);
           beganMs = restored.tookMs;
@@ -61,7 +68,15 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     } finally {
       await plan.rows.close();
     }
-  }).catch(explained(given, flags));
+  };
+  return unfinished.during(() => inScratchFolder(dependencies.signals, inFolder)).catch(explained(given, flags));
+}
+
+/** Keys that are the same at two moments cannot tell which of them the interrupted restore was of. */
+async function showAssumedMoment(plan: RestorePlan, flags: RestoreFlags, { stderr }: Dependencies): Promise<void> {
+  if (!flags.resume || isFixedTime(flags.at)) return;
+  const note = `This continues a restore of ${secondText(plan.rows.atMs)}. If the interrupted one was of another moment, give that time with --at.`;
+  await printNote(stderr, note, flags);
 }
 
 function postponedFailure(keys: number): CommandFailure {
@@ -104,6 +119,7 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
 
 function wantedOf({
   all,
+  at,
   resume = false,
   access,
   namespace,
@@ -126,7 +142,7 @@ function wantedOf({
     throw usage('--replace is for --prefix and --all: a single namespace is always replaced.');
   if (placement && prefix !== undefined && as === undefined)
     throw usage('--placement is for a whole namespace, or for a new one with --as.');
-  if (all) return { kind: 'all', resumes: resume, replaces: replace };
+  if (all) return { kind: 'all', resumes: resume, replaces: replace, isMomentFixed: isFixedTime(at) };
   const name = namespace ?? DEFAULT_NAMESPACE;
   if (as !== undefined) return { kind: 'copy', namespace: name, prefix: prefix ?? '', as };
   if (prefix !== undefined) return { kind: 'keys', namespace: name, prefix, replace };

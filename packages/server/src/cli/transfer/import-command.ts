@@ -27,7 +27,8 @@ export function flagsText(flags: object, env: Given, file: 'same file' | 'anothe
   return [...place, ...others.map((name) => flagText(name, given[name]))].join('');
 }
 
-function flagText(name: string, value: unknown): string {
+/** A flag as a command line has it, with a space before it. `name` is in camel case. Empty if the flag is not set. */
+export function flagText(name: string, value: unknown): string {
   const flag = ` --${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
   if (typeof value === 'string') return `${flag} ${shellWord(value)}`;
   return value === true ? flag : '';

@@ -1,0 +1,109 @@
+import { MeridianRequestError } from '@meridian/client/errors';
+import { isTemporary } from '../../bulk/retry-policy.ts';
+import type { PlannedNamespace } from '../../restore/plan-restore.ts';
+import { NamespaceUnreadable, RestoreInterrupted } from '../../restore/restore-errors.ts';
+import { type ClientFlags, clientOf, findNamespace } from '../connection/client.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { CommandFailure, exitCodeOf } from '../exit-codes.ts';
+import { errorLine, jsonFields } from '../failure-text.ts';
+import { type Placement, placementText } from '../input/placement.ts';
+import { beforeSignalEnds } from '../input/stop-signals.ts';
+import { printNote } from '../output/print.ts';
+import { shellWord } from '../output/printable.ts';
+import { flagText } from '../transfer/import-command.ts';
+
+type Flags = ClientFlags & { readonly all?: boolean; readonly placement?: Placement };
+
+const NOT_BEGUN = 'Nothing was changed.';
+
+/** Tells the operator where a restore has ended early, by an error or a signal, and how to continue it. */
+export class UnfinishedRestore {
+  readonly #flags: Flags;
+  readonly #dependencies: Dependencies;
+  /** Set once the restore may have changed the cluster. */
+  #command: string | undefined;
+  #left: readonly PlannedNamespace[] = [];
+
+  constructor(flags: Flags, dependencies: Dependencies) {
+    this.#flags = flags;
+    this.#dependencies = dependencies;
+  }
+
+  /** Runs the restore. @throws its errors, with the namespace, its nodes and the advice if the cluster is the cause */
+  async during(work: () => Promise<void>): Promise<void> {
+    const release = beforeSignalEnds(this.#dependencies.signals, () => this.#onSignal());
+    try {
+      await work();
+    } catch (error) {
+      throw await this.#explained(error);
+    } finally {
+      release();
+    }
+  }
+
+  /** The command that continues names the moment as a time, because an age or the latest moment would have moved on by then. */
+  onBegun(target: string, atMs: number, namespaces: readonly PlannedNamespace[]): void {
+    const { endpoint, all, placement } = this.#flags;
+    const flags = Object.entries({
+      ...this.#flags,
+      // The variable may have been set for this command only.
+      endpoint: endpoint ?? (this.#dependencies.env.MERIDIAN_ENDPOINT || undefined),
+      placement: placement && placementText(placement),
+      at: new Date(atMs).toISOString(),
+      resume: all,
+    }).flatMap(([name, values]) => [values].flat().map((value) => flagText(name, value)));
+    this.#command = `meridian backup restore ${shellWord(target)}${flags.join('')}`;
+    this.#left = namespaces;
+  }
+
+  onRestored(namespace: string): void {
+    this.#left = this.#left.filter(({ into }) => into !== namespace);
+  }
+
+  get #advice(): string {
+    return this.#command ? `To continue, run: ${this.#command}` : NOT_BEGUN;
+  }
+
+  #onSignal(): void {
+    const { stderr } = this.#dependencies;
+    const note = `The restore was stopped. ${this.#advice}`;
+    // A terminal has a progress bar or a question on its last line.
+    if (stderr.isTTY) stderr.write('\n');
+    void printNote(stderr, note, this.#flags, { note, command: this.#command });
+  }
+
+  async #explained(error: unknown): Promise<unknown> {
+    if (error instanceof NamespaceUnreadable) {
+      const { namespace, cause } = error;
+      if (!isUnavailable(cause)) return cause;
+      const live = await findNamespace(clientOf(this.#flags, this.#dependencies), namespace).catch(() => undefined);
+      return this.#failure(`The present keys of ${namespace} cannot be read`, cause, live?.placement, NOT_BEGUN);
+    }
+    const [current] = this.#left;
+    const failed = `The restore${current ? ` of ${current.into}` : ''} has failed`;
+    if (error instanceof RestoreInterrupted) {
+      const advice = `Clients see no change of ${error.namespace} yet. ${this.#advice}`;
+      return this.#failure(failed, error.cause, current?.placement, advice);
+    }
+    return this.#command && isTemporary(error) ? this.#failure(failed, error, current?.placement, this.#advice) : error;
+  }
+
+  async #failure(what: string, cause: unknown, placement: Placement | undefined, advice: string): Promise<Error> {
+    const nodes = isUnavailable(cause) ? await this.#unreachableIn(placement ?? 'all') : [];
+    const away = nodes.length > 0 ? ` ${nodes.join(', ')} cannot be reached.` : '';
+    const text = `${what}: ${errorLine(cause).replace(/\.?$/, '.')}${away} ${advice}`;
+    return new CommandFailure(exitCodeOf(cause), text, jsonFields(cause));
+  }
+
+  async #unreachableIn(placement: Placement): Promise<readonly string[]> {
+    const regions = await clientOf(this.#flags, this.#dependencies)
+      .regions()
+      .catch(() => []);
+    return regions
+      .filter(({ name }) => placement === 'all' || name in placement)
+      .flatMap(({ nodes }) => nodes.flatMap(({ name, reachable }) => (reachable ? [] : name)));
+  }
+}
+
+/** The node that was asked has answered, but others may be missing. */
+const isUnavailable = (error: unknown): boolean => error instanceof MeridianRequestError && isTemporary(error);
