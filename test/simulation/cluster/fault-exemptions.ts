@@ -3,7 +3,7 @@
  * `workloads/fault-exemptions.test.ts` has steps that need it. The mixed workload has a table of its own for its eventual keys.
  */
 export const FAULT_EXEMPTIONS = {
-  // A clock of the cluster has been wrong.
+  // A clock of the cluster has been wrong. The first three also hold for a request while a node that has woken is behind in time.
   'strong-reply-unjudged': 'The mixed workload no longer compares the replies of a strong namespace with its model.',
   'strong-value-unjudged': 'Nor does it compare what a request has left, if the clock jumps while that is read.',
   'seen-after-expiry': 'A read may show a value that has expired by right clocks.',

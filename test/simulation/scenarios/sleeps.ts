@@ -1,7 +1,10 @@
 // A machine sleeps while the others go on, and gets no packets for a while after it has woken.
 
-import { ok } from 'node:assert';
-import { onCluster, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+import { deepStrictEqual, ok } from 'node:assert';
+import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+import { LEASE_HELD_MS } from '@meridian/server/node/runtime/limits';
+import { SHARED_LEASES_NOTE } from '@meridian/server/node/strong/registers/leases/lease-view';
+import { createNamespace, until, withoutStream } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 
 const SLEEP_MS = 6_000;
@@ -41,6 +44,68 @@ export function wallClockIsSetAhead(): Promise<void> {
     await cluster.time.sleep(2_000);
     const stalenessMs = member.process?.node.metrics().stalenessMs ?? Infinity;
     ok(stalenessMs < 2_000, `a node is ${stalenessMs} ms stale long after its clock was set`);
+  });
+}
+
+/** Resolves when the machine has woken. All that nodes send to it during `work` is lost. */
+async function missDuring(cluster: TestCluster, node: string, work: () => Promise<unknown>): Promise<void> {
+  const { passes } = cluster;
+  cluster.passes = (from, to, message) => to !== node && passes(from, to, message);
+  await cluster.simulated.suspendDuring(cluster.member(node), work, 0);
+  cluster.passes = passes;
+}
+
+/** All three stores have the namespace `shop`, and us-1 gets the writes of the others only if it asks for them. */
+async function shopWithoutStreams(cluster: TestCluster): Promise<void> {
+  await createNamespace(cluster, 'shop', { placement: { us: 3 } });
+  const streams = ['us-2', 'us-3'].map((origin) => withoutStream(origin, 'us-1'));
+  cluster.passes = (...sent) => streams.every((passes) => passes(...sent));
+}
+
+export function writeDuringSleepIsRead(): Promise<void> {
+  return onCluster({ us: 3 }, async (cluster) => {
+    await shopWithoutStreams(cluster);
+    await missDuring(cluster, 'us-1', async () => {
+      await cluster.time.sleep(2_500);
+      await cluster.put('us-2', 'key', 'written', { in: 'shop' });
+    });
+    await cluster.time.sleep(600);
+    deepStrictEqual(await cluster.get('us-1', 'key', { in: 'shop' }), ['written'], 'us-1 lacks a write of its region');
+  });
+}
+
+/** us-1 decides for this namespace. Its sleep is long enough for another store to take over, and too short to count as an absence. */
+export function counterGoesOnAfterSleep(): Promise<void> {
+  return onCluster({ us: 3 }, async (cluster) => {
+    const likeIncr = optionsOf({ isOrderedWithUpdates: true });
+    const increment = (node: string) =>
+      cluster.node(node).service.keyValues.edit('shop', 'orders', { kind: 'increment', by: 1 }, likeIncr);
+    await shopWithoutStreams(cluster);
+    await missDuring(cluster, 'us-1', async () => {
+      await cluster.time.sleep(1_200);
+      await increment('us-2');
+    });
+    await increment('us-1');
+    deepStrictEqual(await cluster.get('us-1', 'orders', { in: 'shop' }), ['2'], 'us-1 counts from an old value');
+  });
+}
+
+/** While us-2 sleeps, the other node of its store grants a lease. us-2 must not vote without knowing that. */
+export function leaseIsGrantedDuringSleep(): Promise<void> {
+  return onCluster({ us: { sharing: 2 }, ap: 1 }, async (cluster) => {
+    const { namespaces } = cluster.node('us-1').service;
+    // An acceptor does this before it answers.
+    const vote = () => cluster.member('us-2').process?.store.shared?.refreshNotes(LEASE_HELD_MS);
+    const knowsLease = (node: string) => cluster.member(node).process?.store.note(SHARED_LEASES_NOTE)?.includes('ap-1');
+    await vote();
+    await missDuring(cluster, 'us-2', async () => {
+      await namespaces.put('leased', { mode: 'strong', localReads: ['ap'] }, optionsOf());
+      await until(cluster, 'a lease', () => knowsLease('us-1') === true);
+    });
+    // Reading its staleness makes the node notice the sleep. A client's request would also reread the namespaces, and the leases with them.
+    cluster.node('us-2').metrics();
+    await vote();
+    ok(knowsLease('us-2'), 'us-2 votes without knowing of a lease that its store has granted');
   });
 }
 

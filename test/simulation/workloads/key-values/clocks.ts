@@ -20,7 +20,8 @@ export class Clocks {
   checkVisible(key: string, expiresAtMs: number | null, startedAtMs: number): void {
     if (expiresAtMs === null) return;
     const afterMs = EPOCH_MS + startedAtMs - expiresAtMs;
-    if (afterMs > ERROR_MS && !this.#cluster.excusesByClock('seen-after-expiry'))
+    if (afterMs <= ERROR_MS || this.#cluster.excusesByClock('seen-after-expiry')) return;
+    if (!this.#cluster.excusesBySleep('seen-after-expiry', startedAtMs))
       throw new InvariantBroken(6, `${key} was seen by a read that began ${Math.round(afterMs)} ms after its expiry`);
   }
 }

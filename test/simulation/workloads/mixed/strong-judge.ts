@@ -63,6 +63,8 @@ export class StrongJudge {
     if (isFailure(reply))
       return { reply, isOpen: mayWrite && (JSON.stringify(reply).includes(UNKNOWN) || mayBeHalfDone) };
     if (this.#front.cluster.excusesByClock('strong-reply-unjudged')) return { reply, isOpen: false };
+    // The model cannot follow such a request, so the client goes on with new keys.
+    if (this.#front.cluster.excusesBySleep('strong-reply-unjudged', fromMs - EPOCH_MS)) return { reply, isOpen: true };
 
     const plays = () => this.#plays(operation, keys, reply, fromMs, toMs);
     if (!some(plays(), (play) => matches(play.reply, reply)))
@@ -72,6 +74,7 @@ export class StrongJudge {
     if (!mayWrite && operation.isRedis) return { reply, isOpen: false };
     const found = await Promise.all(keys.map((key) => this.#read(route.member, key)));
     if (this.#front.cluster.excusesByClock('strong-value-unjudged')) return { reply, isOpen: false };
+    if (this.#front.cluster.excusesBySleep('strong-value-unjudged', toMs - EPOCH_MS)) return { reply, isOpen: true };
     for (const [at, key] of keys.entries()) {
       const read = found[at];
       if (!read) return { reply, isOpen: true };
