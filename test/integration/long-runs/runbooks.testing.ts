@@ -14,13 +14,12 @@ export async function acceptLoss(play: Rehearsal): Promise<void> {
   await play.run(...section.commands().slice(0, 1));
 }
 
-/** Runs a restore, and once more with the `--at` that it prints if it is in doubt. */
+/** Runs a restore, and once more with the `--at` that it prints if it is in doubt or leaves lost writes out. */
 async function restoreAsAdvised(play: Rehearsal, line: string): Promise<void> {
   const { code, err } = await play.attempt(line);
-  if (code === 0) return;
   const [at] = /--at \d[^"]+/.exec(err) ?? [];
-  if (at === undefined) throw new Error(`${line}\n${err}`);
-  await play.run(`${line} ${at}`);
+  if (at !== undefined) await play.run(`${line} ${at}`);
+  else if (code !== 0) throw new Error(`${line}\n${err}`);
 }
 
 /** Starts nodes whose stores are empty. After a loss, the operator restores only once the backup has copied the empty stores. */

@@ -1,4 +1,4 @@
-import { explained } from '@meridian/server/cli/backup/backup-reports';
+import { explained, warningText } from '@meridian/server/cli/backup/backup-reports';
 import type { RestorePlan, Wanted } from '@meridian/server/restore/plan-restore';
 import type { BackupSource } from '@meridian/server/restore/read-backup';
 import { RestoreRefused } from '@meridian/server/restore/restore-errors';
@@ -16,7 +16,7 @@ export interface Command {
 }
 
 export type Answer = { readonly warnings: readonly Warning['kind'][] } & (
-  | { readonly plan: RestorePlan; readonly error?: undefined }
+  | { readonly plan: RestorePlan; readonly error?: undefined; readonly notes: string }
   | { readonly plan?: undefined; readonly error: string }
 );
 
@@ -25,9 +25,13 @@ export type Planned = Answer & { readonly plan: RestorePlan };
 /** The caller closes the rows of the plan. */
 export async function ask({ source, wanted, cluster }: Command): Promise<Answer> {
   const warnings: Warning['kind'][] = [];
-  const observer = { ...SILENT, warn: async ({ kind }: Warning) => void warnings.push(kind) };
+  let notes = '';
+  const warn = async (warning: Warning): Promise<void> => {
+    warnings.push(warning.kind);
+    notes += `${warningText(warning)}\n`;
+  };
   try {
-    return { plan: await planOrAdvise(source, wanted, { cluster, observer }), warnings };
+    return { plan: await planOrAdvise(source, wanted, { cluster, observer: { ...SILENT, warn } }), warnings, notes };
   } catch (refused) {
     if (!(refused instanceof RestoreRefused)) throw refused;
     if (warnings.includes('cut-behind') || warnings.includes('disks-lost'))
@@ -39,7 +43,7 @@ export async function ask({ source, wanted, cluster }: Command): Promise<Answer>
   }
 }
 
-/** The commands that an error advises in place of this one. */
+/** The commands that an error or a warning advises in place of this one. */
 export function advisedBy(error: string, { source, wanted, ...rest }: Command): readonly Command[] {
   const isWhole = error.includes('without --prefix') && 'namespace' in wanted;
   const command = {
@@ -71,6 +75,7 @@ export async function checkNothingBetter(error: string, command: Command, timesM
   for (const atMs of timesMs) {
     const { plan } = await ask({ ...command, source: { ...command.source, atMs } });
     await plan?.rows.close();
-    if (plan) throw new InvariantBroken(11, `--at ${new Date(atMs).toISOString()} works, but the error is "${error}"`);
+    if (plan?.namespaces.some(({ keys }) => keys > 0))
+      throw new InvariantBroken(11, `--at ${new Date(atMs).toISOString()} works, but the error is "${error}"`);
   }
 }

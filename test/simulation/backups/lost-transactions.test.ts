@@ -2,10 +2,10 @@
 
 import { planRestore } from '@meridian/server/restore/plan-restore';
 import type { BackupSource } from '@meridian/server/restore/read-backup';
-import { RestoreRefused } from '@meridian/server/restore/restore-errors';
 import { assert, expect, it } from 'vitest';
+import { ask } from './advised-operator.ts';
 import { Operator } from './operator.ts';
-import { restoreSimulated, SILENT, sourceOf } from './simulated-restore.ts';
+import { restoreAt, restoreSimulated, SILENT, sourceOf } from './simulated-restore.ts';
 
 /** An even seed has a continuous backup. */
 const SEED = 2;
@@ -30,7 +30,7 @@ async function restored({ cluster }: Operator, more: Partial<BackupSource> = {})
   return shop;
 }
 
-it('is in doubt if lost transactions meet later ones, and each way out works', async () => {
+it('leaves out lost transactions that meet later ones, and names the time that has them', async () => {
   const operator = new Operator(SEED);
   const { cluster, requests } = operator;
   const options = () => requests.options('strong');
@@ -59,15 +59,23 @@ it('is in doubt if lost transactions meet later ones, and each way out works', a
 
   await transact(put('stock', 58), put('order:11', 1));
   await backUp();
-  const refused = await restored(operator).catch((error: unknown) => error);
-  assert(refused instanceof RestoreRefused && refused.refusal.kind === 'in-doubt', JSON.stringify(refused));
-  expect(refused.refusal.doubts).toMatchObject([{ reason: 'written-since-loss', keys: 10 }]);
-  const { stores, copiedAtMs } = refused.refusal.doubts[0]!;
-  expect(await restored(operator, { atMs: copiedAtMs })).toEqual({ orders: 10, stock: 49 });
+  expect(await restored(operator)).toEqual({ orders: 1, stock: 58 });
+  const wanted = { kind: 'namespace', namespace: 'orders' } as const;
+  const { plan } = await ask({ source: sourceOf(cluster), wanted });
+  await plan?.rows.close();
+  const leftOut = plan?.rows.caveats.find((caveat) => caveat.kind === 'left-out');
+  expect(leftOut?.doubts).toMatchObject([{ reason: 'written-since-loss', keys: 10 }]);
+  const [way] = leftOut?.ways ?? [];
+  assert(leftOut && way?.kind === 'earlier');
+  const [{ stores }, beforeMs] = [leftOut.doubts[0]!, way.atMs];
+  expect(await restored(operator, { atMs: beforeMs })).toEqual({ orders: 10, stock: 49 });
   expect(await restored(operator, { withoutStores: [...stores] })).toEqual({ orders: 1, stock: 58 });
   expect(await restored(operator, { allowsMissing: true })).toEqual({ orders: 11, stock: 58 });
 
-  await restoreSimulated(cluster, requests, ['orders'], copiedAtMs);
+  const { afterwards } = await restoreAt(cluster.members[0]!, cluster, requests, wanted);
+  expect(afterwards.map(({ kind }) => kind)).toEqual(['went-on', 'left-out']);
+
+  await restoreSimulated(cluster, requests, ['orders'], beforeMs);
   await transact(put('stock', 48), put('order:12', 1));
   await backUp();
   expect(await restored(operator)).toEqual({ orders: 11, stock: 48 });

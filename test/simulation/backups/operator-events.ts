@@ -94,7 +94,6 @@ async function loseDisks(
   });
   // Right after the loss of a single disk, its keys must come back without any doubt.
   if (lost.length === 1 && random.chance(0.5)) await operator.check((await operator.backUp(0)) === 0);
-  for (const { namespace } of histories) operator.mayBeInDoubt.add(namespace.name);
 }
 
 const isOnlyAt =

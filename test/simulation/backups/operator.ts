@@ -33,8 +33,8 @@ export class Operator {
   bucketFails: (segment: SegmentName) => boolean = () => false;
   /** Whether all stores were copied since disks or the layout last changed. A restore then has to work with one store missing. */
   isRoutine = false;
-  /** The namespaces that have lost writes. A restore may be unable to tell their lost keys from deleted ones. */
-  readonly mayBeInDoubt = new Set<string>();
+  /** The copies of release 0.6.0 do not say what their stores have removed or lost, so a restore may be unable to tell. */
+  lacksSummaries = false;
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
@@ -147,19 +147,15 @@ export class Operator {
 
   /** Judges a restore of everything, or of each namespace if that is refused, and now and then one of a prefix. */
   async check(mustSucceed = false, atMs?: number): Promise<void> {
-    const { judge, random, mayBeInDoubt } = this;
+    const { judge, random } = this;
     this.tell(atMs === undefined ? 'restore' : `restore the moment ${this.nowMs - atMs} ms ago`);
     const names = this.application.namespaces.map(({ name }) => name);
-    const isSure = (name: string): boolean => mustSucceed && !mayBeInDoubt.has(name);
-    if (!(await judge.check({ kind: 'all' }, names.every(isSure), atMs)))
-      for (const namespace of names) await judge.check({ kind: 'namespace', namespace }, isSure(namespace), atMs);
+    const isSure = mustSucceed && !this.lacksSummaries;
+    if (!(await judge.check({ kind: 'all' }, isSure, atMs)))
+      for (const namespace of names) await judge.check({ kind: 'namespace', namespace }, isSure, atMs);
     if (random.chance(0.7)) return;
     const { namespace, key } = random.pick([...this.application.keys.values()]);
-    await judge.check(
-      { kind: 'keys', namespace: namespace.name, prefix: key, replace: true },
-      isSure(namespace.name),
-      atMs,
-    );
+    await judge.check({ kind: 'keys', namespace: namespace.name, prefix: key, replace: true }, isSure, atMs);
   }
 
   async #onWrite(name: string, store: () => void): Promise<void> {

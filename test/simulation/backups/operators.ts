@@ -38,7 +38,7 @@ async function play(operator: Operator, seed: number): Promise<void> {
   const { cluster, random, application, requests } = operator;
   if (isEarlierRelease) {
     cluster.backups.encode = async (segment) => withOnlyRows(segment);
-    for (const { name } of application.namespaces) operator.mayBeInDoubt.add(name);
+    operator.lacksSummaries = true;
   }
   await operator.heal();
   for (const { name, ...settings } of application.namespaces.slice(1))
@@ -58,6 +58,7 @@ async function play(operator: Operator, seed: number): Promise<void> {
   if ((await operator.backUp(0)) > 0) throw new InvariantBroken(11, 'a healthy cluster cannot be backed up');
   await operator.check(true);
   for (let left = EARLIER_MOMENTS; left > 0; left--) await operator.check(false, random.pick(operator.moments));
+  await operator.judge.check({ kind: 'all' }, false, Math.min(...operator.moments) - 1);
   await (seed % 8 >= 6 ? slowBucket(operator) : restoreAndRead(operator));
 }
 

@@ -1,21 +1,24 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { RestorePlan, Wanted } from '@meridian/server/restore/plan-restore';
+import type { Wanted } from '@meridian/server/restore/plan-restore';
+import { pruneBackup } from '@meridian/server/restore/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
-import { advisedBy, ask, type Command, checkNothingBetter, follow } from './advised-operator.ts';
+import { advisedBy, ask, type Command, checkNothingBetter, follow, type Planned } from './advised-operator.ts';
 import { Operator } from './operator.ts';
-import { callsOf, sourceOf } from './simulated-restore.ts';
+import { callsOf, SILENT, sourceOf } from './simulated-restore.ts';
 
 /*
  * Disks are lost under a shop, and an operator restores it, minutes or weeks later. The laws go by what the shop and the operator know:
  *
  * 1. A restore that succeeds has each transfer wholly or not at all. One of fewer keys says that it may cut them.
- * 2. If no write was lost, the latest moment restores without a flag.
- * 3. What an error advises works, and gives right data (`advised-operator.ts`).
+ * 2. Once the cluster is healthy and backed up, the latest moment restores without a flag, whatever was lost.
+ * 3. What an error or a warning advises works, and gives right data (`advised-operator.ts`).
+ * 4. A restore says so if it leaves out a transfer that the backup has.
  */
 
 const [MINUTE_MS, DAY_MS] = [60_000, 24 * 3_600_000];
+const VISIT_MS = 4_000;
 const PAIRS = 4;
 const CARTS = ['open:0', 'open:1', 'paid:0', 'paid:1'];
 
@@ -31,6 +34,12 @@ export interface Plot {
   /** The time from the recovery to the restore. */
   readonly laterMs: number;
   readonly isContinuous?: boolean;
+  /** How long the shop writes only to another namespace after the recovery. The backup packs its segments meanwhile. */
+  readonly busyMs?: number;
+  /** Whether all but the latest copies are pruned before the restore. */
+  readonly isPruned?: boolean;
+  /** Without tombstones, a lost key looks like a deleted one. */
+  readonly removesTombstones?: boolean;
 }
 
 type Keys = Readonly<Record<string, string>>;
@@ -44,6 +53,8 @@ export async function runSeed(seed: number): Promise<Outcome> {
     goesOn: random.chance(0.5),
     laterMs: random.pick([0, 8 * DAY_MS, 22 * DAY_MS]),
     isContinuous: random.chance(0.5),
+    isPruned: random.chance(0.25),
+    removesTombstones: random.chance(0.5),
   };
   return playRecovery(plot, seed);
 }
@@ -72,12 +83,13 @@ class Shop {
   readonly #plot: Plot;
   /** When a backup of all stores had ended before the loss, and when the operator got to the runbook. */
   readonly #times = { backedUpMs: 0, notedMs: 0 };
+  /** The accounts just before the loss. */
+  #beforeLoss: Keys = {};
 
   constructor(operator: Operator, plot: Plot) {
     this.#operator = operator;
     this.#plot = plot;
-    // A removed tombstone would put the lost keys in doubt, and so hide what a restore makes of them.
-    if (!plot.goesOn) operator.cluster.tombstonesKeptMs = 60 * MINUTE_MS;
+    if (!plot.goesOn && !plot.removesTombstones) operator.cluster.tombstonesKeptMs = 60 * MINUTE_MS;
     operator.cluster.backupSchedules = plot.isContinuous
       ? [{ name: 'simulated', everyMs: 2_000, keepMs: 35 * DAY_MS }]
       : [];
@@ -107,7 +119,7 @@ class Shop {
     );
     if (loses === 'majority-ahead') operator.stop([first!]);
     await operator.wait(2_000);
-    await this.#transfer();
+    this.#beforeLoss = await this.#transfer();
     if (loses === 'majority') await operator.settle();
     if (isCopiedLast) await operator.backUp(0);
     operator.stop(others);
@@ -128,7 +140,7 @@ class Shop {
   }
 
   async goOn(): Promise<void> {
-    const [operator, { goesOn, laterMs }] = [this.#operator, this.#plot];
+    const [operator, { goesOn, laterMs, busyMs = 0 }] = [this.#operator, this.#plot];
     if (goesOn) {
       await this.#transfer(1);
       for (const key of CARTS.filter((one) => one.startsWith('paid')))
@@ -140,6 +152,10 @@ class Shop {
       await operator.backUp(0);
       await operator.wait(5_000);
     }
+    for (let leftMs = busyMs; leftMs > 0; leftMs -= VISIT_MS) {
+      await this.#put('default', 'visits', 'eventual');
+      await operator.wait(VISIT_MS);
+    }
     for (let leftMs = laterMs; leftMs > 0; leftMs -= 8 * DAY_MS) {
       this.#skip(8 * DAY_MS);
       await operator.settle();
@@ -148,31 +164,34 @@ class Shop {
   }
 
   async judge(): Promise<void> {
-    const { loses, isCopiedLast, goesOn } = this.#plot;
+    const [{ cluster, nowMs }, { backedUpMs, notedMs }] = [this.#operator, this.#times];
     const whole = (namespace: string): Wanted => ({ kind: 'namespace', namespace });
-    // Nobody can tell whether transfers were lost after the last backup. That matters no more once the shop has gone on without them.
-    await this.#restore(whole('bank'), loses === 'majority' && (isCopiedLast || goesOn));
-    await this.#restore(whole('bank'), false, this.#times.notedMs);
+    if (this.#plot.isPruned) await pruneBackup(cluster.backups, nowMs, async () => {}, SILENT);
+    for (const namespace of ['bank', 'default', 'exact']) await this.#restore(whole(namespace));
+    if (this.#plot.isPruned) return;
+    for (const atMs of [notedMs, backedUpMs - DAY_MS]) await this.#restore(whole('bank'), atMs);
     for (const prefix of ['', 'to:'])
-      await this.#restore({ kind: 'keys', namespace: 'bank', prefix, replace: false }, false, this.#times.backedUpMs);
-    for (const namespace of ['default', 'exact']) await this.#restore(whole(namespace), true);
+      await this.#restore({ kind: 'keys', namespace: 'bank', prefix, replace: false }, backedUpMs);
   }
 
-  async #restore(wanted: Wanted, mustSucceed: boolean, atMs?: number): Promise<void> {
+  async #restore(wanted: Wanted, atMs?: number): Promise<void> {
     const { cluster, requests } = this.#operator;
     const calls = { ...callsOf(cluster.members[0]!, cluster, requests), hasKeys: async () => true };
     const command = { source: sourceOf(cluster, atMs), wanted, ...(wanted.kind === 'keys' && { cluster: calls }) };
-    const { plan, error, warnings } = await ask(command);
-    if (plan) return this.#check(command, plan, warnings);
-    if (mustSucceed) throw new InvariantBroken(11, `nothing was lost, but the latest moment is refused: ${error}`);
-    await checkNothingBetter(error, command, [this.#times.backedUpMs]);
-    for (const advised of advisedBy(error, command)) {
-      const answer = await follow(advised, error);
-      await this.#check(advised, answer.plan, answer.warnings);
+    const answer = await ask(command);
+    if (answer.plan) await this.#check(command, answer);
+    else if (atMs === undefined) throw new InvariantBroken(11, `the latest moment is refused: ${answer.error}`);
+    else await checkNothingBetter(answer.error, command, [this.#times.backedUpMs]);
+    const text = answer.plan ? answer.notes : answer.error;
+    for (const advised of advisedBy(text, command)) {
+      // A later moment may have the mistake that the operator wants to undo.
+      if (atMs !== undefined && atMs >= this.#times.backedUpMs && (advised.source.atMs ?? 0) > atMs)
+        throw new InvariantBroken(11, `an earlier time works, but the advice is "${text}"`);
+      await this.#check(advised, await follow(advised, text));
     }
   }
 
-  async #check({ wanted, source }: Command, plan: RestorePlan, warnings: readonly string[]): Promise<void> {
+  async #check({ wanted, source }: Command, { plan, warnings }: Planned): Promise<void> {
     const { from } = plan.namespaces[0]!;
     const restored: Record<string, string> = {};
     for await (const { key, values } of plan.rows.keys(from))
@@ -180,16 +199,30 @@ class Shop {
     await plan.rows.close();
     const live = await this.#read(from.name);
     const text = `${JSON.stringify(wanted)} gives ${JSON.stringify(restored)} beside ${JSON.stringify(live)}`;
+    const { goesOn, isPruned } = this.#plot;
     if (from.name !== 'bank') {
       if (!isDeepStrictEqual(restored, live)) throw new InvariantBroken(6, text);
+      if (warnings.includes('left-out')) throw new InvariantBroken(11, `nothing was lost, but it warns: ${text}`);
     } else if ('prefix' in wanted && wanted.prefix !== '') {
       if (!warnings.includes('may-split')) throw new InvariantBroken(16, `no word on transactions: ${text}`);
     } else if (!isWhole(wanted.kind === 'keys' ? { ...restored, ...live } : restored)) {
-      // A shop may go on with half a transfer. A restore of that has to be asked for, or has to say so.
-      const isTold = source.withoutStores !== undefined || (this.#plot.goesOn && warnings.includes('went-on'));
+      // The cluster itself may have half a transfer. A restore may give that only if nothing else is left or wanted, and has to say so.
+      const isTold = (goesOn || isPruned || source.withoutStores) && warnings.includes('went-on');
       if (!isTold || !isDeepStrictEqual(restored, live)) throw new InvariantBroken(16, `half a transfer: ${text}`);
-    } else if (Object.keys(restored).length < 2 * PAIRS && !source.withoutStores && !warnings.includes('went-on'))
+    } else if (Object.keys(restored).length < 2 * PAIRS && !warnings.includes('went-on'))
       throw new InvariantBroken(1, `accounts are missing: ${text}`);
+    if (from.name !== 'bank' || source.atMs !== undefined || source.withoutStores) return;
+    if (goesOn && !isDeepStrictEqual(restored, live)) throw new InvariantBroken(6, `two histories: ${text}`);
+    if (this.#lacksCopied(restored, live) && !warnings.includes('left-out'))
+      throw new InvariantBroken(1, `transfers are left out in silence: ${text}`);
+  }
+
+  #lacksCopied(restored: Keys, live: Keys): boolean {
+    const { goesOn, isCopiedLast, isPruned } = this.#plot;
+    return Object.entries(this.#beforeLoss).some(([key, value]) => {
+      const isCopied = live[key] === value || (isCopiedLast && !isPruned);
+      return isCopied && restored[key] !== value && !(goesOn && key.endsWith(':0'));
+    });
   }
 
   async #read(namespace: string): Promise<Keys> {
@@ -205,12 +238,15 @@ class Shop {
   }
 
   /** Each transfer gives both keys of a pair the same new value. */
-  async #transfer(pairs = PAIRS): Promise<void> {
+  async #transfer(pairs = PAIRS): Promise<Keys> {
+    const written: Record<string, string> = {};
     for (let pair = 0; pair < pairs; pair++) {
       const action = { kind: 'put', value: this.#value() } as const;
       const operations = [`from:${pair}`, `to:${pair}`].map((key) => ({ key, action }));
       await this.#operator.must(({ service }) => service.transactions.run('bank', { operations }, this.#options()));
+      for (const { key } of operations) written[key] = String(action.value.body);
     }
+    return written;
   }
 
   async #put(namespace: string, key: string, level: 'quorum' | 'eventual' = 'quorum'): Promise<void> {

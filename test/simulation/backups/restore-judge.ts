@@ -7,16 +7,21 @@ import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { keyIn } from '../cluster/targets.ts';
-import { advisedBy, ask, follow, type Planned } from './advised-operator.ts';
+import { advisedBy, ask, checkNothingBetter, follow, type Planned } from './advised-operator.ts';
 import { type Application, BANK } from './application.ts';
 import { sourceOf, wallMsOf } from './simulated-restore.ts';
 import type { KeyHistory, Write } from './write-history.ts';
+
+/** The operator remembers the times of so many backups. */
+const KNOWN_TIMES = 3;
 
 /** Notes what the stores held when they were copied, and holds restores against that. It looks at disks, and never into the backup. */
 export class RestoreJudge {
   readonly counts = { restores: 0, refusedRestores: 0 };
   readonly #cluster: SimulatedCluster;
   readonly #application: Application;
+  /** When each backup of all stores had ended. */
+  readonly #backedUpMs: number[] = [];
 
   constructor(cluster: SimulatedCluster, application: Application) {
     this.#cluster = cluster;
@@ -61,6 +66,7 @@ export class RestoreJudge {
   /** `backup create` has succeeded for all stores. So the backup has whatever was acknowledged before it. */
   onWholeBackup(askedAtMs: number): void {
     const nowMs = wallMsOf(this.#cluster);
+    this.#backedUpMs.push(nowMs);
     for (const write of this.#application.writes()) {
       if (write.acknowledgedAtMs < askedAtMs && !write.isLost) write.copiedAtMs = Math.min(write.copiedAtMs, nowMs);
       if (write.undone) write.undone.copiedAtMs = Math.min(write.undone.copiedAtMs, nowMs);
@@ -77,6 +83,7 @@ export class RestoreJudge {
       return answer.plan.namespaces.map(({ from }) => from.name);
     }
     if (mustSucceed) throw new InvariantBroken(11, `an ordinary restore is refused: ${answer.error}`);
+    await checkNothingBetter(answer.error, command, this.#backedUpMs.slice(-KNOWN_TIMES));
     // Without the lost disks, a restore lacks writes that were copied. `recoveries.ts` judges that advice.
     for (const advised of advisedBy(answer.error, command).filter(({ source }) => !source.withoutStores))
       await this.#checkAndClose(await follow(advised, answer.error), advised.source.atMs);
@@ -85,7 +92,7 @@ export class RestoreJudge {
 
   async #checkAndClose({ plan, warnings }: Planned, atMs = wallMsOf(this.#cluster)): Promise<void> {
     try {
-      await this.#checkKeys(plan, atMs, warnings.includes('went-on'));
+      await this.#checkKeys(plan, atMs, warnings);
     } finally {
       await plan.rows.close();
     }
@@ -94,7 +101,7 @@ export class RestoreJudge {
   async #checkKeys(
     { wanted, rows, namespaces, atMs: promisedMs }: RestorePlan,
     atMs: number,
-    hasGoneOn: boolean,
+    warnings: Planned['warnings'],
   ): Promise<void> {
     const shown = new Map<string, readonly string[]>();
     for (const { from } of namespaces)
@@ -111,10 +118,14 @@ export class RestoreJudge {
       // Transactions are restored from a cut, and the plan says how old that may be.
       const isPromised = ({ acknowledgedAtMs, isLost }: Write): boolean =>
         namespace === BANK && !isLost && acknowledgedAtMs < promisedMs;
-      history.check(valuesOf(history), atMs, rows.atMs, (write) => write.copiedAtMs <= atMs || isPromised(write));
+      // A restore may lack writes that the cluster has lost, if it says so.
+      const isTold = rows.caveats.some((one) => one.kind === 'left-out' && one.namespace === namespace.name);
+      const isDue = (write: Write): boolean =>
+        (write.copiedAtMs <= atMs && !(write.isLost && isTold)) || isPromised(write);
+      history.check(valuesOf(history), atMs, rows.atMs, isDue);
       // The cluster itself may have half of a transaction after it has lost a majority, and the restore has to say so.
       const isLost = history.writes.some((write) => write.isLost && !write.undone);
-      if (namespace !== BANK || 'prefix' in wanted || (isLost && hasGoneOn)) continue;
+      if (namespace !== BANK || 'prefix' in wanted || (isLost && warnings.includes('went-on'))) continue;
       if (valuesOf(history).join() !== valuesOf(this.#application.partnerOf(history)).join())
         throw new InvariantBroken(16, `a restore has half of the transaction on bank/${key}`);
     }

@@ -55,6 +55,7 @@ export async function restoreSimulated(
 export interface SimulatedRestore {
   /** The warnings that came before the first change. */
   readonly warnings: readonly Warning[];
+  readonly afterwards: readonly Warning[];
   readonly postponed: number;
 }
 
@@ -72,16 +73,17 @@ export async function restoreAt(
   const warnings: Warning[] = [];
   const observer = { ...SILENT, warn: async (warning: Warning) => void warnings.push(warning) };
   const plan = await planRestore({ ...sourceOf(cluster, atMs), allowsMissing }, wanted, { cluster: calls, observer });
+  const planned = warnings.splice(0);
   let postponed = 0;
   const onRestored = async ({ counts }: RestoredNamespace): Promise<void> => {
     postponed += counts.postponed ?? 0;
   };
   try {
-    await restore(plan, { cluster: calls, observer: SILENT, time, confirm: async () => {}, onRestored });
+    await restore(plan, { cluster: calls, observer, time, confirm: async () => {}, onRestored });
   } finally {
     await plan.rows.close();
   }
-  return { warnings, postponed };
+  return { warnings: planned, afterwards: warnings, postponed };
 }
 
 export function timeOf(cluster: SimulatedCluster): Time {

@@ -155,6 +155,39 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('recoveries', 'restoreJoinsNoHalfTransfers'),
   },
+  'restore-mixes-two-histories': {
+    rule: 'lost writes are not restored beside those with which clients went on',
+    edits: [
+      {
+        file: 'packages/server/src/restore/lost-disks.ts',
+        find: "noteLeftOut(id, 'written-since-loss');\n      continue;",
+        replacement: "noteLeftOut(id, 'written-since-loss');",
+      },
+    ],
+    foundBy: scenario('recoveries', 'latestMomentRestoresBesideLostWrites'),
+  },
+  'packs-hide-the-cut-before-a-loss': {
+    rule: 'the search for the last cut before a loss begins at that loss',
+    edits: [
+      {
+        file: 'packages/server/src/restore/cut-points.ts',
+        find: 'firstMsOf(one) <= untilMs',
+        replacement: 'firstMsOf(one) <= Number.POSITIVE_INFINITY',
+      },
+    ],
+    foundBy: scenario('recoveries', 'snapshotBeforeLossIsFoundAmongPacks'),
+  },
+  'pruning-hides-a-loss': {
+    rule: 'a restore warns of a loss for as long as the namespace has its remains',
+    edits: [
+      {
+        file: 'packages/server/src/restore/cut-points.ts',
+        find: 'lossesKnownTo(rows.copies)',
+        replacement: 'lossesKnownTo([])',
+      },
+    ],
+    foundBy: scenario('recoveries', 'halfTransferIsToldAfterPruning'),
+  },
   'restore-mixes-with-live-transactions': {
     rule: 'all keys of a namespace with transactions are not restored among its live keys',
     edits: [

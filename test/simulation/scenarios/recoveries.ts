@@ -30,7 +30,31 @@ export function snapshotKnowsNoLaterLoss(): Promise<void> {
   return keepsLaws({ ...plot, isContinuous: true }, 16_414);
 }
 
+/** The copies of the lost disks have transfers that the shop has gone on without. */
+export function latestMomentRestoresBesideLostWrites(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, goesOn: true });
+}
+
+/** The survivor has transfers that no snapshot from before the loss has, and nobody has written since. */
+export function latestMomentRestoresAfterUncopiedTransfers(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'majority' });
+}
+
+/** The shop has gone on with half a transfer, and the copy of the lost disk is gone. */
+export function halfTransferIsToldAfterPruning(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'only-replica', goesOn: true, laterMs: 8 * 24 * 3_600_000, isPruned: true });
+}
+
+/** Nobody writes to the bank after the loss, so it needs its last snapshot from before. That lies behind many packs. */
+export function snapshotBeforeLossIsFoundAmongPacks(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'only-replica', isContinuous: true, busyMs: 320_000 });
+}
+
 export const FOR_CI = [
+  snapshotBeforeLossIsFoundAmongPacks,
+  latestMomentRestoresBesideLostWrites,
+  latestMomentRestoresAfterUncopiedTransfers,
+  halfTransferIsToldAfterPruning,
   snapshotKnowsNoLaterLoss,
   restoreJoinsNoHalfTransfers,
   restoreForgetsHarmlessLoss,

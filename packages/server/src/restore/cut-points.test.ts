@@ -42,6 +42,8 @@ async function search(history: string) {
     hasEveryKey: async () => true,
     doubts: { add: () => {} },
     breaks: new Map(),
+    copies: [],
+    sourceOf: (): MergedRows => rows,
     atMs: AT_MS,
   });
   const read = vi.spyOn(target, 'read');
@@ -71,7 +73,7 @@ it.each([
   [0, false, ['no-cut']],
 ])('a cut that is %i ms older is used if it is whole (%s), with the warnings %j', async (ageMs, isWhole, kinds) => {
   const [takeFrom, close] = [vi.fn(), vi.fn()];
-  const rowsAt = (atMs: number) =>
+  const rowsAt = (atMs: number): MergedRows =>
     stub<MergedRows>({
       layout: async () => definitionOf(layoutOf({ us: 1, eu: 1 }), undefined),
       namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
@@ -79,12 +81,14 @@ it.each([
       hasEveryKey: async () => isWhole,
       doubts: { add: () => {}, noteCut: () => {} },
       breaks: new Map(),
+      copies: [],
+      sourceOf: () => rowsAt(atMs),
       table: { pages: vi.fn().mockImplementation(() => Readable.from([])) },
       takeFrom,
       close,
       atMs,
     });
-  const segments = [stub<Segment>({ store: 'us-1.a', cut: 'a', ...range(0, 1) })];
+  const segments = [stub<Segment>({ store: 'us-1.a', cut: 'a', atMs: AT_MS, ...range(0, 1) })];
   const warnings = await takeFromCuts(rowsAt(AT_MS), new SimulatedTarget(), segments, async () =>
     rowsAt(AT_MS - ageMs),
   );

@@ -13,6 +13,8 @@ export type DoubtReason =
   | 'written-since-loss'
   /** The keys have changed between the last cut and a loss, which may have taken the other keys of those transactions. */
   | 'lost-since-cut'
+  /** The namespace has had transactions, and no cut from before a loss has enough of its stores. */
+  | 'no-cut-before-loss'
   /** The disks of these stores were put back from older copies, and too few stores were copied since to tell what the cluster went on with. */
   | 'disks-put-back'
   /** These stores were last copied before the namespace was restored or created, and the others do not have every key. */
@@ -32,6 +34,8 @@ export interface Doubt {
   copiedAtMs: number;
   /** The time of the cut that does not have this doubt. */
   cutAtMs?: number;
+  /** Whether the restore does without the writes in question. It then has to say so, and need not fail. */
+  isLeftOut?: true;
   /** 0 if it concerns the whole namespace. */
   keys: number;
   readonly examples: string[];
@@ -62,7 +66,17 @@ export class Doubts {
     for (const doubt of this.about(id)) if (doubt.reason === reason) doubt.cutAtMs = atMs;
   }
 
-  takeOver(other: Doubts, id: NamespaceId): void {
-    this.#byNamespace.set(id, [...this.about(id), ...other.about(id)]);
+  has(id: NamespaceId, reason: DoubtReason): boolean {
+    return this.about(id).some((doubt) => doubt.reason === reason);
+  }
+
+  noteLeftOut(id: NamespaceId, reason: DoubtReason): void {
+    for (const doubt of this.about(id)) if (doubt.reason === reason) doubt.isLeftOut = true;
+  }
+
+  /** With a `reason`, it takes only those doubts. */
+  takeOver(other: Doubts, id: NamespaceId, reason?: DoubtReason): void {
+    const taken = other.about(id).filter((doubt) => !reason || doubt.reason === reason);
+    this.#byNamespace.set(id, [...this.about(id), ...taken]);
   }
 }

@@ -5,7 +5,31 @@ import type { Doubt, DoubtReason } from './doubts.ts';
 import type { MergedRows } from './merged-rows.ts';
 import type { Leads } from './restore-errors.ts';
 
-const OF_LOSS = new Set<DoubtReason>(['lost-disk', 'lost-disk-damaged', 'written-since-loss', 'lost-since-cut']);
+const OF_LOSS = new Set<DoubtReason>([
+  'lost-disk',
+  'lost-disk-damaged',
+  'written-since-loss',
+  'lost-since-cut',
+  'no-cut-before-loss',
+]);
+
+/** The stores that are backed up together have ended their copies within this time. */
+const ROUND_MS_MAX = 24 * 3_600_000;
+
+/** Guesses the next moments that work after `afterMs`: when each store had ended a copy again, and when they had ended a cut after that. */
+export function timesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
+  const ends = segments
+    .filter(({ isEnd, atMs }) => isEnd && atMs > afterMs)
+    .map((end) => ({ ...end, atMs: firstMsOf(end) > afterMs ? firstMsOf(end) : end.atMs }))
+    .sort((a, b) => a.atMs - b.atMs);
+  const [first] = ends;
+  if (!first) return [];
+  const round = ends.filter(({ atMs }) => atMs < first.atMs + ROUND_MS_MAX);
+  const byStore = Map.groupBy(round, ({ store }) => storeNameOf(store));
+  const copiedMs = Math.max(...[...byStore.values()].map(([next = first]) => next.atMs));
+  const cut = round.find((end) => end.cut !== undefined && end.atMs >= copiedMs);
+  return [copiedMs, (cut?.atMs ?? copiedMs) + HOLD_MS_MAX];
+}
 
 /** Guesses what may work in place of `rows`. `ways-out.ts` tries it. */
 export function leadsFrom(rows: MergedRows, doubts: readonly Doubt[], segments: readonly Segment[]): Leads {
@@ -29,6 +53,7 @@ export function leadsFrom(rows: MergedRows, doubts: readonly Doubt[], segments: 
   const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lost.includes(storeNameOf(store)));
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
+    laterMs: timesAfter(rows.atMs, segments),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
   };
 }

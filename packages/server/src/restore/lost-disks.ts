@@ -19,7 +19,8 @@ import type { StoreCopy } from './store-copy.ts';
 
 /*
  * If the only replica of a key loses its disk, or a majority does, the next copies lack writes that were never deleted. They must not hide
- * the last copies of the lost disks. The cluster has gone on without those writes, so whatever it has written since wins.
+ * the last copies of the lost disks. But the cluster has gone on without those writes, and its history wins: a lost write is added only if
+ * nothing that clients have done since can contradict it.
  */
 
 export type KnownLoss = StoreSummary['losses'][number];
@@ -68,12 +69,16 @@ export async function suspectedLosses(
   return losses;
 }
 
-/** Adds to `rows` what only the lost disks had. `later` are the copies since then. Returns the number of rows that this has changed. */
+/**
+ * Adds to `rows` what only the lost disks had. `later` are the copies since then. Only with `mayMix` does it add writes that may contradict
+ * those. Returns the number of rows that this has changed.
+ */
 export async function recoverLost(
   rows: MergedRows,
   lost: MergedRows,
   loss: KnownLoss,
   later: readonly StoreCopy[],
+  mayMix = false,
 ): Promise<number> {
   let recovered = 0;
   if (loss.namespaces.includes(CATALOG_NAMESPACE))
@@ -93,14 +98,29 @@ export async function recoverLost(
     };
     if (definition.mode === 'strong' && wasThere && before.hasKeyWith(wereLost))
       await doubtMixedHistories(id, rows, lost, loss.mark, isLost);
-    recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
-      if ([...since.of(key).keys()].some(mayHaveDeleted)) rows.doubt('lost-disk', key, lost.copies, row);
-    });
     const damaged = lost.copies.filter(({ damagedUpTo }) => damagedUpTo > 0);
     if (damaged.length > 0) rows.doubts.add(id, 'lost-disk-damaged', damaged);
+    const mayLeaveOut = !mayMix && (await showsCluster(rows, id));
+    if (mayLeaveOut && rows.doubts.has(id, 'written-since-loss')) {
+      rows.doubts.noteLeftOut(id, 'written-since-loss');
+      continue;
+    }
+    // Leaving single keys out could cut a transaction. `cut-points.ts` goes back to before the loss instead.
+    const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lost.hasTransactions(id);
+    recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
+      if (![...since.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
+      rows.doubt('lost-disk', key, lost.copies);
+      return !leavesKeysOut;
+    });
+    if (leavesKeysOut) rows.doubts.noteLeftOut(id, 'lost-disk');
     rows.doubts.takeOver(lost.doubts, id);
   }
   return recovered;
+}
+
+/** Whether `rows` has all that the cluster had, without the lost disks. A copy without a summary may be that of a half-filled disk. */
+async function showsCluster(rows: MergedRows, id: NamespaceId): Promise<boolean> {
+  return rows.copies.every(({ summary }) => summary) && (await rows.hasEveryKey(id, rows.copies));
 }
 
 async function recoverIn(
@@ -108,7 +128,7 @@ async function recoverIn(
   rows: MergedRows,
   lost: MergedRows,
   isLost: (key: RecordKey) => boolean,
-  onAbsent: (key: RecordKey, row: Uint8Array) => void = () => {},
+  addsAbsent: (key: RecordKey, row: Uint8Array) => boolean = () => true,
 ): Promise<number> {
   let recovered = 0;
   for await (const all of lost.table.pages(id)) {
@@ -118,7 +138,7 @@ async function recoverIn(
     for (const [at, [key, copied]] of page.entries()) {
       const row = await withIntentApplied(id, lost, copied);
       const present = unlessEmpty(found[at]);
-      if (!present) onAbsent(key, row);
+      if (!present && !addsAbsent(key, row)) continue;
       const newest = present ? newestOf(present, row, lost.atMs) : row;
       if (newest === present || !rows.keeps({ key, record: newest })) continue;
       changed.set(key, newest);

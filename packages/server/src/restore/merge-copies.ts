@@ -25,6 +25,9 @@ export interface Reading {
   readonly wants: Wants;
   readonly scratchFolder: string;
   readonly observer: Observer;
+  /** The operator wants all that is there, even if it does not belong together. */
+  readonly allowsMissing?: boolean | undefined;
+  readonly isOneKey?: boolean | undefined;
 }
 
 /** Merges the copies of `point`, and lets `next` go on with the rows. They are closed if it fails. */
@@ -88,7 +91,7 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
       await addEarlierCopies(reading, lost);
       await settleAmongCopies(reading, lost);
       for (const copy of later) await dropOutlived({ ...reading, wants }, rows, lost, found, copy);
-      const keys = await recoverLost(rows, lost, found, later);
+      const keys = await recoverLost(rows, lost, found, later, reading.allowsMissing);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
       if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
       rows.standIns.push(...lost.copies.filter((copy) => !later.some((one) => one.point.store === copy.point.store)));

@@ -42,6 +42,7 @@ import { ReplicaMap, Rings } from './replica-map.ts';
 import type { StorePoint } from './restore-point.ts';
 import { type CopiedRow, mergedBytes, ROWS_AT_ONCE, RowTable } from './row-table.ts';
 import { StoreCopy } from './store-copy.ts';
+import type { Caveat } from './surroundings.ts';
 
 /** The rows of many small segments are merged in one step. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
@@ -99,6 +100,8 @@ export class MergedRows {
   /** The latest one of each namespace. */
   readonly breaks = new Map<NamespaceId, Break>();
   readonly doubts = new Doubts();
+  /** What a loss has done to the namespaces that were checked. The result of a restore repeats it. */
+  readonly caveats: Caveat[] = [];
   readonly #rings = new Rings();
   readonly #damagedKeys = new Set<RecordKey>();
   readonly #wants: Wants;
@@ -260,7 +263,7 @@ export class MergedRows {
 
   /** The rows from which the keys of this namespace are taken: these, or those of a cut. */
   sourceOf(id: NamespaceId): MergedRows {
-    return this.#cuts.get(id) ?? this;
+    return this.#cuts.get(id)?.sourceOf(id) ?? this;
   }
 
   /** The layout that the cluster had agreed on. The first releases have not stored one. */

@@ -18,7 +18,8 @@ export async function doubtMixedHistories(
 ): Promise<void> {
   // The new disks may have been copied before the loss was found.
   const gone = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
-  const [disks, hasGoneOn] = [gone.length > 0 ? gone : lost.copies, await isWrittenSince(id, rows, lost, mark)];
+  const disks = gone.length > 0 ? gone : lost.copies;
+  const hasGoneOn = rows.breaks.get(id)?.hasGoneOn || (await isWrittenSince(id, rows, lost, mark));
   if (!rows.breaks.has(id)) rows.breaks.set(id, { disks, hasGoneOn });
   if (!hasGoneOn) return;
   for await (const { key } of newerWrites(id, lost, rows, rows.atMs))

@@ -78,7 +78,7 @@ async function read(copies: readonly Copy[], settings: Partial<Definition> = {},
   return readBackup({ backup, nowMs: hour(99), scratchFolder: tmpdir(), ...more }, () => true, observerOf());
 }
 
-/** The restored values, or why the restore is refused. */
+/** The restored values and what is left out, or why the restore is refused. */
 async function restored(...given: Parameters<typeof read>): Promise<string> {
   const { rows, check } = await read(...given);
   try {
@@ -87,6 +87,9 @@ async function restored(...given: Parameters<typeof read>): Promise<string> {
     const texts: string[] = [];
     for await (const { values } of rows.keys(shop))
       texts.push(...values.map(({ body }) => String(Buffer.from(body ?? []))));
+    for (const caveat of rows.caveats)
+      if (caveat.kind === 'left-out')
+        texts.push(`without ${caveat.doubts.flatMap(({ examples }) => examples).join(' ')}`);
     return texts.join(' ');
   } catch (error) {
     if (!(error instanceof RestoreRefused)) throw error;
@@ -243,9 +246,9 @@ describe('the copy of a lost disk', () => {
     expect(await restored([lost, [NEW_US, 4, [], { isBootstrapped: false }]], ONLY_US)).toBe('again1 lost2');
   });
 
-  it('is in doubt once the new disk has removed tombstones that the backup lacks', async () => {
+  it('is left out once the new disk has removed tombstones that the backup lacks', async () => {
     expect(await restored([lost, [NEW_US, 4, again, { ...lossOf('us-1'), ...removed(1) }]], ONLY_US)).toBe(
-      'lost-disk lost',
+      'again7 without lost',
     );
   });
 
@@ -253,17 +256,17 @@ describe('the copy of a lost disk', () => {
     const later: Copy = [NEW_US, 9, [], { ...lossOf('us-1'), ...removed(1) }];
     const between: Copy = [NEW_US, 4, again, lossOf('us-1')];
     expect(await restored([lost, between, later], ONLY_US, { allowsMissing: true })).toBe('lost2');
-    expect(await restored([lost, between, later], ONLY_US)).toBe('lost-disk lost');
+    expect(await restored([lost, between, later], ONLY_US)).toBe('without lost');
   });
 
-  it('stays in doubt if the cluster has had only an older value since', async () => {
+  it('is named if the cluster has had only an older value since', async () => {
     const having = (round: number): Copy[] => [
       [US, 1, [chosen('a', 9)], {}],
       [NEW_US, 4, [chosen('a', round)], lossOf('us-1')],
       [NEW_US, 9, [], { ...lossOf('us-1'), ...removed(9) }],
     ];
     expect(await restored(having(9), { ...ONLY_US, ...STRONG })).toBe('');
-    expect(await restored(having(8), { ...ONLY_US, ...STRONG })).toBe('lost-disk a');
+    expect(await restored(having(8), { ...ONLY_US, ...STRONG })).toBe('without a');
   });
 
   it('brings back no strong key that was deleted since, and then asked for', async () => {
@@ -296,7 +299,7 @@ describe('the copy of a lost disk', () => {
       );
     expect(await after([without(2, false)])).toBe('a9');
     expect(await after([without(1, true), without(2, false)])).toBe('');
-    expect(await after([without(2, false)], removed(1))).toBe('lost-disk a');
+    expect(await after([without(2, false)], removed(1))).toBe('without a');
     const asked = without(2, false);
     const promise = encodeRegister({ ...decodeRegister(asked.record), accepted: undefined, committed: undefined });
     expect(await after([without(1, true), { ...asked, record: promise }], removed(1))).toBe('');
@@ -328,11 +331,22 @@ describe('the copy of a lost disk', () => {
   const RAISED = versionByClock(hour(3));
   const DELETED = { body: null, contentType: '' };
 
-  it('is in doubt if its strong writes meet later ones, also if either is a delete', async () => {
+  it('is left out if its strong writes meet later ones, also if either is a delete', async () => {
     const [a, b] = [chosen('a', 9), chosen('b', 9)];
-    expect(await afterLoss([a], [chosen('b', 1, RAISED)])).toBe('written-since-loss a');
-    expect(await afterLoss([a, b], [chosen('b', 1, RAISED, DELETED)])).toBe('written-since-loss a');
-    expect(await afterLoss([chosen('a', 10, 10, DELETED)], [a, chosen('b', 1, RAISED)])).toBe('written-since-loss a');
+    expect(await afterLoss([a], [chosen('b', 1, RAISED)])).toBe(`b${RAISED} without a`);
+    expect(await afterLoss([a, b], [chosen('b', 1, RAISED, DELETED)])).toBe('without a');
+    expect(await afterLoss([chosen('a', 10, 10, DELETED)], [a, chosen('b', 1, RAISED)])).toBe(
+      `a9 b${RAISED} without a`,
+    );
+  });
+
+  it('is in doubt if its strong writes meet later ones, and too few stores were copied since', async () => {
+    const copies: Copy[] = [
+      [US, 1, [chosen('a', 9)], {}],
+      [EU, 1, [chosen('a', 9)], {}],
+      [AP, 3, [chosen('b', 1, RAISED)], lossOf('us-1', 'eu-1')],
+    ];
+    expect(await restored(copies, STRONG)).toBe('written-since-loss a');
   });
 
   it('is sure if each of its strong values has survived, ended or been written again', async () => {

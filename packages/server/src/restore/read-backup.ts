@@ -16,19 +16,31 @@ import {
 } from './chosen-copies.ts';
 import { storesOf } from './coverage.ts';
 import { takeFromCuts } from './cut-points.ts';
-import type { Doubt } from './doubts.ts';
-import { leadsFrom } from './leads.ts';
+import type { Doubt, DoubtReason } from './doubts.ts';
+import { leadsFrom, timesAfter } from './leads.ts';
 import { clusterAt, listClusters } from './listed-clusters.ts';
 import { addCopies, addEarlierCopies, type Reading, settle, withMerged } from './merge-copies.ts';
 import type { BackupNamespace, MergedRows, Wants } from './merged-rows.ts';
 import { type Refusal, RestoreRefused } from './restore-errors.ts';
 import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
-import type { Observer, Warning } from './surroundings.ts';
+import type { Caveat, Observer, Warning } from './surroundings.ts';
+
+/*
+ * The rule: a restore gives the newest whole state of one history, says what it leaves out for that, and fails only if the backup shows
+ * no such state. Each step of reading, and each doubt in `doubts.ts`, serves one of its words:
+ *
+ * - **Newest**: the last copy of each store is merged (`restore-point.ts`, `merge-copies.ts`), without what later copies show to be
+ *   deleted (`outdated-rows.ts`).
+ * - **Whole**: each key is in enough intact copies (`replica-map.ts`), and keys of transactions come from one cut (`cut-points.ts`).
+ * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`chosen-copies.ts`), and those of
+ *   lost disks add only what cannot contradict it (`lost-disks.ts`).
+ */
 
 /** The last copies of stores that are backed up continuously are closer together than this. */
 const BEHIND_MS_MAX = 60_000;
 /** An object that is dated further ahead than this was written by a node with a wrong clock. It would hide all later ones. */
 const AHEAD_MS_MAX = 5 * 60_000;
+const OF_TRANSACTIONS = new Set<DoubtReason>(['no-cut', 'no-cut-before-loss', 'lost-since-cut']);
 
 /** A backup, and what is to be read of it. */
 export interface BackupSource {
@@ -44,6 +56,8 @@ export interface BackupSource {
   readonly withRetired?: boolean | undefined;
   /** Whether a namespace may be read although keys of it may be missing, or are in doubt. */
   readonly allowsMissing?: boolean | undefined;
+  /** Whether a single key is read, which needs no cut. */
+  readonly isOneKey?: boolean | undefined;
   /** The merged rows are kept in a new folder inside this one. */
   readonly scratchFolder: string;
 }
@@ -54,17 +68,17 @@ export interface ReadBackup {
   /** Whether the target was meant to get this namespace. One with a region gets only some. */
   readonly isHeld: (namespace: BackupNamespace) => boolean;
   /**
-   * Whether the backup is sure of each wanted key of the namespace. A single key needs no cut.
+   * Whether the backup is sure of each wanted key of the namespace. It warns of what a loss has done to them.
    * @throws RestoreRefused if it was never held, or if it is not sure and the source does not allow that
    */
-  readonly check: (namespace: BackupNamespace, isOneKey?: boolean) => Promise<boolean>;
+  readonly check: (namespace: BackupNamespace) => Promise<boolean>;
   /** @throws RestoreRefused if the last changes of roles and tokens may be missing, and the source does not allow that */
   readonly checkAccess: () => void;
 }
 
 /**
- * Reads the keys that `wants` selects, each in the newest state that any replica had copied by the moment of the source. `restore-point.ts`
- * and `chosen-copies.ts` choose the copies, and `merge-copies.ts` merges them. @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
+ * Reads the keys that `wants` selects, as they were at the moment of the source.
+ * @throws RestoreRefused, BackupTargetError, UnknownSegmentFormat
  */
 export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
   const clusters = await listClusters(place.backup);
@@ -112,10 +126,13 @@ async function addOldCopies(reading: Reading, rows: MergedRows, all: readonly St
 
 async function finish(reading: Reading, rows: MergedRows, listing: Listing): Promise<readonly Warning[]> {
   const ofLosses = await settle(reading, rows);
-  const ofCuts = await takeFromCuts(rows, reading.backup.target, reading.segments, (cut, names) => {
+  const readCut = (cut: readonly StorePoint[], names: readonly string[]): Promise<MergedRows> => {
     const ofCut: Reading = { ...reading, wants: (name, key) => names.includes(name) && reading.wants(name, key) };
     return withMerged(ofCut, cut, (atCut) => settle(ofCut, atCut).then(() => atCut));
-  });
+  };
+  const { backup, segments, allowsMissing, isOneKey } = reading;
+  const ofCuts = await takeFromCuts(rows, backup.target, segments, readCut, allowsMissing || isOneKey);
+  rows.caveats.push(...ofCuts.filter((warning) => warning.kind === 'went-on'));
   const putBack = [
     ...putBackAmong(rows.copies, reading.segments),
     ...forkedAmong(rows.copies, listing),
@@ -150,7 +167,9 @@ function pointIn(segments: readonly Segment[], source: BackupSource): readonly S
   const atMs = momentOf(source);
   const point = pointAt(segments, atMs, source.atMs === undefined);
   if (point.length > 0) return point;
-  throw new RestoreRefused({ kind: 'no-complete-copy', atMs, firstMs: momentsIn(segments).fromMs ?? undefined });
+  const firstMs = momentsIn(segments).fromMs ?? undefined;
+  const leads = { earlierMs: [], laterMs: timesAfter(atMs, segments), lostDisks: [] };
+  throw new RestoreRefused({ kind: 'no-complete-copy', atMs, firstMs }, leads);
 }
 
 /** Names the stores whose writes a restore of this point may lack. */
@@ -177,7 +196,7 @@ async function judged(
   rows: MergedRows,
   observer: Observer,
 ): Promise<ReadBackup> {
-  const { backup, allowsMissing, withoutStores = [] } = source;
+  const { backup, allowsMissing, isOneKey, withoutStores = [] } = source;
   const layout = await rows.layout();
   const stores = storesOf(layout);
   const complete = [...rows.copies, ...rows.standIns].filter(({ isComplete }) => isComplete);
@@ -190,7 +209,7 @@ async function judged(
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
   const unsure = (refusal: Refusal, doubts: readonly Doubt[] = []): RestoreRefused =>
     new RestoreRefused(refusal, leadsFrom(rows, doubts, listing.segments));
-  const check = async (from: BackupNamespace, isOneKey = false): Promise<boolean> => {
+  const check = async (from: BackupNamespace): Promise<boolean> => {
     const { id, name: namespace } = from;
     if (!isHeld(from)) throw new RestoreRefused({ kind: 'never-held', namespace, region: String(region) });
     const hasEveryKey = await rows.hasEveryKey(id);
@@ -200,10 +219,19 @@ async function judged(
         store ? { kind: 'keys-missing', store, namespace } : { kind: 'not-copied', stores: lacking, namespace },
       );
     }
-    const doubts = rows
-      .sourceOf(id)
-      .doubts.about(id)
-      .filter(({ reason }) => !isOneKey || (reason !== 'no-cut' && reason !== 'lost-since-cut'));
+    const all = rows.sourceOf(id).doubts.about(id);
+    const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && OF_TRANSACTIONS.has(reason)));
+    const leftOut = all.filter(({ isLeftOut }) => isLeftOut);
+    if (leftOut.length > 0) {
+      const caveat: Caveat = {
+        kind: 'left-out',
+        namespace,
+        doubts: leftOut,
+        leads: leadsFrom(rows, leftOut, listing.segments),
+      };
+      rows.caveats.push(caveat);
+      await observer.warn(caveat);
+    }
     if (doubts.length === 0) return hasEveryKey;
     if (!allowsMissing) throw unsure({ kind: 'in-doubt', namespace, doubts }, doubts);
     await observer.warn({ kind: 'in-doubt', namespace, doubts });

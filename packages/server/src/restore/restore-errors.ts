@@ -42,13 +42,14 @@ export type Refusal =
 export interface Leads {
   /** The most promising comes first. */
   readonly earlierMs: readonly number[];
+  readonly laterMs?: readonly number[];
   readonly lostDisks: readonly StoreId[];
 }
 
 /** What was tried in place of a refused restore, and works. After `would-split`, it is a restore of the whole namespace. */
 export type WayOut =
   | { readonly kind: 'same-moment' }
-  | { readonly kind: 'earlier' | 'later'; readonly atMs: number }
+  | { readonly kind: 'earlier' | 'later' | 'latest'; readonly atMs: number }
   | { readonly kind: 'without-lost-disks'; readonly stores: readonly string[] };
 
 /** The restore has ended before it changed anything. `cli/backup/backup-reports.ts` has a sentence for each reason. */

@@ -6,7 +6,7 @@ import type { PlannedNamespace, RestorePlan } from './plan-restore.ts';
 import { RestoreInterrupted, RestoreRefused } from './restore-errors.ts';
 import { restoredSettings } from './restored-settings.ts';
 import { sendKeys } from './send-keys.ts';
-import type { Observer, RestoreCluster, Time } from './surroundings.ts';
+import type { Caveat, Observer, RestoreCluster, Time } from './surroundings.ts';
 
 /*
  * Every restore, in stages. `plan-restore.ts` runs the first three, which change nothing:
@@ -79,6 +79,8 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     }
     const tookMs = Math.round(time.monotonicMs() - startedMs);
     await context.onRestored({ namespace: into, counts, changes, withLedger, former, tookMs });
+    for (const caveat of plan.rows.caveats)
+      if (caveat.namespace === planned.from.name) await context.observer.warn(repeated(caveat));
   }
   // A region may have gone away while the keys were written. The restore is done, whether or not the cluster can tell.
   const { away = [] } = await cluster.condition().catch(() => ({ away: undefined }));
@@ -89,6 +91,12 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     for (const problem of await cluster.continueBackups())
       await context.observer.warn({ kind: 'not-continued', problem });
   return added;
+}
+
+/** From now on, the latest moment of the backup has the restored namespace. So only the advice of an earlier time still holds. */
+function repeated(caveat: Caveat): Caveat {
+  if (caveat.kind !== 'left-out') return caveat;
+  return { ...caveat, ways: (caveat.ways ?? []).filter(({ kind }) => kind === 'earlier') };
 }
 
 /** Only the store of the node that is asked is checked. The others are assumed to have as much room. */

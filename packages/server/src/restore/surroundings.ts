@@ -8,6 +8,7 @@ import type {
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Pause } from '../bulk/retry-policy.ts';
 import type { Doubt } from './doubts.ts';
+import type { Leads, WayOut } from './restore-errors.ts';
 import type { LiveKey } from './running-cluster.ts';
 
 /*
@@ -76,8 +77,22 @@ export interface Time {
   readonly pause: Pause;
 }
 
+/** What a loss has done to a namespace that is restored all the same. */
+export type Caveat =
+  /** The namespace has had transactions, and is restored with what a loss has left of them. */
+  | { readonly kind: 'went-on'; readonly namespace: string }
+  /** The backup has writes that do not belong to the restored state. `ways-out.ts` follows the `leads` to the `ways` that give them. */
+  | {
+      readonly kind: 'left-out';
+      readonly namespace: string;
+      readonly doubts: readonly Doubt[];
+      readonly leads: Leads;
+      ways?: readonly WayOut[];
+    };
+
 /** Something that the operator should know, but that does not stop the work. */
 export type Warning =
+  | Caveat
   /** The store has no complete copy from the day before `atMs`, so it is left out. */
   | { readonly kind: 'store-absent'; readonly store: StoreName; readonly atMs: number }
   /** The copy of the store is older than the newest copy of another store. */
@@ -92,8 +107,6 @@ export type Warning =
   | { readonly kind: 'store-undone'; readonly store: StoreName }
   /** Writes that the cluster lost with these disks are taken from their last copies. */
   | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
-  /** The cluster has lost disks of this namespace with transactions, and clients went on with what was left. */
-  | { readonly kind: 'went-on'; readonly namespace: string }
   /** Only some keys are restored of a namespace that has had transactions. */
   | { readonly kind: 'may-split'; readonly namespace: string }
   /** The restore is refused, and the backup is read again to find one that works. */

@@ -53,9 +53,27 @@ it('advises no moment that restores nothing', async () => {
 
 it('tries six earlier times, and then the latest', async () => {
   expect(await advice(50, ({ atMs = 0 }) => atMs !== NOW_MS && refusal([atMs - 1]))).toMatchObject({
-    ways: [{ kind: 'later', atMs: NOW_MS }],
+    ways: [{ kind: 'latest', atMs: NOW_MS }],
     reads: 8,
   });
+});
+
+it('follows the leads to later times, and prefers the nearest one to the latest', async () => {
+  const tooEarly = (atMs: number) =>
+    new RestoreRefused({ kind: 'access-in-doubt' }, { earlierMs: [], laterMs: [atMs + 10], lostDisks: [] });
+  const waysFrom = async (firstMs: number) =>
+    (await advice(10, ({ atMs = 0 }) => atMs < firstMs && tooEarly(atMs))).ways;
+  expect(await waysFrom(50)).toEqual([{ kind: 'later', atMs: 50 }]);
+  expect(await waysFrom(60)).toEqual([{ kind: 'latest', atMs: NOW_MS }]);
+});
+
+it('advises the latest moment for a namespace that was not there yet', async () => {
+  const absent = () => new RestoreRefused({ kind: 'not-in-backup', namespace: 'shop', found: [] });
+  expect(await advice(50, ({ atMs }) => atMs !== NOW_MS && absent())).toMatchObject({
+    ways: [{ kind: 'latest', atMs: NOW_MS }],
+    warnings: [],
+  });
+  expect(await advice(undefined, absent)).toMatchObject({ ways: [], reads: 1 });
 });
 
 it('leaves out the disks of one loss after the other', async () => {

@@ -46,12 +46,16 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
 
 /** The caller closes the rows. @throws RestoreRefused */
 async function readKey(source: BackupSource, namespace: string, wantedKey: string, observer: Observer) {
-  const { rows, check } = await readBackup(source, (name, key) => name === namespace && key === wantedKey, observer);
+  const { rows, check } = await readBackup(
+    { ...source, isOneKey: true },
+    (name, key) => name === namespace && key === wantedKey,
+    observer,
+  );
   try {
     const all = await rows.namespaces();
     const from = all.find(({ name }) => name === namespace);
     if (!from) throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
-    await check(from, true);
+    await check(from);
     return { rows, from };
   } catch (error) {
     await rows.close();

@@ -12,6 +12,11 @@ import { asFailure, secondText } from './backup-target.ts';
 /* The sentences in which the commands tell what `backup/` reports: its warnings and its errors. */
 
 const REPLACED = 'That drops the present keys, which can be put back like a dropped namespace.';
+const MOMENTS = {
+  earlier: 'that earlier moment, without the writes since',
+  later: 'that later moment',
+  latest: 'the latest moment',
+};
 
 interface ReportFlags {
   readonly json?: boolean;
@@ -31,7 +36,7 @@ export function warningObserver(flags: ReportFlags, dependencies: Dependencies):
   return { ...printingObserver(flags, dependencies), progress: () => NO_PROGRESS };
 }
 
-function warningText(warning: Warning): string {
+export function warningText(warning: Warning): string {
   switch (warning.kind) {
     case 'store-absent':
       return `The backup has no copy of the store ${warning.store} from the day before ${secondText(warning.atMs)}. If this store was in the cluster then, what only it had is missing.`;
@@ -52,7 +57,13 @@ function warningText(warning: Warning): string {
     case 'disks-lost':
       return `The cluster lost writes with ${warning.stores.join(', ')}. They are taken from the last copy of each such disk, unless the key was written since. --without-store with its id leaves a disk out.`;
     case 'went-on':
-      return `The cluster once lost disks of ${warning.namespace}, and clients went on with what was left. A transaction that the loss has cut is restored in part, as the cluster had it.`;
+      return `The cluster once lost disks of ${warning.namespace}, and this is restored from what was left. A transaction that the loss has cut is there in part, as the cluster had it.`;
+    case 'left-out': {
+      const advice = warning.ways?.length
+        ? ` If you want them, run the command again${warning.ways.map(wayText).join(', or')}.`
+        : '';
+      return `Writes to ${warning.namespace} are left out. ${warning.doubts.map(leftOutText).join(' ')}${advice}`;
+    }
     case 'may-split':
       return `The namespace ${warning.namespace} has had transactions. With --prefix, one may be restored in part.`;
     case 'searching':
@@ -86,10 +97,21 @@ function doubtsText(namespace: string, doubts: readonly Doubt[]): string {
   return `The backup of ${namespace} is in doubt. ${doubts.map(doubtText).join(' ')}`;
 }
 
-function doubtText({ reason, stores: ids, keys: count, examples }: Doubt): string {
-  const stores = [...ids].join(', ');
-  const keys = `${plural(count, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${count > examples.length ? ', ...' : ''})`;
-  switch (reason) {
+function keysText({ keys, examples }: Doubt): string {
+  return `${plural(keys, 'key')} (${examples.map((key) => JSON.stringify(key)).join(', ')}${keys > examples.length ? ', ...' : ''})`;
+}
+
+function leftOutText(doubt: Doubt): string {
+  const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
+  if (doubt.reason === 'written-since-loss')
+    return `The cluster lost the last writes of ${keys} with ${stores}, and clients went on without them.`;
+  if (doubt.cutAtMs === undefined) return doubtText(doubt);
+  return `So that each transaction is whole, it is restored as it was at ${new Date(doubt.cutAtMs).toISOString()}, before the loss of ${stores}.${doubt.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
+}
+
+function doubtText(doubt: Doubt): string {
+  const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
+  switch (doubt.reason) {
     case 'older-copy':
       return `${keys} may have been deleted after the last copy of ${stores}, or may never have reached the other stores.`;
     case 'lost-disk':
@@ -99,7 +121,9 @@ function doubtText({ reason, stores: ids, keys: count, examples }: Doubt): strin
     case 'written-since-loss':
       return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Together they may give a state that never existed.`;
     case 'lost-since-cut':
-      return `The last transactions before the loss of ${stores} may be there in part${count > 0 ? `, in ${keys}` : ''}.`;
+      return `The last transactions before the loss of ${stores} may be there in part, in ${keys}.`;
+    case 'no-cut-before-loss':
+      return `The last transactions before the loss of ${stores} may be there in part.`;
     case 'disks-put-back':
       return `${stores} had been put back from an older copy, and other stores were last copied before that. Their writes may not belong together. A new backup of all stores ends that.`;
     case 'copied-before':
@@ -129,14 +153,18 @@ export function explained(given: string, flags: ReportFlags): (error: unknown) =
 /** `--allow-missing` is advised only if nothing else works. `accepted` says what it does. */
 function adviceText(ways: readonly WayOut[], accepted: string): string {
   if (ways.length === 0) return `No other time was found that works. --allow-missing ${accepted}.`;
-  return `Run the command again${ways.map(wayText).join(', or')}.`;
+  return waysText(ways).trimStart();
+}
+
+function waysText(ways: readonly WayOut[]): string {
+  return ways.length > 0 ? ` Run the command again${ways.map(wayText).join(', or')}.` : '';
 }
 
 function wayText(way: WayOut): string {
   if (way.kind === 'same-moment') return '';
   if (way.kind === 'without-lost-disks')
     return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for what the cluster had left after the loss, even parts of transactions`;
-  return ` with "--at ${new Date(way.atMs).toISOString()}" for ${way.kind === 'earlier' ? 'that earlier moment, without the writes since' : 'the latest moment'}`;
+  return ` with "--at ${new Date(way.atMs).toISOString()}" for ${MOMENTS[way.kind]}`;
 }
 
 function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, flags: ReportFlags): CommandFailure {
@@ -144,7 +172,7 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
     case 'no-complete-copy': {
       const when = flags.at === undefined ? '' : ` of ${secondText(refusal.atMs)} or before`;
       const since = refusal.firstMs === undefined ? '' : ` The first one is of ${secondText(refusal.firstMs)}.`;
-      return new CommandFailure(EXIT.notFound, `${given} has no complete backup${when}.${since}`);
+      return new CommandFailure(EXIT.notFound, `${given} has no complete backup${when}.${since}${waysText(waysOut)}`);
     }
     case 'keys-missing':
       return new CommandFailure(
@@ -201,7 +229,7 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
     case 'not-in-backup':
       return new CommandFailure(
         EXIT.notFound,
-        `The backup has no namespace "${refusal.namespace}" at that time. It has ${refusal.found.join(', ')}.`,
+        `The backup has no namespace "${refusal.namespace}" at that time. It has ${refusal.found.join(', ')}.${waysText(waysOut)}`,
       );
     case 'two-clusters':
       return new CommandFailure(
