@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { MIXES, type Mix } from '../../chaos/mixes.ts';
 import { runMix } from '../../chaos/run-mix.ts';
 import { releasedProgram } from '../../released/program.ts';
-import { OLDEST_PEER, PEERS } from '../../released/releases.ts';
+import { PEERS } from '../../released/releases.ts';
 import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { PostgresServer } from '../../support/postgres.ts';
@@ -27,12 +27,11 @@ it.each(PEERS)(
   },
 );
 
-// Later releases have today's format of stores, so they refuse none.
-describe(`after an upgrade from ${OLDEST_PEER} is finished`, () => {
+describe.each(PEERS)('after an upgrade from %s is finished', (release) => {
   let executable: string;
   let server: PostgresServer;
   beforeAll(async () => {
-    [executable, server] = await Promise.all([releasedProgram(OLDEST_PEER), PostgresServer.start()]);
+    [executable, server] = await Promise.all([releasedProgram(release), PostgresServer.start()]);
   });
   afterAll(() => server?.remove());
 
