@@ -1,0 +1,196 @@
+// How many round trips between regions each call of a strong namespace takes. `measure` says how to read a figure. The figures are exact,
+// so a change that lowers one updates it here, and one that raises it says why.
+
+import { describe, expect, it } from 'vitest';
+import { measure, type Setup, type Table } from './measure.ts';
+
+const THREE = { us: 1, eu: 1, ap: 1 };
+const FOUR = { ...THREE, sa: 1 };
+
+const IN_THREE_REGIONS: Table = {
+  get: '1',
+  'get again': '1',
+  'batch of 3 gets': '1',
+  'getMany, readOnly': '1',
+  list: '1',
+  create: '1',
+  put: '1',
+  increment: '1',
+  update: '2',
+  'transaction, 1 read': '2',
+  'transaction, 2 at once': '2',
+  'transaction, 3 in turn': '4',
+  transact: '1',
+  'transact, refused': '1',
+  lock: '1',
+  'its release': '1',
+  'WATCH, GET, MULTI': '4',
+  'MULTI of 2 INCR': '2',
+  'script, 1 key': '2',
+  'script, 2 keys': '2',
+};
+
+async function expectTrips(setup: Setup, table: Table): Promise<void> {
+  expect(await measure(setup, Object.keys(table))).toEqual(table);
+}
+
+describe('each call keeps its number of round trips', () => {
+  it('in three regions, from one of them', () => expectTrips({ regions: THREE, from: ['eu'] }, IN_THREE_REGIONS));
+
+  it('in three regions, from the others', { tags: 'ci' }, () =>
+    expectTrips({ regions: THREE, from: ['us', 'ap'] }, IN_THREE_REGIONS),
+  );
+
+  it('in three regions, with values of 100 kB', { tags: 'ci' }, () =>
+    expectTrips(
+      { regions: THREE, from: ['us', 'eu', 'ap'], bytes: 100_000 },
+      {
+        get: '1',
+        create: '2',
+        put: '1/2',
+        update: '2/3',
+        'transaction, 1 read': '2',
+      },
+    ),
+  );
+
+  it('in three regions, with local reads in all', { tags: 'ci' }, () =>
+    expectTrips(
+      { regions: THREE, from: ['us', 'eu', 'ap'], settings: { localReads: 'all' } },
+      {
+        get: '1',
+        'get again': '0',
+        'batch of 3 gets': '1',
+        'getMany, readOnly': '1',
+        list: '1',
+        create: '1.5 2.5 1',
+        put: '1.5 2.5 1',
+        increment: '1.5 2.5 1',
+        update: '2.5 3.5 2',
+        'transaction, 1 read': '2.5 3.5 2',
+        'transaction, 2 at once': '2.5 3.5 2',
+        'transaction, 3 in turn': '4.5 5.5 4',
+        transact: '1.5 2.5 1',
+        'transact, refused': '1',
+        lock: '1.5 2.5 1',
+        'its release': '1.5 2.5 1',
+        'WATCH, GET, MULTI': '2.5 3.5 2',
+        'MULTI of 2 INCR': '2.5 3.5 2',
+        'script, 1 key': '2.5 3.5 2',
+        'script, 2 keys': '2.5 3.5 2',
+      },
+    ),
+  );
+
+  it('in three regions of two stores', { tags: 'ci' }, () =>
+    expectTrips(
+      { regions: { us: 2, eu: 2, ap: 2 }, from: ['us', 'eu', 'ap'], samples: 3 },
+      {
+        get: '1',
+        'get again': '1',
+        'batch of 3 gets': '1',
+        'getMany, readOnly': '1',
+        list: '1',
+        create: '1',
+        put: '1',
+        increment: '1',
+        update: '2',
+        'transaction, 1 read': '2',
+        'transaction, 2 at once': '2',
+        'transaction, 3 in turn': '4',
+        transact: '1',
+        'transact, refused': '1',
+        lock: '1',
+        'its release': '1',
+        'WATCH, GET, MULTI': '4',
+        'MULTI of 2 INCR': '2',
+        'script, 1 key': '2',
+        'script, 2 keys': '2',
+      },
+    ),
+  );
+
+  it('in four regions', { tags: 'ci' }, () =>
+    expectTrips(
+      { regions: FOUR, from: ['us', 'eu', 'ap', 'sa'] },
+      {
+        get: '1',
+        'get again': '1',
+        'batch of 3 gets': '1',
+        'getMany, readOnly': '1',
+        list: '1',
+        create: '2',
+        put: '1/2',
+        increment: '1/2',
+        update: '2/3',
+        'transaction, 1 read': '2',
+        'transaction, 2 at once': '2',
+        'transaction, 3 in turn': '4',
+        transact: '2',
+        'transact, refused': '2',
+        lock: '1/2',
+        'its release': '2',
+        'WATCH, GET, MULTI': '4/5',
+        'MULTI of 2 INCR': '2',
+        'script, 1 key': '2/3',
+        'script, 2 keys': '2',
+      },
+    ),
+  );
+
+  it('from a region without a replica', { tags: 'ci' }, () =>
+    expectTrips(
+      { regions: FOUR, from: ['sa'], settings: { placement: THREE } },
+      {
+        get: '1',
+        'get again': '1',
+        'batch of 3 gets': '1',
+        'getMany, readOnly': '1',
+        list: '1',
+        create: '1',
+        put: '1',
+        increment: '1',
+        update: '2',
+        'transaction, 1 read': '2',
+        'transaction, 2 at once': '2',
+        'transaction, 3 in turn': '4',
+        transact: '1',
+        'transact, refused': '1',
+        lock: '1',
+        'its release': '1',
+        'WATCH, GET, MULTI': '4',
+        'MULTI of 2 INCR': '2',
+        'script, 1 key': '2',
+        'script, 2 keys': '2',
+      },
+    ),
+  );
+
+  it('in five regions', { tags: 'ci' }, () =>
+    expectTrips(
+      { regions: { ...FOUR, au: 1 }, from: ['us', 'eu', 'ap', 'sa', 'au'] },
+      {
+        get: '1',
+        'get again': '1',
+        'batch of 3 gets': '1',
+        'getMany, readOnly': '1',
+        list: '1',
+        create: '2',
+        put: '1/2',
+        increment: '1/2',
+        update: '2/3',
+        'transaction, 1 read': '2',
+        'transaction, 2 at once': '2',
+        'transaction, 3 in turn': '4',
+        transact: '2',
+        'transact, refused': '2',
+        lock: '1/2',
+        'its release': '2',
+        'WATCH, GET, MULTI': '4/5',
+        'MULTI of 2 INCR': '2',
+        'script, 1 key': '2/3',
+        'script, 2 keys': '2',
+      },
+    ),
+  );
+});
