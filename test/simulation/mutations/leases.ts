@@ -50,7 +50,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a replica that has accepted something above the answer confirms nothing',
     edits: [
       {
-        file: 'packages/core/src/consensus/paxos/readers.ts',
+        file: 'packages/core/src/consensus/paxos/local-read.ts',
         find: 'return !reply.accepted || (answer',
         replacement: 'return true || (answer',
       },
@@ -61,7 +61,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a value that is only accepted is not shown',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
+        file: 'packages/core/src/consensus/paxos/local-read.ts',
         find: 'if (accepted !== committed) return false;',
         replacement: '',
       },
@@ -72,7 +72,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a value that is only accepted may be chosen',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
+        file: 'packages/core/src/consensus/paxos/local-read.ts',
         find: 'if (accepted !== committed) return false;',
         replacement: '',
       },
@@ -88,7 +88,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the row of the reader has what was confirmed',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
+        file: 'packages/core/src/consensus/paxos/local-read.ts',
         find: 'if (ballot && compareBallots(accepted.ballot, ballot) < 0) return false;',
         replacement: '',
       },
@@ -100,9 +100,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
-        find: '    if (answer.found && this.#areEnough(key, leases)) void this.#confirm(key, answer.found, leases, requestId);',
-        replacement:
-          '    if (answer.found) void this.#confirm(key, answer.found, this.#held.in(namespaceIdOf(key)), requestId);',
+        find: 'confirmed.cover(key, leases, answer.value))\n      void this.#confirm(key, answer.found, leases, requestId);',
+        replacement: 'true) void this.#confirm(key, answer.found, confirmed.leasesFor(key), requestId);',
       },
     ],
     foundBy: seeds('lease-scenarios', 120),
@@ -111,7 +110,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a new lease does not stand for the one that has confirmed',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/leases/leased-reads.ts',
+        file: 'packages/server/src/node/strong/registers/leases/confirmed-keys.ts',
         find: 'leases.includes(lease)',
         replacement: 'leases.some(({ grantor }) => grantor === lease.grantor)',
       },

@@ -20,7 +20,9 @@ const HAS_NEXT = 8;
 const HAS_CHOSEN = 16;
 /** An offer. The ballot of its base is the chosen one. */
 const HAS_BASE = 32;
-const OF_ACCEPTS = HAS_NEXT | HAS_CHOSEN | HAS_BASE;
+/** From protocol 16 on. The empty name stands for no home. */
+const HAS_BASE_HOME = 64;
+const OF_ACCEPTS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;
 const FLAGS = KIND_MASK | SAME_MEMBERS | OF_ACCEPTS;
 
 /** The most replicas that a Paxos message may list, which is more than a key will ever have. */
@@ -43,7 +45,8 @@ export function encodeQuestions(questions: readonly Question[]): Uint8Array {
         (isSame ? SAME_MEMBERS : 0) |
         (isAccept && question.next ? HAS_NEXT : 0) |
         (isAccept && question.chosen ? HAS_CHOSEN : 0) |
-        (isAccept && question.base ? HAS_BASE : 0),
+        (isAccept && question.base ? HAS_BASE : 0) |
+        (isAccept && question.baseHome !== undefined ? HAS_BASE_HOME : 0),
     );
     if (!isSame) {
       members = question.members;
@@ -65,6 +68,7 @@ export function encodeQuestions(questions: readonly Question[]): Uint8Array {
       writer.varint(question.base.floorVersion);
       writer.varint(question.base.pastMs);
     }
+    if (question.baseHome !== undefined) writer.shortText(question.baseHome ?? '');
     writeValue(writer, question.value);
   }
   return writer.take();
@@ -111,7 +115,8 @@ export function decodeQuestions(bytes: Uint8Array, count: number): readonly Ques
     last = chosen ?? last;
     const base =
       flags & HAS_BASE ? { ballot: chosen, floorVersion: reader.varint(), pastMs: reader.varint() } : undefined;
-    questions.push({ kind: 'accept', ballot, value: readEncodedValue(reader), next, members, chosen, base });
+    const baseHome = flags & HAS_BASE_HOME ? (reader.shortText() as StoreName) || null : undefined;
+    questions.push({ kind: 'accept', ballot, value: readEncodedValue(reader), next, members, chosen, base, baseHome });
   }
   if (!reader.isAtEnd) throw new MalformedBytes('there are bytes after the last question');
   return questions;

@@ -3,6 +3,7 @@
 
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import type { Ballot } from './ballot.ts';
+import type { Home } from './lease-scope.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 
 /**
@@ -41,6 +42,8 @@ export interface Accept {
   readonly chosen: Ballot | null;
   /** Makes this an *offer*, for which the replica has given no promise yet (`offer.ts`). It must be delivered at most once. */
   readonly base?: Base | undefined;
+  /** The home of the value that this one replaces, if that is known to be chosen. Without it, the reply names all readers. */
+  readonly baseHome?: Home | undefined;
 }
 
 /** What the value of an offer was computed from. A replica refuses the offer if its own promise would have led to another value. */
@@ -68,8 +71,8 @@ export type Question = Prepare | Accept | Query;
 
 export interface Fenced {
   /**
-   * The stores to which the replying replica has granted a read lease. The reply counts toward a quorum only once those stores have
-   * accepted the value too, because they answer reads from their own rows (`readers.ts`).
+   * The stores that may show an earlier value, under a read lease from the replying replica. The reply counts toward a quorum only once
+   * those stores have accepted the value too (`readers.ts`).
    */
   readonly readers?: readonly StoreId[] | undefined;
 }

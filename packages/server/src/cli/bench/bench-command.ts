@@ -41,7 +41,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     .option('--like <NAMESPACE>', 'copy the mode, placement, conflict rule and local reads of this namespace')
     .addOption(new Option('--mode <MODE>', 'the mode of the new namespace').choices(['eventual', 'strong']))
     .option('--placement <REGIONS>', 'its replicas in each region, such as us-east=1,eu-central=2, or all', placementOf)
-    .option('--local-reads <REGIONS>', 'in mode strong: all, none, or us-east,eu-central', localReadsOf)
+    .option('--local-reads <REGIONS>', 'in mode strong: all, home, none, or us-east,eu-central', localReadsOf)
     .option('--max-staleness <TIME>', 'let reads be this stale, such as 5s')
     .addOption(new Option('--namespace <NAME>').hideHelp().argParser(refuseNamespace));
   addClientOptions(addSettings(command, ['consistency']))

@@ -71,7 +71,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     )
     .option(
       '--local-reads <REGIONS>',
-      'in mode strong, read without a round trip in these regions: all, none, or us-east,eu-central. Writes wait for them',
+      'in mode strong, read without a round trip in these regions: all, none, us-east,eu-central, or home for the one that wrote a key last. Writes wait for them',
     )
     .option('--atomic-only', 'refuse a Redis command, such as MULTI or MSET, if it cannot be atomic')
     .option('--no-atomic-only', 'run such a command in parts, as by default')

@@ -12,6 +12,7 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
+import { HOME_READS_SINCE } from '@meridian/core/protocol/protocol';
 import type { NamespaceChange, NamespaceService, NonAtomic } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { NotAtomic } from '../service/several-keys.ts';
@@ -21,7 +22,7 @@ import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceExists, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'>;
 
 /** The longest default TTL and ledger retention: 100 years, the same limit as for the TTL of a single value. */
 const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
@@ -121,7 +122,7 @@ export class Namespaces implements NamespaceService {
   }
 
   async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
-    this.#check(name, settings);
+    await this.#check(name, settings, options);
     if (name === DEFAULT_NAMESPACE) throw namespaceExists(name);
     const definition = await this.#definitions.change(name, options, (found) => {
       if (found && !found.isDropped) throw namespaceExists(name);
@@ -136,7 +137,7 @@ export class Namespaces implements NamespaceService {
     options: RequestOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }> {
     const { catalog } = this.#context;
-    this.#check(name, change);
+    await this.#check(name, change, options);
     if (name === DEFAULT_NAMESPACE) await this.#default.settle(options);
     if (change.placement !== undefined) await this.#movePlacement(name, change, options);
     let isNew = false;
@@ -150,7 +151,7 @@ export class Namespaces implements NamespaceService {
     return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
   }
 
-  #check(name: string, change: NamespaceChange): void {
+  async #check(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (change.placement !== undefined) ensurePlacement(change.placement, this.#context);
     checkSeconds('defaultTtl', change.defaultTtlSeconds);
@@ -159,6 +160,8 @@ export class Namespaces implements NamespaceService {
     checkQuota(change.quotaBytes);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
+    if (change.localReads === 'home')
+      await this.#context.upgrade.ensureOn(HOME_READS_SINCE, '"localReads" can be "home"', options);
   }
 
   /** The definition of a new namespace. `dropped` is that of the last one with this name. */

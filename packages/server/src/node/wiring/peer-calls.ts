@@ -9,6 +9,7 @@ import {
   extraOf,
   heldRows,
   knownValues,
+  leaseScope,
   requestEpoch,
   sentPermit,
 } from '@meridian/core/protocol/extra-fields';
@@ -265,7 +266,9 @@ export class PeerCalls {
       case asked.CUT:
         return this.#targets.backups.cuts.onCall(from, call);
       case asked.LEASE:
-        return Promise.resolve(this.#targets.grants.onLease(from, call));
+        return Promise.resolve(
+          this.#targets.grants.onLease(from, call, extraOf(request, EXTRA.scope, leaseScope) ?? 'all'),
+        );
       case asked.END_LEASE:
         return this.#targets.grants.onEnd(call);
       case asked.TRANSACT:

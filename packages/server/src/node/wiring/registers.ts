@@ -11,6 +11,7 @@ import { VisibleRegister } from '../strong/registers/chosen/visible-register.ts'
 import { DurableAcceptor } from '../strong/registers/durable-acceptor.ts';
 import { TracedReads } from '../strong/registers/intents/traced-reads.ts';
 import { KnownStores } from '../strong/registers/known-stores.ts';
+import { ConfirmedKeys } from '../strong/registers/leases/confirmed-keys.ts';
 import { type Grantor, readersOf } from '../strong/registers/leases/grantor.ts';
 import { Grants } from '../strong/registers/leases/grants.ts';
 import { HeldLeases } from '../strong/registers/leases/held-leases.ts';
@@ -58,9 +59,11 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
   const promptFlags = new PromptFlags(chosenFlags, acceptor, clock);
   const view = new VisibleRegister(chosenFlags, (key) => floorOf(store, key).round);
   const notices = new ChosenNotices(context, chosenFlags);
-  const registers = new Registers(context, acceptor, knownStores, notices, new LeaseEnds(context, grants), random);
+  const confirmed = new ConfirmedKeys(context, heldLeases);
+  const leaseEnds = new LeaseEnds(context, grants);
+  const registers = new Registers(context, acceptor, knownStores, notices, leaseEnds, confirmed, random);
   const unfinished = new UnfinishedProposals(context, registers, random, () => chosenFlags);
-  const reads = new LeasedReads(context, registers, acceptor, heldLeases);
+  const reads = new LeasedReads(context, { registers, acceptor, held: heldLeases, confirmed });
   const { intentProposer, decisions, statusCache } = registers;
   const tracedReads = new TracedReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
   const intentParts = { intentProposer, decisions, statusCache, tracedReads, acceptor, unfinished };

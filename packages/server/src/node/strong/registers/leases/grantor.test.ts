@@ -5,9 +5,9 @@ import { readersOf } from './grantor.ts';
 it('makes a write wait only for the lease holders that are replicas of its key', () => {
   const awaited = (...readers: string[]) =>
     readersOf(
-      stub({ hasReaders: true, readersIn: () => readers }),
+      stub({ hasReaders: true, readersIn: () => readers.map((id) => ({ id })) }),
       stub({ isHeldBy: (store) => store === 'eu-1' }),
       storedKey('a'),
     );
-  expect([awaited('eu-1.a', 'eu-2.a'), awaited('eu-2.a')]).toEqual([['eu-1.a'], undefined]);
+  expect([awaited('eu-1.a', 'eu-2.a'), awaited('eu-2.a')]).toEqual([[{ id: 'eu-1.a' }], undefined]);
 });

@@ -1,4 +1,5 @@
 import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
+import type { Scope } from '@meridian/core/consensus/paxos/lease-scope';
 import { END_LEASE, LEASE } from '@meridian/core/protocol/calls';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
@@ -20,9 +21,11 @@ const start = (alone: StoreAlone, Kind: typeof Grants | typeof SharedGrants = Gr
   new Kind({ ...alone, log: recordedLog() }, VIEW as never, new SeededRandom(alone.time.nowMs));
 
 /** Asks for a lease, or renews it, and returns its number. `run` names the reader's process. */
-const ask = async (grants: Grantor, run = 'one', view = 'same') =>
-  (await grants.onLease('eu-1' as NodeName, [LEASE, READER, run, view, [SHOP]]))[0] ?? null;
-const release = (grants: Grantor, run: string) => grants.onLease('eu-1' as NodeName, [LEASE, READER, run, '', []]);
+const ask = async (grants: Grantor, run = 'one', view = 'same', scope: Scope = 'all') =>
+  (await grants.onLease('eu-1' as NodeName, [LEASE, READER, run, view, [SHOP]], scope))[0] ?? null;
+const readersAt = (grants: Grantor, namespace: NamespaceId) => grants.readersIn(namespace).map(({ id }) => id);
+const release = (grants: Grantor, run: string) =>
+  grants.onLease('eu-1' as NodeName, [LEASE, READER, run, '', []], 'all');
 
 /** Asks with each heartbeat, and returns when a lease has just been granted. */
 async function untilGranted(grants: Grantor, { time }: StoreAlone): Promise<Grantor> {
@@ -53,7 +56,7 @@ describe.each([
         await alone.time.sleep(ms);
         grants.onTick();
         await alone.time.sleep(100);
-        expect(grants.readersIn(SHOP)).toEqual(readers);
+        expect(readersAt(grants, SHOP)).toEqual(readers);
       }
       expect(grants.hasReaders).toBe(false);
       expect(await ask(await untilGranted(grants, alone))).not.toBe(number);
@@ -65,7 +68,7 @@ describe.each([
   it('is still known after a restart, in its own namespace only', () =>
     onLease(async (_grants, alone) => {
       const restarted = start(alone, Kind);
-      expect([SHOP, 'other.1' as NamespaceId].map((id) => restarted.readersIn(id))).toEqual([[READER], []]);
+      expect([SHOP, 'other.1' as NamespaceId].map((id) => readersAt(restarted, id))).toEqual([[READER], []]);
     }));
 
   it('runs out when a writer asks, and its reader gets no other for a while', () =>
@@ -98,16 +101,16 @@ describe('an embedded store', () => {
       grants.onTick();
       expect(await ask(grants)).toBeNull();
       await alone.time.sleep(PING_MS);
-      expect(start(alone).readersIn(SHOP)).toEqual([]);
+      expect(readersAt(start(alone), SHOP)).toEqual([]);
     }));
 
   it('ends a lease at once for the process that holds it, but not for another', () =>
     onStore(async (alone) => {
       const grants = await untilGranted(start(alone), alone);
       await release(grants, 'two');
-      expect(grants.readersIn(SHOP)).toEqual([READER]);
+      expect(readersAt(grants, SHOP)).toEqual([READER]);
       await release(grants, 'one');
-      expect(grants.readersIn(SHOP)).toEqual([]);
+      expect(readersAt(grants, SHOP)).toEqual([]);
     }));
 
   it('keeps a released lease for as long as another process of the reader relies on it', () =>
@@ -116,8 +119,8 @@ describe('an embedded store', () => {
       await alone.time.sleep(LEASE_KEPT_MS - 1);
       await ask(grants, 'two');
       await release(grants, 'two');
-      expect(grants.readersIn(SHOP)).toEqual([READER]);
+      expect(readersAt(grants, SHOP)).toEqual([READER]);
       await alone.time.sleep(1);
-      expect(grants.readersIn(SHOP)).toEqual([]);
+      expect(readersAt(grants, SHOP)).toEqual([]);
     }));
 });

@@ -14,7 +14,7 @@ it('names each region with a lease once, for the namespaces with local reads', (
       catalog: { all: () => namespaces },
       peers: { ofStore: () => ({ region: 'eu' }) },
     }),
-    stub({ readersIn: () => ['eu-1.a', 'eu-2.a'] }),
+    stub({ readersIn: () => [{ id: 'eu-1.a' }, { id: 'eu-2.a' }] }),
     stub({ in: (id) => (id === 'a' ? [{}] : []) }),
   );
   expect(holders).toEqual([

@@ -17,7 +17,7 @@ export function leaseHolders(
 ): readonly LeaseHolders[] {
   return catalog.all().flatMap(({ id, name, localReads }) => {
     if (localReads === undefined) return [];
-    const others = grants.readersIn(id).flatMap((reader) => peers.ofStore(storeNameOf(reader))?.region ?? []);
+    const others = grants.readersIn(id).flatMap((reader) => peers.ofStore(storeNameOf(reader.id))?.region ?? []);
     return { name, regions: [...new Set([...(held.in(id).length > 0 ? [self.region] : []), ...others])] };
   });
 }

@@ -6,10 +6,11 @@ import { ballot, MEMBERS, proposal, state, value } from '@meridian/core/consensu
 import { expect, it } from 'vitest';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import { CACHE_LIMITS } from '../../../runtime/limits.ts';
+import { ConfirmedKeys } from './confirmed-keys.ts';
 import { LeasedReads } from './leased-reads.ts';
 
 const KEY = 'shop.1\0key' as RecordKey;
-const LEASE_OF_B = { grantor: 'b' };
+const LEASE_OF_B = { grantor: 'b', scope: 'all' };
 const rowWith = (chosen: Proposal) => state(chosen.ballot, chosen, chosen);
 const expiringAt = (expiresAtMs: number) => rowWith({ ballot: ballot(3), value: value(3, { expiresAtMs }) });
 
@@ -38,12 +39,13 @@ it.each([
     ballot: ballot(2),
     queries: { members: MEMBERS, answers: MEMBERS.map(() => ({ kind: 'held', accepted: proposal(2) })) },
   };
-  const reads = new LeasedReads(
-    context as never,
-    { read: async () => ({ found, isByLease: false }) } as never,
-    { held: async () => facts.row } as never,
-    { isReader: true, onRead() {}, in: () => [facts.lease] } as never,
-  );
+  const held = { isReader: true, onRead() {}, in: () => [facts.lease] } as never;
+  const reads = new LeasedReads(context as never, {
+    registers: { read: async () => ({ found, value: value(2), isByLease: false }) } as never,
+    acceptor: { held: async () => facts.row } as never,
+    held,
+    confirmed: new ConfirmedKeys(context as never, held),
+  });
   const read = () => reads.read(KEY, 'test', {} as Deadline);
   expect(await read()).toMatchObject({ isByLease: false });
   Object.assign(facts, changes);

@@ -1,4 +1,5 @@
 import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
+import { isSameScope, type Reader, type Scope } from '@meridian/core/consensus/paxos/lease-scope';
 import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/protocol/calls';
 import type { Random } from '../../../../ports/random.ts';
 import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
@@ -13,6 +14,8 @@ type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'store'>;
 interface NotedLease {
   readonly namespace: NamespaceId;
   readonly reader: StoreId;
+  /** Release 0.7.0 has noted none, and its leases cover all keys. */
+  readonly scope?: Scope;
   readonly number: string;
   readonly renewals: number;
   /** Set once a proposer has asked to end the lease. It is then no longer renewed. */
@@ -59,11 +62,13 @@ export class SharedGrants implements Grantor {
     return this.#leases.length > 0;
   }
 
-  readersIn(namespace: NamespaceId): readonly StoreId[] {
-    return this.#leases.filter((lease) => lease.namespace === namespace).map(({ reader }) => reader);
+  readersIn(namespace: NamespaceId): readonly Reader[] {
+    return this.#leases
+      .filter((lease) => lease.namespace === namespace)
+      .map(({ reader, scope = 'all' }) => ({ id: reader, scope }));
   }
 
-  async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall): Promise<LeaseResult> {
+  async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: Scope): Promise<LeaseResult> {
     const nowMs = this.#context.clock.monotonicMs();
     if (this.#leases.some((lease) => lease.reader === reader && lease.isEnding))
       this.#pausedUntilMs.set(reader, nowMs + PAUSE_MS);
@@ -72,13 +77,17 @@ export class SharedGrants implements Grantor {
     const fresh = namespaces.map((namespace) => ({
       namespace,
       reader,
+      scope,
       number: this.#random.id(16),
       renewals: 0,
       isEnding: false,
     }));
+    const isRenewable = (lease: NotedLease): boolean => !lease.isEnding && isSameScope(lease.scope ?? 'all', scope);
     const leases = await this.#change((before) => [
       ...before.map((lease) =>
-        lease.isEnding || !fresh.some((one) => isSame(one, lease)) ? lease : { ...lease, renewals: lease.renewals + 1 },
+        isRenewable(lease) && fresh.some((one) => isSame(one, lease))
+          ? { ...lease, renewals: lease.renewals + 1 }
+          : lease,
       ),
       ...fresh.filter((one) => !before.some((lease) => isSame(one, lease))),
     ]);
@@ -89,7 +98,7 @@ export class SharedGrants implements Grantor {
       // Start the renewal's countdown to expiry now; the result is not needed. Otherwise it would start only at the next heartbeat, and a
       // write that waits for the lease to expire would wait longer.
       this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease));
-      return !lease.isEnding && this.#leftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
+      return isRenewable(lease) && this.#leftMs(this.#leasesSeenAtMs, lease.number) <= 0 ? lease.number : null;
     });
   }
 

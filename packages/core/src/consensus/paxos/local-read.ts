@@ -1,0 +1,37 @@
+// The reader's side of read leases: when its own row may answer a linearizable read (docs/internals/registers.md).
+
+import { type Ballot, compareBallots } from './ballot.ts';
+import type { AcceptReply, Member, QueryReply } from './messages.ts';
+import type { RegisterState } from './register.ts';
+import { replyAt, type Tally } from './tally.ts';
+
+/**
+ * After a quorum read, selects the replicas whose read leases can make later reads of the key local. These are the replicas that had
+ * accepted no ballot above `answer`, the ballot that the read returned. When one of them accepts a newer value, it tells the proposer
+ * about the lease holder, so the holder gets that value too.
+ */
+export function witnessesOf(queries: Tally<QueryReply>, answer: Ballot | undefined): readonly Member[] {
+  return queries.members.filter((_member, at) => {
+    const reply = replyAt(queries, at);
+    if (reply?.kind !== 'held') return false;
+    return !reply.accepted || (answer !== undefined && compareBallots(reply.accepted.ballot, answer) <= 0);
+  });
+}
+
+/** The same after a write: a replica that accepts a proposal holds nothing above it at that moment (rule 5). */
+export function witnessesOfWrite(accepts: Tally<AcceptReply>): readonly Member[] {
+  return accepts.members.filter((_member, at) => replyAt(accepts, at)?.kind === 'accepted');
+}
+
+/**
+ * Whether a row may answer a read, given leases that cover its value and have lasted since the key was confirmed at `ballot`. The value must
+ * be known to be chosen, and must be at least as new as that. A value that has expired by `wallMs` is not served, because only a majority
+ * can decide that it has expired.
+ */
+export function isAnswer({ accepted, committed }: RegisterState, ballot: Ballot | undefined, wallMs: number): boolean {
+  if (!accepted) return ballot === undefined;
+  if (accepted !== committed) return false;
+  if (ballot && compareBallots(accepted.ballot, ballot) < 0) return false;
+  const { value } = accepted;
+  return !value?.body || value.expiresAtMs === null || value.expiresAtMs > wallMs;
+}

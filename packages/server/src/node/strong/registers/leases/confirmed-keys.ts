@@ -1,0 +1,87 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
+import { covers, homeOf } from '@meridian/core/consensus/paxos/lease-scope';
+import type { Member } from '@meridian/core/consensus/paxos/messages';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import type { NodeContext } from '../../../store/context.ts';
+import type { HeldLeases, Lease } from './held-leases.ts';
+
+type Dependencies = Pick<NodeContext, 'cacheLimits' | 'catalog' | 'self' | 'status'>;
+
+const NO_LEASES: readonly Lease[] = [];
+
+/**
+ * Proof that this store may read a key locally while `leases` last. A quorum read or a write ended with `ballot`, and the replicas that
+ * granted the leases had accepted nothing newer. They make proposers wait for this store before a value in the leases' scope is replaced.
+ */
+export interface Confirmation {
+  readonly ballot: Ballot | undefined;
+  readonly leases: readonly Lease[];
+}
+
+/** The keys that a read or a write has confirmed under this store's read leases. */
+export class ConfirmedKeys {
+  readonly #context: Dependencies;
+  readonly #held: HeldLeases;
+  /** To bound memory there are two maps: when the newer one is full, the older one is dropped. */
+  #newer = new Map<RecordKey, Confirmation>();
+  #older = new Map<RecordKey, Confirmation>();
+
+  constructor(context: Dependencies, held: HeldLeases) {
+    this.#context = context;
+    this.#held = held;
+  }
+
+  /**
+   * The leases under which an operation on the key begins now. Call it before anything is read or sent, because a lease guarantees nothing
+   * about values that were accepted before it began or after it ended.
+   */
+  leasesFor(key: RecordKey): readonly Lease[] {
+    return this.#held.isReader ? this.#held.in(namespaceIdOf(key)) : NO_LEASES;
+  }
+
+  /** The key's confirmation with those of its leases that are among the present `leases`, if they are enough. */
+  under(key: RecordKey, leases: readonly Lease[]): Confirmation | undefined {
+    const confirmation = this.#newer.get(key) ?? this.#older.get(key);
+    if (!confirmation) return undefined;
+    const lasting = confirmation.leases.filter((lease) => leases.includes(lease));
+    return this.#areEnough(key, lasting) ? { ballot: confirmation.ballot, leases: lasting } : undefined;
+  }
+
+  /** Whether enough of these leases have this stored value in their scope (rule 1). */
+  cover(key: RecordKey, leases: readonly Lease[], value: RegisterValue | null): boolean {
+    const home = homeOf(value);
+    const covering = leases.filter(({ scope }) => covers(scope, home));
+    return this.#areEnough(key, covering);
+  }
+
+  /** Confirms the key by those of the leases that `witnesses` have granted, and returns whether they are enough. */
+  confirm(key: RecordKey, { ballot, leases }: Confirmation, witnesses: readonly Member[]): boolean {
+    const confirming = leases.filter(({ grantor }) => witnesses.some(({ name }) => name === grantor));
+    if (!this.#areEnough(key, confirming)) return false;
+    this.#remember(key, { ballot, leases: confirming });
+    return true;
+  }
+
+  /** Keeps the confirmation of a key that is in use. */
+  keep(key: RecordKey): void {
+    const confirmation = this.#newer.has(key) ? undefined : this.#older.get(key);
+    if (confirmation) this.#remember(key, confirmation);
+  }
+
+  /** Whether the replicas that granted these read leases, together with this store, form a quorum of the key's replicas. */
+  #areEnough(key: RecordKey, leases: readonly Lease[]): boolean {
+    const { catalog, self, status } = this.#context;
+    if (catalog.layout.isChanging || !status.mayVote) return false;
+    const stores = new Set([self.store, ...leases.map(({ grantor }) => grantor)]);
+    return isEnough(catalog.quorum(catalog.replicas(key)), stores);
+  }
+
+  #remember(key: RecordKey, confirmation: Confirmation): void {
+    this.#newer.set(key, confirmation);
+    if (2 * this.#newer.size < this.#context.cacheLimits.confirmedKeysMax) return;
+    this.#older = this.#newer;
+    this.#newer = new Map();
+  }
+}
