@@ -180,7 +180,7 @@ module.exports = {
           // An import says ahead which keys and values a node would refuse.
           `${S}/admission/check-key`,
           `${CORE}/record/(values/collection-text|edits/edit-refusals)`,
-          // A plan says what a layout would survive.
+          // A plan says what a layout would survive, and what it would cost.
           `${CORE}/cluster/placement/`,
           REDIS_LOGIN,
           '^packages/server/package.json$',

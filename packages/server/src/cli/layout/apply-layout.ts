@@ -13,6 +13,7 @@ import { confirm } from '../input/confirm.ts';
 import { beforeSignalEnds } from '../input/stop-signals.ts';
 import { printOutcome } from '../output/answers.ts';
 import { printLine, printNote, styles } from '../output/print.ts';
+import { askLatency, type Latency, latencyLines } from './latency.ts';
 import { planLines } from './layout-plan.ts';
 import { startLayoutProgress } from './layout-progress.ts';
 import { survivalOf, zonelessOf } from './survival.ts';
@@ -62,15 +63,20 @@ export async function showPlan(
   regions: readonly LayoutRegion[] | undefined,
   flags: ClientFlags,
   dependencies: Dependencies,
-): Promise<LayoutPlan> {
+): Promise<LayoutPlan & { readonly latency?: readonly Latency[] }> {
   const plan = await client.planLayout(regions && storesOf(regions));
-  if (flags.json) return plan;
-  const survival = survivalOf(regions ?? (await client.layout()).regions, await client.namespaces());
-  const lines = planLines(plan, survival, styles(dependencies).out);
-  await printLine(
-    dependencies.stdout,
-    [...lines, ...zonelessOf(regions ?? []).map((line) => `Note that ${line}.`)].join('\n'),
-  );
+  const reading = Promise.all([regions ?? client.layout().then((layout) => layout.regions), client.namespaces()]);
+  // A script gets its plan even if the namespaces cannot be read.
+  const [planned, namespaces] = await (flags.json ? reading.catch(() => [[], []] as const) : reading);
+  const latency = await askLatency(planned, namespaces, client, flags, dependencies);
+  if (flags.json) return latency.length > 0 ? { ...plan, latency } : plan;
+  const { out } = styles(dependencies);
+  const lines = [
+    ...planLines(plan, survivalOf(planned, namespaces), out),
+    ...zonelessOf(regions ?? []).map((line) => `Note that ${line}.`),
+    ...latency.flatMap((one) => latencyLines(one, out)),
+  ];
+  await printLine(dependencies.stdout, lines.join('\n'));
   return plan;
 }
 

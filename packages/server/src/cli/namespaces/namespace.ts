@@ -8,6 +8,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { confirm } from '../input/confirm.ts';
 import { localReadsOf, placementText } from '../input/placement.ts';
+import { askLatency, latencyLines } from '../layout/latency.ts';
 import { survivalOf } from '../layout/survival.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { printLine, styles } from '../output/print.ts';
@@ -57,11 +58,18 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
   const after = await (flags.update ? client.putNamespace(name, settings) : createNew(client, name, settings));
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
   const moving = isMoving ? ' Its data moves while requests are served: see "meridian status".' : '';
-  await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, after, flags, dependencies);
   // The right to create a namespace does not include that to see the layout.
-  const layout = flags.json ? undefined : await client.layout().catch(() => undefined);
-  for (const { line } of layout ? survivalOf(layout.regions, [after]) : [])
-    await printLine(dependencies.stderr, `${line}.`);
+  const layout = flags.json && after.mode !== 'strong' ? undefined : await client.layout().catch(() => undefined);
+  const placed = before && !isMoving ? [] : [after];
+  const latency = await askLatency(layout?.regions ?? [], placed, client, flags, dependencies);
+  const outcome = latency.length > 0 ? { ...after, latency } : after;
+  await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, outcome, flags, dependencies);
+  if (flags.json || !layout) return;
+  const notes = [
+    ...survivalOf(layout.regions, [after]).map(({ line }) => `${line}.`),
+    ...latency.flatMap((one) => latencyLines(one, styles(dependencies).err)),
+  ];
+  await printLine(dependencies.stderr, notes.join('\n'));
 }
 
 async function createNew(client: MeridianClient, name: string, settings: NamespaceSettings): Promise<NamespaceInfo> {

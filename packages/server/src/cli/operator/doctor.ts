@@ -131,7 +131,7 @@ function linesOf(findings: readonly Finding[], style: Style): readonly string[] 
   const count = (wanted: Finding['verdict']): number => findings.filter(({ verdict }) => verdict === wanted).length;
   const lines = findings.flatMap(({ check, verdict, text, remedy }) => [
     `${style(LOOKS[verdict][0], LOOKS[verdict][1])} ${check.padEnd(CHECK_WIDTH)}${text}`,
-    ...(remedy === undefined ? [] : [`${' '.repeat(CHECK_WIDTH + 2)}${style('dim', remedy)}`]),
+    ...(remedy?.split('\n') ?? []).map((line) => `${' '.repeat(CHECK_WIDTH + 2)}${style('dim', line)}`),
   ]);
   const summary =
     count('ok') === findings.length

@@ -1,3 +1,4 @@
+import { worldRttMs } from '@meridian/core/cluster/placement/placement-cost.testing';
 import { expect, it } from 'vitest';
 import { type Examination, type Examined, findingsIn } from './findings.ts';
 
@@ -83,4 +84,26 @@ it.each<[string, Change]>([
   ['alerts: advice', { machine: { hasAlertWebhook: false } }],
 ])('finds only "%s" for %j', (complaint, change) => {
   expect(complaintsAbout(change)).toBe(complaint);
+});
+
+it.each([
+  [['us', 'eu', 'ap'], undefined, undefined],
+  [['us', 'eu', 'ap', 'sa'], 'advice', 'no more lost regions'],
+  [['us', 'eu', 'ap', 'sa', 'au'], 'ok', 'the loss of 2 regions'],
+])('judges the latency of a strong namespace in %j as %s', (names, verdict, reason) => {
+  const nodes = names.map((region) => {
+    const peers = names.map((other) => ({ region: other, reachable: true, rttMs: worldRttMs(region, other) }));
+    return { name: region, health: { ...HEALTH, region, peers } };
+  });
+  const regions = names.map((name) => ({ name, stores: [{ name }] }));
+  const agreed = { layout: { regions }, namespaces: [{ name: 'shop', mode: 'strong' }, { name: 'carts' }] };
+  const seen = { health: nodes[0]?.health, regions: [], nodes, agreed, nowMs: 0 };
+  const expected = reason && {
+    verdict,
+    text: expect.stringMatching(/^shop: .* \d+ ms in eu, .*; with three regions 90 ms, 90 ms, 165 ms/),
+    remedy: expect.stringMatching(new RegExp(`${reason}.*create shop --update --placement us=1,eu=1,ap=1$`, 's')),
+    latency: { namespaces: ['shop'] },
+  };
+  const found = findingsIn(seen as unknown as Examination).filter(({ check }) => check === 'latency');
+  expect(found).toMatchObject(expected ? [expected] : []);
 });

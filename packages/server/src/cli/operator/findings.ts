@@ -3,6 +3,8 @@ import { bytesText, countText, durationText, namesText, plural } from '@meridian
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import { mayCrowdMachine } from '@meridian/core/cluster/placement/machines';
 import type { FileDigests } from '../../config/file-digests.ts';
+import { adviceOn, type Latency, latencyOf, latencyText } from '../layout/latency.ts';
+import { roundTripsIn } from '../layout/round-trips.ts';
 import { survivalOf, zonelessOf } from '../layout/survival.ts';
 
 /** What one node has answered, or why it has not. */
@@ -33,6 +35,8 @@ export interface Finding {
   readonly verdict: 'ok' | 'advice' | 'wrong';
   readonly text: string;
   readonly remedy?: string;
+  /** The figures behind a finding of the check `latency`. */
+  readonly latency?: Latency;
 }
 
 type Found = Omit<Finding, 'check'>;
@@ -304,6 +308,18 @@ function survivalFindings({ agreed }: Examination): readonly Found[] {
   );
 }
 
+/** A placement that survives more losses than three regions do may be worth its price, so it only gets its figures. */
+function latencyFindings({ nodes, health, agreed }: Examination): readonly Found[] {
+  if (typeof agreed === 'string') return [];
+  const rttMs = roundTripsIn([health, ...nodes.map((node) => node.health)]);
+  return latencyOf(agreed.layout.regions, agreed.namespaces, rttMs).map((latency) => {
+    const { quickest, lossesSurvived } = latency;
+    const verdict = quickest && quickest.lossesSurvived >= lossesSurvived ? 'advice' : 'ok';
+    const remedy = adviceOn(latency).join('\n');
+    return { verdict, text: latencyText(latency), ...(remedy && { remedy }), latency };
+  });
+}
+
 function atomicityFindings({ nodes, agreed }: Examination): readonly Found[] {
   const all = nodes.flatMap(({ machine }) => machine?.nonAtomic ?? []);
   return (typeof agreed === 'string' ? [] : agreed.namespaces).flatMap(({ name, atomicOnly }) => {
@@ -338,6 +354,7 @@ const CHECKS = {
   backups: backupFindings,
   zones: zoneFindings,
   survival: survivalFindings,
+  latency: latencyFindings,
   atomicity: atomicityFindings,
   alerts: alertFindings,
 };

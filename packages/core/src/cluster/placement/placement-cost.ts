@@ -1,0 +1,135 @@
+import { quorumOf } from './by-distance.ts';
+import type { Placement } from './layout.ts';
+
+/** The most regions among which a replica and the nearest other one are a majority. */
+const QUICK_REGIONS = 3;
+/** Less than this, on average over the regions, is not worth moving data for. */
+const GAIN_MS_MIN = 5;
+
+export interface Region {
+  readonly name: string;
+  readonly stores: readonly unknown[];
+}
+
+/** The round trip between two different regions, or `undefined` if nobody has measured it. */
+export type RoundTrips = (one: string, other: string) => number | undefined;
+
+/** How long a request to a strong namespace waits for the network, if nothing fails and nobody else writes its key. */
+export interface Wait {
+  /** A read, or a write of a key that this region has written last. */
+  readonly readMs: number;
+  /** A write of a new key, or of one that another region has written last. */
+  readonly firstWriteMs: number;
+}
+
+export interface RegionCost {
+  readonly region: string;
+  /** `null` if it depends on a round trip that is unknown. */
+  readonly wait: Wait | null;
+  /** What it waits if all unknown round trips take no time. */
+  readonly waitMin: Wait;
+}
+
+export interface PlacementCost {
+  readonly placement: Placement;
+  /** How many regions may be lost at once, whichever they are. */
+  readonly lossesSurvived: number;
+  readonly costs: readonly RegionCost[];
+}
+
+/** Whether the replicas lie in so many regions that fewer could be quicker. */
+export function isWide(placement: Placement, regions: readonly Region[]): boolean {
+  return copiesOf(placement, regions).size > QUICK_REGIONS;
+}
+
+/** What a strong namespace without local reads costs from each region of the cluster. */
+export function costOf(placement: Placement, regions: readonly Region[], rttMs: RoundTrips): PlacementCost {
+  const copies = copiesOf(placement, regions);
+  const costs = regions.map(({ name }) => costFrom(name, copies, rttMs));
+  return { placement, lossesSurvived: lossesSurvivedBy([...copies.values()]), costs };
+}
+
+/**
+ * The placement in three regions with the shortest first writes, summed over all regions of the cluster. It chooses among the regions that
+ * `placement` has, because data may be barred from the others. A placement whose cost is known from more regions comes first. Of those that
+ * are about equally quick, it takes the best for the slowest region, so that noise in the measurements does not change the answer.
+ * Returns `undefined` if too few round trips are known, or if `placement` is known to be about as quick.
+ */
+export function quickestOfThree(
+  placement: Placement,
+  regions: readonly Region[],
+  rttMs: RoundTrips,
+): PlacementCost | undefined {
+  const present = rankOf(costOf(placement, regions, rttMs));
+  const ranked = choices([...copiesOf(placement, regions).keys()], QUICK_REGIONS)
+    .filter((names) => choices(names, 2).every(([one = '', other = '']) => rttMs(one, other) !== undefined))
+    .map((names) => costOf(Object.fromEntries(names.map((name) => [name, 1])), regions, rttMs))
+    .map((cost) => ({ cost, ...rankOf(cost) }))
+    .sort((one, other) => one.unknown - other.unknown || one.totalMs - other.totalMs);
+  const [first] = ranked;
+  if (!first) return undefined;
+  const gainMsMin = GAIN_MS_MIN * regions.length;
+  const [best = first] = ranked
+    .filter(({ unknown, totalMs }) => unknown === first.unknown && totalMs - first.totalMs < gainMsMin)
+    .sort((one, other) => one.worstMs - other.worstMs);
+  return present.unknown > 0 || present.totalMs - best.totalMs >= gainMsMin ? best.cost : undefined;
+}
+
+function rankOf({ costs }: PlacementCost): Readonly<Record<'unknown' | 'totalMs' | 'worstMs', number>> {
+  const known = costs.flatMap(({ wait }) => wait?.firstWriteMs ?? []);
+  return { unknown: costs.length - known.length, totalMs: sum(known), worstMs: Math.max(0, ...known) };
+}
+
+/** The number of replicas in each region that has any. */
+type Copies = ReadonlyMap<string, number>;
+
+function copiesOf(placement: Placement, regions: readonly Region[]): Copies {
+  const wanted = new Map(placement === 'all' ? regions.map(({ name }) => [name, 1]) : Object.entries(placement));
+  const copies = regions.map(({ name, stores }) => [name, Math.min(wanted.get(name) ?? 0, stores.length)] as const);
+  return new Map(copies.filter(([, count]) => count > 0));
+}
+
+/** A region without a replica forwards its requests to the nearest that has one. */
+function costFrom(region: string, copies: Copies, rttMs: RoundTrips): RegionCost {
+  const hopMs = (to: string): number | undefined => (to === region ? 0 : rttMs(region, to));
+  const through = (proposer: string, unknownMs: number): Wait => {
+    const { readMs, firstWriteMs } = waitAt(proposer, copies, (other) => rttMs(proposer, other) ?? unknownMs);
+    const ms = hopMs(proposer) ?? unknownMs;
+    return { readMs: Math.round(ms + readMs), firstWriteMs: Math.round(ms + firstWriteMs) };
+  };
+  const holders = copies.has(region) ? [region] : [...copies.keys()];
+  const nearestMs = Math.min(...holders.map((holder) => hopMs(holder) ?? Infinity));
+  const possible = holders.filter((holder) => (hopMs(holder) ?? nearestMs) === nearestMs);
+  const [least, most] = [possible.map((one) => through(one, 0)), possible.map((one) => through(one, Infinity))];
+  const waitMin = {
+    readMs: Math.min(...least.map(({ readMs }) => readMs)),
+    firstWriteMs: Math.min(...least.map(({ firstWriteMs }) => firstWriteMs)),
+  };
+  const isKnown = most.every((wait) => wait.readMs === waitMin.readMs && wait.firstWriteMs === waitMin.firstWriteMs);
+  return { region, wait: isKnown ? waitMin : null, waitMin };
+}
+
+/** A first write takes one round trip only if the proposer's region lacks a single vote for a majority, and otherwise two. */
+function waitAt(proposer: string, copies: Copies, rttMs: (to: string) => number): Wait {
+  const answersMs = [...copies]
+    .flatMap(([region, count]) => Array<number>(count).fill(region === proposer ? 0 : rttMs(region)))
+    .sort((one, other) => one - other);
+  const required = quorumOf(answersMs.length);
+  const readMs = answersMs[required - 1] as number;
+  return { readMs, firstWriteMs: (copies.get(proposer) ?? 0) >= required - 1 ? readMs : 2 * readMs };
+}
+
+function lossesSurvivedBy(counts: readonly number[]): number {
+  const largestFirst = [...counts].sort((one, other) => other - one);
+  return largestFirst.findIndex((_count, at) => sum(largestFirst.slice(at + 1)) < quorumOf(sum(counts)));
+}
+
+/** All ways to choose `count` of the names, each in the given order. */
+function choices(names: readonly string[], count: number): readonly (readonly string[])[] {
+  if (count === 0) return [[]];
+  return names.flatMap((name, at) => choices(names.slice(at + 1), count - 1).map((rest) => [name, ...rest]));
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}

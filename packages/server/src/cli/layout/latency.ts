@@ -1,0 +1,120 @@
+import type { MeridianClient } from '@meridian/client/client';
+import { countText, namesText } from '@meridian/client/reports/figures';
+import type { NamespaceInfo } from '@meridian/client/types';
+import {
+  costOf,
+  isWide,
+  type PlacementCost,
+  quickestOfThree,
+  type Region,
+  type RegionCost,
+  type RoundTrips,
+  type Wait,
+} from '@meridian/core/cluster/placement/placement-cost';
+import type { ClientFlags } from '../connection/client.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { placementText } from '../input/placement.ts';
+import type { Style } from '../output/style.ts';
+import { type Column, table } from '../output/table.ts';
+import { askRoundTrips } from './round-trips.ts';
+
+/** What the strong namespaces with one placement cost, as `--json` prints it. */
+export interface Latency extends PlacementCost {
+  readonly namespaces: readonly string[];
+  readonly quickest: PlacementCost | null;
+}
+
+const NAMES_MAX = 5;
+const COLUMNS: readonly Column[] = [
+  { title: 'FROM' },
+  { title: 'READ', align: 'right' },
+  { title: 'FIRST WRITE', align: 'right' },
+];
+const COLUMNS_OF_THREE: readonly Column[] = [
+  { title: 'READ WITH THREE', align: 'right' },
+  { title: 'FIRST WRITE WITH THREE', align: 'right' },
+];
+
+/** The strong namespaces that fewer regions could make quicker. One with local reads needs its replicas wherever it is read. */
+function wideOf(regions: readonly Region[], namespaces: readonly NamespaceInfo[]): readonly NamespaceInfo[] {
+  return namespaces.filter(
+    ({ mode, placement = 'all', localReads = 'none' }) =>
+      mode === 'strong' && localReads === 'none' && isWide(placement, regions),
+  );
+}
+
+/** One entry for each placement of the namespaces that `wideOf` finds. */
+export function latencyOf(
+  regions: readonly Region[],
+  namespaces: readonly NamespaceInfo[],
+  rttMs: RoundTrips,
+): readonly Latency[] {
+  const alike = Map.groupBy(wideOf(regions, namespaces), ({ placement = 'all' }) => placementText(placement));
+  return [...alike.values()].map((members) => {
+    const { placement = 'all' } = members[0] as NamespaceInfo;
+    return {
+      namespaces: members.map(({ name }) => name),
+      ...costOf(placement, regions, rttMs),
+      quickest: quickestOfThree(placement, regions, rttMs) ?? null,
+    };
+  });
+}
+
+/** Like `latencyOf`, and asks the nodes for their round trips only if there is something to say. */
+export async function askLatency(
+  regions: readonly Region[],
+  namespaces: readonly NamespaceInfo[],
+  client: MeridianClient,
+  flags: ClientFlags,
+  dependencies: Dependencies,
+): Promise<readonly Latency[]> {
+  if (wideOf(regions, namespaces).length === 0) return [];
+  return latencyOf(regions, namespaces, await askRoundTrips(client, flags, dependencies));
+}
+
+/** The figures as a table, and the advice below it. */
+export function latencyLines(latency: Latency, style: Style): readonly string[] {
+  const { namespaces, costs, quickest } = latency;
+  const cells = (cost: RegionCost | undefined) =>
+    cost ? [waitText(cost, 'readMs'), waitText(cost, 'firstWriteMs')] : [];
+  const rows = costs.map((cost, at) => [cost.region, ...cells(cost), ...cells(quickest?.costs[at])]);
+  return [
+    '',
+    `${namesText(namespaces, NAMES_MAX)}: with replicas in more than three regions, requests wait this long for the network.`,
+    ...table(quickest ? [...COLUMNS, ...COLUMNS_OF_THREE] : COLUMNS, rows, style),
+    'A first write is one of a new key, or of a key that another region wrote last.',
+    ...adviceOn(latency),
+  ];
+}
+
+/** The figures in one sentence. */
+export function latencyText({ namespaces, costs, quickest }: Latency): string {
+  const present = costs.map((cost) => `${waitText(cost, 'firstWriteMs')} in ${cost.region}`);
+  const ofThree = quickest?.costs.map((cost) => waitText(cost, 'firstWriteMs'));
+  const instead = ofThree ? `; with three regions ${ofThree.join(', ')}` : '';
+  return `${namesText(namespaces, NAMES_MAX)}: the first write of a key takes ${present.join(', ')}${instead}`;
+}
+
+/** Sentences, and at their end a command to copy if three regions are quicker. */
+export function adviceOn({ namespaces, lossesSurvived, costs, quickest }: Latency): readonly string[] {
+  const isComplete = [...costs, ...(quickest?.costs ?? [])].every(({ wait }) => wait);
+  const unknown = isComplete
+    ? []
+    : ['Some round trips are unknown. Run "meridian doctor" when all regions have joined and answer.'];
+  if (!quickest) return unknown;
+  const losses =
+    lossesSurvived > quickest.lossesSurvived
+      ? `This placement survives the loss of ${lossesSurvived} regions, and three survive the loss of only one.`
+      : 'This placement survives no more lost regions than three do.';
+  const name = namespaces.length === 1 ? namespaces[0] : 'NAME';
+  return [
+    ...unknown,
+    `${losses} A region without a replica has no local eventual reads.`,
+    `The quickest three${isComplete ? '' : ' that are known'}: meridian namespace create ${name} --update --placement ${placementText(quickest.placement)}`,
+  ];
+}
+
+function waitText({ wait, waitMin }: RegionCost, figure: keyof Wait): string {
+  if (wait) return `${countText(wait[figure])} ms`;
+  return waitMin[figure] > 0 ? `at least ${countText(waitMin[figure])} ms` : 'unknown';
+}

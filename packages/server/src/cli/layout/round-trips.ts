@@ -1,0 +1,45 @@
+import type { MeridianClient } from '@meridian/client/client';
+import type { Health } from '@meridian/client/types';
+import type { RoundTrips } from '@meridian/core/cluster/placement/placement-cost';
+import { linkName } from '../../config/wan-places.ts';
+import { type ClientFlags, clientAt } from '../connection/client.ts';
+import type { Dependencies } from '../dependencies.ts';
+
+/** A node that the command cannot reach must not hold it up for long. */
+const PATIENCE: ClientFlags = { timeoutMs: '1000' };
+
+/**
+ * The shortest round trip that any of these nodes reports between two regions, because a busy node measures too much. The figure of a
+ * link that is down or takes a detour says nothing of its length.
+ */
+export function roundTripsIn(healths: readonly (Health | undefined)[]): RoundTrips {
+  const shortest = new Map<string, number>();
+  for (const health of healths.filter((one) => one !== undefined))
+    for (const { region, reachable, rttMs, link } of health.peers) {
+      if (!reachable || typeof rttMs !== 'number' || link?.via) continue;
+      const name = linkName(health.region, region);
+      shortest.set(name, Math.min(rttMs, shortest.get(name) ?? Infinity));
+    }
+  return (one, other) => shortest.get(linkName(one, other));
+}
+
+/** Asks the client's node, and one node of each other region. What they do not answer stays unknown. */
+export async function askRoundTrips(
+  client: MeridianClient,
+  flags: ClientFlags,
+  dependencies: Dependencies,
+): Promise<RoundTrips> {
+  const [own, layout] = await Promise.all([client.health(), client.layout()]).catch(() => []);
+  const { protocol } = new URL(client.endpoint);
+  const isUp = ({ name }: { readonly name: string }) => own?.peers.some((peer) => peer.node === name && peer.reachable);
+  const others = (layout?.regions ?? []).flatMap(
+    ({ name, nodes }) => (name !== own?.region && nodes?.find(isUp)) || [],
+  );
+  const asked = others.map(async ({ http }) => {
+    const other = clientAt(`${protocol}//${http}`, { ...flags, ...PATIENCE }, dependencies);
+    const health = await other.health().catch(() => undefined);
+    // Behind a tunnel, the address can lead to another cluster.
+    return others.some(({ name }) => name === health?.node) ? health : undefined;
+  });
+  return roundTripsIn([own, ...(await Promise.all(asked))]);
+}
