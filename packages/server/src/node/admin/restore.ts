@@ -15,6 +15,7 @@ import { Tokens } from '../kv/tokens.ts';
 import { withTtl } from '../kv/ttl.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import { ensureKnownToAll } from '../namespaces/new-settings.ts';
 import { ensureLasting, ensurePlacement } from '../namespaces/placement-checks.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
 import type { RestoreCounts, RestoredRecord, RestoredValue, RestoreService, RestoreWay } from '../service/backups.ts';
@@ -25,7 +26,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/next-record.ts';
 
-type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'valueCompressor'>;
+type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'upgrade' | 'valueCompressor'>;
 
 /** A namespace that a restore has prepared is removed if the restore is not completed within this time. */
 const FILL_MS_MAX = 7 * 24 * 3_600_000;
@@ -71,6 +72,7 @@ export class Restore implements RestoreService {
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (settings.placement !== undefined) ensurePlacement(settings.placement, this.#context);
+    await ensureKnownToAll(settings, this.#context, options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#parts.definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);

@@ -12,7 +12,6 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import { HOME_READS_SINCE } from '@meridian/core/protocol/protocol';
 import type { NamespaceChange, NamespaceService, NonAtomic } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { NotAtomic } from '../service/several-keys.ts';
@@ -20,6 +19,7 @@ import type { NodeContext } from '../store/context.ts';
 import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidName, isNamespaceName, namespaceExists, namespaceNotFound } from './namespace-errors.ts';
+import { ensureKnownToAll } from './new-settings.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'>;
@@ -160,8 +160,7 @@ export class Namespaces implements NamespaceService {
     checkQuota(change.quotaBytes);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
-    if (change.localReads === 'home')
-      await this.#context.upgrade.ensureOn(HOME_READS_SINCE, '"localReads" can be "home"', options);
+    await ensureKnownToAll(change, this.#context, options);
   }
 
   /** The definition of a new namespace. `dropped` is that of the last one with this name. */
