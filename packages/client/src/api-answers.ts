@@ -39,6 +39,8 @@ export interface HealthAnswer {
   /** Namespaces with `localReads`, and the regions that hold leases in them, as far as this node knows. */
   readonly localReads: readonly {
     readonly name: string;
+    /** Each region reads only the keys that it wrote last. */
+    readonly isAtHome?: boolean;
     readonly regions: readonly string[];
   }[];
   readonly peers: readonly {

@@ -84,10 +84,10 @@ function linkLines({ peers, node }: Health, style: Style): string[] {
 }
 
 function leaseLines({ localReads }: Health, style: Style): string[] {
-  return (localReads ?? []).map(({ name, regions }) =>
+  return (localReads ?? []).map(({ name, isAtHome, regions }) =>
     style(
       'dim',
-      `local reads of ${name}: ${regions.length === 0 ? 'no region has a lease' : `leases in ${regions.join(', ')}`}`,
+      `local reads of ${name}${isAtHome ? ' at home' : ''}: ${regions.length === 0 ? 'no region has a lease' : `leases in ${regions.join(', ')}`}`,
     ),
   );
 }

@@ -51,9 +51,17 @@ describe('meridian status', () => {
       reachable: true,
       link: { ...link, ...trouble },
     }));
-    const body = { ...(health as object), peers, localReads: [{ name: 'flags', regions: ['eu'] }] };
+    const body = {
+      ...(health as object),
+      peers,
+      localReads: [
+        { name: 'flags', regions: ['eu'] },
+        { name: 'users', isAtHome: true, regions: ['us'] },
+      ],
+    };
     node.intercept = (_method, { pathname }) => (pathname === '/health' ? { status: 200, body } : undefined);
     const { out } = await node.run('status --links');
+    expect(out).toContain('local reads of users at home: leases in us');
     expect(out).toMatch(/● eu-1 +5 B\/s +7 B +b 3 B, c 2 B\n(◐ eu-1.*\n){3}/);
     expect(out).toContain('local reads of flags: leases in eu\n');
   });

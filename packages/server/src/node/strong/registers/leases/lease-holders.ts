@@ -18,6 +18,7 @@ export function leaseHolders(
   return catalog.all().flatMap(({ id, name, localReads }) => {
     if (localReads === undefined) return [];
     const others = grants.readersIn(id).flatMap((reader) => peers.ofStore(storeNameOf(reader.id))?.region ?? []);
-    return { name, regions: [...new Set([...(held.in(id).length > 0 ? [self.region] : []), ...others])] };
+    const regions = [...new Set([...(held.in(id).length > 0 ? [self.region] : []), ...others])];
+    return localReads === 'home' ? { name, isAtHome: true, regions } : { name, regions };
   });
 }
