@@ -1,6 +1,7 @@
 // A transaction runs the two phases of Paxos separately. It first *reserves* a ballot for each of its keys, then computes their values
 // together, and proposes each one once.
 
+import type { StoreName } from '../../base/ids.ts';
 import { blank, cleanedUp, type StatusOf } from '../transactions/traces.ts';
 import { versionBefore } from './applied-requests.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
@@ -12,6 +13,17 @@ import { isExpiredBy } from './register-read.ts';
 
 export function reservationFrom({ ballot, proposal, members, floor }: CacheEntry): Reservation {
   return { ballot, proposal, members, floor, isSettled: true, promises: [], offer: undefined };
+}
+
+/**
+ * Has the proposal under a cached ballot reach `store` only after another replica has accepted it, as an offer does. A reader's row then
+ * stays decided, and so readable, for that round trip. The ballot has its promises already, so this changes only the order of the accepts.
+ */
+export function acceptedLastBy(store: StoreName, reservation: Reservation): Reservation {
+  const { members, proposal } = reservation;
+  const near = members.filter(({ name }) => name === store);
+  if (!proposal || near.length === 0 || near.length === members.length) return reservation;
+  return { ...reservation, offer: { near, base: { ballot: proposal.ballot, floorVersion: 0, pastMs: 0 } } };
 }
 
 export function chosenIn({ proposal, isSettled }: Reservation): Ballot | null {
