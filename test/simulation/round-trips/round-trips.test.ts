@@ -82,6 +82,34 @@ describe('each call keeps its number of round trips', () => {
     ),
   );
 
+  it('in three regions, with local reads at home', { tags: 'ci' }, () =>
+    expectTrips(
+      { regions: THREE, from: ['us', 'eu', 'ap'], settings: { localReads: 'home' } },
+      {
+        get: '0/1',
+        'get again': '0/1',
+        'batch of 3 gets': '0/1',
+        'getMany, readOnly': '0/1',
+        list: '1',
+        create: '1',
+        put: '1 1/2.5 1',
+        increment: '1 1/2.5 1',
+        update: '1/2 1/3.5 1/2',
+        'transaction, 1 read': '1/2 1/3.5 1/2',
+        'transaction, 2 at once': '1/2 1/3.5 1/2',
+        'transaction, 3 in turn': '1/4 1/5.5 1/4',
+        transact: '1 1/2.5 1',
+        'transact, refused': '1',
+        lock: '1',
+        'its release': '1',
+        'WATCH, GET, MULTI': '1/4 1/5.5 1/4',
+        'MULTI of 2 INCR': '1/2 1/3.5 1/2',
+        'script, 1 key': '1/2 1/3.5 1/2',
+        'script, 2 keys': '1/2 1/3.5 1/2',
+      },
+    ),
+  );
+
   it('in three regions of two stores', { tags: 'ci' }, () =>
     expectTrips(
       { regions: { us: 2, eu: 2, ap: 2 }, from: ['us', 'eu', 'ap'], samples: 3 },

@@ -41,6 +41,7 @@ it.each([
     { mode: 'strong', localReads: ['eu', 'mars'] },
     { mode: 'strong', localReads: ['eu'], formerIds: ['shop.1'] },
   ],
+  [{ mode: 'strong', localReads: 'home' }, { localReads: 'home' }],
   [{ mode: 'strong', localReads: ['mars'] }, { localReads: 'none' }],
 ])('restores the settings %j', (had: object, restored) => {
   const namespace = { name: 'shop', id: namespaceIdFor('shop', 1), definition: { ...DEFAULT_DEFINITION, ...had } };

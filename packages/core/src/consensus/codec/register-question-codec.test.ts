@@ -25,6 +25,8 @@ const questions: readonly Question[] = [
   { ...accept, value: value(4, { body: null }), members: OTHERS },
   { ...accept, ballot: ballot(7, Q), value: null, next: null, members: [], chosen: null },
   { kind: 'query', members: [] },
+  { ...accept, baseHome: 'd' as StoreName },
+  { ...accept, baseHome: null },
 ];
 const GOLDEN = [
   '00', // prepare, members follow

@@ -1,4 +1,4 @@
-import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
+import type { NamespaceId, NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Scope } from '@meridian/core/consensus/paxos/lease-scope';
 import { END_LEASE, LEASE } from '@meridian/core/protocol/calls';
 import { describe, expect, it, vi } from 'vitest';
@@ -64,6 +64,22 @@ describe.each([
 
   it('is not renewed for a reader that sees another cluster', () =>
     onLease(async (grants) => expect(await ask(grants, 'one', 'other')).toBeNull()));
+
+  it('keeps its scope, and is followed by one of another scope only after it has expired', () =>
+    onLease(async (grants, { time }) => {
+      const [former, scope, askedAtMs] = [await ask(grants), ['eu-1' as StoreName], time.nowMs];
+      while (!(await ask(grants, 'one', 'same', scope))) {
+        if (time.nowMs - askedAtMs < LEASE_HELD_MS)
+          expect(grants.readersIn(SHOP)).toEqual([{ id: READER, scope: 'all' }]);
+        expect(time.nowMs - askedAtMs).toBeLessThan(3 * LEASE_KEPT_MS);
+        grants.onTick();
+        await time.sleep(PING_MS);
+      }
+      expect(time.nowMs - askedAtMs).toBeGreaterThan(LEASE_HELD_MS);
+      expect(await ask(grants, 'one', 'same', scope)).not.toBe(former);
+      expect(await ask(grants)).toBeNull();
+      expect(grants.readersIn(SHOP)).toEqual([{ id: READER, scope }]);
+    }));
 
   it('is still known after a restart, in its own namespace only', () =>
     onLease(async (_grants, alone) => {

@@ -10,7 +10,7 @@ import { ConfirmedKeys } from './confirmed-keys.ts';
 import { LeasedReads } from './leased-reads.ts';
 
 const KEY = 'shop.1\0key' as RecordKey;
-const LEASE_OF_B = { grantor: 'b', scope: 'all' };
+const LEASE_OF_B = { grantor: 'b', scope: 'all' as string | string[] };
 const rowWith = (chosen: Proposal) => state(chosen.ballot, chosen, chosen);
 const expiringAt = (expiresAtMs: number) => rowWith({ ballot: ballot(3), value: value(3, { expiresAtMs }) });
 
@@ -22,10 +22,12 @@ it.each([
   ['its row is older than what the majority had', false, { row: rowWith(proposal(1)) }],
   ['it has no row', false, { row: EMPTY_REGISTER }],
   ['its lease has had a gap', false, { lease: { ...LEASE_OF_B } }],
+  ['its lease covers the writer', true, { scope: ['p'] }],
+  ['its lease covers only other writers', false, { scope: ['a'] }],
   ['the layout is changing', false, { isChanging: true }],
   ['it may lack data', false, { isBootstrapped: false }],
 ])('after a read from a majority, a store answers alone if %s: %s', async (_if, isByLease, changes) => {
-  const facts = { row: rowWith(proposal(2)), lease: LEASE_OF_B, isChanging: false, isBootstrapped: true };
+  const facts = { row: rowWith(proposal(2)), lease: { ...LEASE_OF_B }, isChanging: false, isBootstrapped: true };
   const context = {
     self: { store: 'a' },
     store: {},
@@ -48,6 +50,6 @@ it.each([
   });
   const read = () => reads.read(KEY, 'test', {} as Deadline);
   expect(await read()).toMatchObject({ isByLease: false });
-  Object.assign(facts, changes);
+  Object.assign('scope' in changes ? facts.lease : facts, changes);
   expect(await read()).toMatchObject({ isByLease });
 });
