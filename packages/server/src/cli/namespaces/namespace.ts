@@ -51,7 +51,7 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
     ...(ledgerKeep === undefined ? {} : { ledger: { keepSeconds: ledgerKeep } }),
     ...(keepDeleted === undefined ? {} : { keepDeletedSeconds: keepDeleted }),
     ...(quota === undefined ? {} : { quotaBytes: quota === 'null' ? null : quota }),
-    ...(localReads === undefined ? {} : { localReads: localReadsOf(localReads) }),
+    ...(localReads === undefined ? {} : { localReads: await localReadsIn(client, localReads) }),
     ...(flags.atomicOnly === undefined ? {} : { atomicOnly: flags.atomicOnly }),
   };
   const before = flags.update ? await findNamespace(client, name) : undefined;
@@ -70,6 +70,12 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
     ...latency.flatMap((one) => latencyLines(one, styles(dependencies).err)),
   ];
   await printLine(dependencies.stderr, notes.join('\n'));
+}
+
+/** In a cluster with a region of that name, `home` means this region, as it did in release 0.7.0. */
+async function localReadsIn(client: MeridianClient, text: string): Promise<ReturnType<typeof localReadsOf>> {
+  const layout = text === 'home' ? await client.layout().catch(() => undefined) : undefined;
+  return layout?.regions.some(({ name }) => name === text) ? [text] : localReadsOf(text);
 }
 
 async function createNew(client: MeridianClient, name: string, settings: NamespaceSettings): Promise<NamespaceInfo> {
