@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
-import { optionsOf, type Regions } from '../../../packages/server/src/node/cluster.testing.ts';
+import { optionsOf, type Regions, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { rttMs } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 import { type Applications, withApplications } from './applications.ts';
 import { CALLS, type Call, type Scene } from './calls.ts';
@@ -30,14 +30,11 @@ interface Trial {
   ms?: number;
 }
 
-const NAMESPACE = 'trips';
+export const NAMESPACE = 'trips';
 /** Trials begin this far apart, so that they seldom share a round or wait for the same disk. */
 const APART_MS = 30;
 
-/**
- * Measures the named calls. A figure is the time of a call, divided by the round trip from its region to the nearest majority. It is
- * rounded down to a half, because disks add a little. "1/2" is 1 for keys that the same region wrote last, and 2 if the next region did.
- */
+/** Measures the named calls by `tripsOf`. "1/2" is 1 for keys that the same region wrote last, and 2 if the next region did. */
 export async function measure(setup: Setup, names: readonly string[]): Promise<Table> {
   const { regions, settings, from, samples = 1 } = setup;
   const holders = Object.keys(typeof settings?.placement === 'object' ? (settings.placement ?? regions) : regions);
@@ -49,13 +46,12 @@ export async function measure(setup: Setup, names: readonly string[]): Promise<T
           trials.push({ name, call, region, writer, prefix: `${trials.length}:` });
   await withApplications(regions, (world) => play(world, setup, trials));
   const figureOf = (name: string, region: string): string => {
-    const tripMs = holders.map((other) => rttMs(region, other)).sort((a, b) => a - b)[holders.length >> 1] as number;
     const own = trials.filter((trial) => trial.name === name && trial.region === region);
     const slowest = [...Map.groupBy(own, ({ writer }) => writer).values()].map((some) =>
       Math.max(...some.map(({ ms }) => ms as number)),
     );
     return joined(
-      slowest.map((ms) => Math.floor((2 * ms) / tripMs) / 2),
+      slowest.map((ms) => tripsOf(ms, region, holders)),
       '/',
     );
   };
@@ -70,6 +66,17 @@ export async function measure(setup: Setup, names: readonly string[]): Promise<T
   );
 }
 
+/** Divides a time by the round trip from a region to the nearest majority of `holders`. It rounds down to a half, because disks add a little. */
+export function tripsOf(ms: number, region: string, holders: readonly string[]): number {
+  const tripMs = holders.map((other) => rttMs(region, other)).sort((a, b) => a - b)[holders.length >> 1] as number;
+  return Math.floor((2 * ms) / tripMs) / 2;
+}
+
+export async function createNamespace(cluster: TestCluster, settings?: NamespaceChange): Promise<void> {
+  await cluster.node('us-1').service.namespaces.put(NAMESPACE, { mode: 'strong', ...settings }, optionsOf());
+  await cluster.time.sleep(3_000);
+}
+
 function joined(figures: readonly (number | string)[], by: string): string {
   return new Set(figures).size === 1 ? String(figures[0]) : figures.join(by);
 }
@@ -81,8 +88,7 @@ function nextOf(regions: readonly string[], region: string): string {
 async function play(world: Applications, { regions, settings, bytes }: Setup, trials: readonly Trial[]): Promise<void> {
   const { cluster } = world;
   const { time } = cluster;
-  await cluster.node('us-1').service.namespaces.put(NAMESPACE, { mode: 'strong', ...settings }, optionsOf());
-  await time.sleep(3_000);
+  await createNamespace(cluster, settings);
   const clients = new Map(Object.keys(regions).map((region) => [region, world.client(region, NAMESPACE)]));
   const clientIn = (region: string) => clients.get(region) as Scene['db'];
   const value = () => (bytes ? randomBytes(0.75 * bytes).toString('base64') : 1);

@@ -33,7 +33,7 @@ export class ChosenNotices {
     },
   });
   /** Called for each ballot that other nodes report as chosen. */
-  onOthers: (key: RecordKey, ballot: Ballot) => void = () => {};
+  onOthers: (key: RecordKey, ballot: Ballot, rttMs: number) => void = () => {};
 
   constructor(context: Dependencies, flags: ChosenFlags) {
     this.#context = context;
@@ -80,7 +80,7 @@ export class ChosenNotices {
       const round = rounds[at];
       if (round === undefined || !this.#context.catalog.isHeldHere(key)) return;
       const ballot = { round, proposer };
-      this.onOthers(key, ballot);
+      this.onOthers(key, ballot, peer.nearestRttMs ?? 0);
       this.#flags.add(key, ballot, isOfProposer);
     });
   }

@@ -18,6 +18,7 @@ import { OperationRun, type RunContext } from './operation-run.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
 import { ReplicaSet } from './replica-set.ts';
 import { Rounds } from './rounds.ts';
+import { Winners } from './winners.ts';
 
 const member = (name: string, id = `${name}.id`): Member => ({ name: name as StoreName, id: id as StoreId });
 const [HERE, NEAR, FAR] = [member('us-1'), member('eu-1'), member('ap-1')];
@@ -152,6 +153,7 @@ class Bench {
       endLease: async () => false,
       decide: async () => undefined,
       promisedRound: async () => 0,
+      winners: new Winners(),
       isWritableHere: () => true,
     };
   }

@@ -1,0 +1,33 @@
+import { BoundedMap } from '@meridian/core/base/bounded-map';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
+
+/** Each is needed only for a round trip. */
+const KEYS_MAX = 1_000;
+/** How much longer than half a round trip a notice may take to arrive. */
+const SLACK_MS = 20;
+
+/**
+ * The latest writes of other proposers to the keys that this node is changing. They tell two kinds of losses apart. A write that had ended
+ * before the loser began was no rival: the news of it was only under way. One that has ended later was, and more are likely to follow.
+ */
+export class Winners {
+  readonly #latest = new BoundedMap<RecordKey, { readonly ballot: Ballot; readonly atMs: number }>(KEYS_MAX);
+
+  /** `atMs` is about when its proposer found the ballot chosen, by this node's monotonic clock. */
+  onChosen(key: RecordKey, ballot: Ballot, atMs: number): void {
+    this.#latest.set(key, { ballot, atMs });
+  }
+
+  /** Whether an offer that all have declined was only outdated, for a request that began at `sinceMs`. */
+  excusesOffer(key: RecordKey, sinceMs: number): boolean {
+    const latest = this.#latest.get(key);
+    return !latest || latest.atMs <= sinceMs + SLACK_MS;
+  }
+
+  /** The same for a cached ballot. A rival's prepare refuses that too, so the winner must be known. */
+  excusesCached(key: RecordKey, sinceMs: number, ballot: Ballot): boolean {
+    const latest = this.#latest.get(key);
+    return latest !== undefined && compareBallots(latest.ballot, ballot) > 0 && this.excusesOffer(key, sinceMs);
+  }
+}
