@@ -27,8 +27,8 @@ export interface Mix {
   readonly hasMerges?: boolean;
   /** Further clients move money between accounts by transactions, and take snapshots. */
   readonly hasBank?: boolean;
-  /** All regions read the strong namespace by lease. */
-  readonly hasLeases?: boolean;
+  /** The setting of the strong namespace. */
+  readonly localReads?: 'all' | 'home';
   /** Nothing is broken: only a node that restarts may leave requests without an answer. */
   readonly isGentle?: boolean;
   /**

@@ -158,12 +158,18 @@ export const MIXES: readonly Mix[] = [
   {
     name: 'leases',
     description: 'read by lease, while regions are paused, killed, cut off, and lose their disks',
-    hasLeases: true,
+    localReads: 'all',
     round: async (nemesis) => {
       await mixOf(nemesis.random.pick(['pause', 'kill', 'halves', 'one-way', 'wipe'])).round(nemesis);
       // Leases need time to come back.
       await nemesis.wait(...PAUSE_MS);
     },
+  },
+  {
+    name: 'home',
+    description: 'the same, and only the region that last wrote a key reads it by lease',
+    localReads: 'home',
+    round: (nemesis) => mixOf('leases').round(nemesis),
   },
   {
     name: 'bank',
@@ -181,7 +187,14 @@ export const MIXES: readonly Mix[] = [
     name: 'bank-leases',
     description: 'the same with reads by lease',
     hasBank: true,
-    hasLeases: true,
+    localReads: 'all',
+    round: (nemesis) => mixOf('leases').round(nemesis),
+  },
+  {
+    name: 'bank-home',
+    description: 'the same with reads at home',
+    hasBank: true,
+    localReads: 'home',
     round: (nemesis) => mixOf('leases').round(nemesis),
   },
   {
@@ -189,7 +202,7 @@ export const MIXES: readonly Mix[] = [
     description: 'upgrade one node after the other from the previous release, and take them back',
     release: NEWEST,
     hasIncrements: true,
-    hasLeases: true,
+    localReads: 'all',
     isGentle: true,
     round: async ({ world, wait, releasedProgram }) => {
       for (const program of [undefined, releasedProgram]) {

@@ -120,7 +120,7 @@ interface Run {
 }
 
 async function work(world: World, options: MixOptions, released: string | undefined): Promise<Histories> {
-  const access = await openNamespaces(world, options.isRehearsal ?? false, options.mix.hasLeases ?? false);
+  const access = await openNamespaces(world, options.isRehearsal ?? false, options.mix.localReads);
   if (hasBank(options)) await openBank({ world, access, requestMs: SERVER_MS });
   const startedMs = performance.now();
   const sinceMs = () => performance.now() - startedMs;
@@ -202,14 +202,14 @@ function accessOf(isRehearsal: boolean): Access {
   };
 }
 
-async function openNamespaces(world: World, isRehearsal: boolean, hasLeases: boolean): Promise<Access> {
+async function openNamespaces(world: World, isRehearsal: boolean, localReads: Mix['localReads']): Promise<Access> {
   const access = accessOf(isRehearsal);
   const modes = { [access.strong]: isRehearsal ? 'eventual' : 'strong', [access.eventual]: 'eventual' };
   for (const [name, mode] of Object.entries(modes)) {
     const open = async () => {
       const { status, body } = await ask(`${world.url(world.nodes[0] as string)}/namespaces/${name}`, {
         method: 'PUT',
-        body: { mode, ...(hasLeases && mode === 'strong' ? { localReads: 'all' } : {}) },
+        body: { mode, ...(mode === 'strong' ? { localReads } : {}) },
       });
       if (status >= 500 && status !== 501) return false;
       if (status >= 300) throw new Error(`Cannot create the namespace ${name}: ${status} ${String(body?.code)}`);
