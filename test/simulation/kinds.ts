@@ -12,6 +12,7 @@ export interface Kind {
 export const OTHER_KINDS: Readonly<Record<string, string>> = {
   laws: 'test/simulation/laws/run.ts',
   leases: 'test/simulation/leases/leases.ts',
+  'home-leases': 'test/simulation/leases/home-leases.ts',
   'lease-scenarios': 'test/simulation/leases/lease-scenarios.ts',
   'slow-parts': 'test/simulation/slow-parts/twins.ts',
   'flapping-links': 'test/simulation/flapping-links/flapping-links.ts',

@@ -25,13 +25,16 @@ export class Upgrades implements Fault {
   readonly #tell: (line: string) => void;
   /** The protocol version of the release that made the cluster. */
   readonly #former: number;
+  /** From then on the operator goes only forward, so that what needs a finished upgrade is switched on under load. */
+  readonly #hurriesFromMs: number;
   #isOver = false;
 
-  constructor({ cluster, tell }: Run, random: SeededRandom) {
+  constructor({ cluster, tell, has }: Run, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
     this.#former = random.pick(FORMER_VERSIONS);
+    this.#hurriesFromMs = has('local-read-changes') ? random.between(2_000, 8_000) : Infinity;
     for (const member of cluster.members) member.protocol = this.#former;
     cluster.installsNeededProgram = true;
   }
@@ -40,9 +43,15 @@ export class Upgrades implements Fault {
     while (!this.#isOver) {
       await this.#cluster.time.sleep(this.#random.between(200, 2_500));
       if (this.#isOver) return;
-      if (this.#random.chance(0.2)) await this.#tryToFinish();
+      if (this.#cluster.time.nowMs >= this.#hurriesFromMs) await this.#goForward();
+      else if (this.#random.chance(0.2)) await this.#tryToFinish();
       else await this.#changeProgram(this.#random.pick(this.#cluster.members));
     }
+  }
+
+  async #goForward(): Promise<void> {
+    for (const member of this.#cluster.members) if (member.protocol === this.#former) await this.#changeProgram(member);
+    if (this.#open.length > 0) await Promise.race([this.#tryToFinish(), this.#cluster.time.sleep(FINISH_MS)]);
   }
 
   async #changeProgram(member: Member): Promise<void> {

@@ -2,20 +2,22 @@ import type { NodeName } from '@meridian/core/base/ids';
 import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import * as asked from '@meridian/core/protocol/calls';
 import * as wire from '@meridian/core/protocol/messages';
+import type { AnswerHead, ReadAnswer } from '@meridian/server/node/service/key-values';
+import type { RequestOptions } from '@meridian/server/node/service/request';
 import { optionsOf, type Regions, TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import type { Process } from '../cluster/member.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
 
 const NAMESPACE = 'flags';
-const KEY = 'flag';
+export const KEY = 'flag';
 /** A write waits for a lease to end, and tries again. */
 export const WRITE_MS = 15_000;
 /** Clocks run so much too fast or too slow. Two of them then differ by nearly what leases allow. */
 export const DRIFT = 0.1;
 
 /** `grants` and `replies` are the answers to `leases` and to `questions` about registers. `news` tell what was chosen. */
-export type Kind = 'accepts' | 'questions' | 'replies' | 'leases' | 'grants' | 'news' | 'all';
+export type Kind = 'accepts' | 'questions' | 'replies' | 'leases' | 'grants' | 'news' | 'removals' | 'all';
 
 /** What happens to one kind of messages in one direction. */
 export interface Trouble {
@@ -25,6 +27,8 @@ export interface Trouble {
   /** By default they are lost. */
   readonly fate?: (send: () => void) => void;
 }
+
+type Request<Answer> = (options: RequestOptions) => Promise<Answer>;
 
 export interface LeaseRun {
   failure: string | undefined;
@@ -39,11 +43,14 @@ export interface LeaseRun {
 export class LeaseCluster extends TestCluster {
   readonly result: LeaseRun = { failure: undefined, byLease: 0, written: 0 };
   readonly nodes = this.simulated.members.map(({ name }): string => name);
+  firstSetting: LocalReads | undefined;
   #troubles: readonly Trouble[] = [];
   /** The kinds of the answers to calls, by caller and id. */
   readonly #answers = new Map<string, Kind>();
   /** The highest version that any client has been told. Whatever begins now must not show a lower one. */
   #known = 0;
+  /** `overwritten` counts the deletes that are known to precede an acknowledged write. */
+  readonly #deletes = { begun: 0, answered: 0, overwritten: 0 };
 
   constructor(regions: Regions, rateOf: (node: string) => number) {
     super(regions);
@@ -64,6 +71,7 @@ export class LeaseCluster extends TestCluster {
   #kindsOf(from: NodeName, to: NodeName, message: wire.Message): readonly Kind[] {
     if (message[0] === wire.CHOSEN || message[0] === wire.REPLICATION_BATCH) return ['all', 'news'];
     if (message[0] === wire.ANSWER) return ['all', this.#answers.get(`${to} ${message[1]}`) ?? 'all'];
+    if (message[0] === wire.REQUEST && message[4][0] === asked.TOMBSTONES) return ['all', 'removals'];
     if (message[0] !== wire.REQUEST || (message[4][0] !== asked.LEASE && message[4][0] !== asked.REGISTER))
       return ['all'];
     const isLease = message[4][0] === asked.LEASE;
@@ -85,6 +93,7 @@ export class LeaseCluster extends TestCluster {
   }
 
   async play(localReads: LocalReads, story: () => Promise<void>): Promise<LeaseRun> {
+    this.firstSetting = localReads;
     let isDone = false;
     const played = (async () => {
       await this.startAll();
@@ -99,8 +108,16 @@ export class LeaseCluster extends TestCluster {
     return this.result;
   }
 
-  read(node: string, process = this.member(node).process): Promise<boolean> {
-    return this.#request(node, process, false, 2_000);
+  /** Returns whether it was answered. */
+  async read(node: string, process = this.member(node).process): Promise<boolean> {
+    const [least, { overwritten }] = [this.#known, this.#deletes];
+    const get: Request<ReadAnswer> = async (options) => process!.node.service.keyValues.get(NAMESPACE, KEY, options);
+    const answer = await this.#ask(process, 2_000, get);
+    if (!answer) return false;
+    if (answer.values.length > 0 || this.#deletes.begun === 0) this.#judge(node, answer.head, least);
+    else if (overwritten === this.#deletes.begun) this.#fail(`${node} finds no value, after one was written`);
+    this.result.byLease += Number(answer.head.receipt.isByLease === true);
+    return true;
   }
 
   /** Starts the node anew on an empty disk. Its former process goes on, and reaches nobody. Returns that one. */
@@ -114,27 +131,60 @@ export class LeaseCluster extends TestCluster {
   }
 
   write(node: string, timeoutMs = WRITE_MS): Promise<boolean> {
-    return this.#request(node, this.member(node).process, true, timeoutMs);
+    return this.#change(node, timeoutMs, (options) => this.put(node, KEY, 'on', { ...options, in: NAMESPACE }));
   }
 
-  /** Returns whether it was answered. A process that is killed meanwhile never answers. */
-  async #request(node: string, process: Process | undefined, isWrite: boolean, timeoutMs: number): Promise<boolean> {
-    const { result, time } = this;
-    if (!process || process.clock.isPaused) return false;
-    const least = this.#known;
-    const options = optionsOf({ isDefaultLevel: true, timeoutMs });
-    const ask = async () =>
-      isWrite
-        ? this.put(node, KEY, 'on', { ...options, in: NAMESPACE })
-        : process.node.service.keyValues.get(NAMESPACE, KEY, options);
-    const head = (await Promise.race([ask().catch(() => undefined), time.sleep(2 * timeoutMs)]))?.head;
-    if (!head) return false;
-    const version = head.version ?? 0;
-    if (version < least + Number(isWrite))
-      result.failure ??= `${Math.round(time.nowMs)} ms: ${node} answers version ${version}, after ${least} was shown`;
-    this.#known = Math.max(this.#known, version);
-    result.byLease += Number(head.receipt.isByLease === true);
-    result.written += Number(isWrite);
+  /** Writes the key by a transaction with a second one. */
+  transact(node: string): Promise<boolean> {
+    const action = { kind: 'put', value: { body: Uint8Array.of(1), contentType: 'text/plain' } } as const;
+    const operations = [KEY, 'other'].map((key) => ({ key, action }));
+    return this.#change(node, WRITE_MS, async (options) => {
+      const { results } = await this.node(node).service.transactions.run(NAMESPACE, { operations }, options);
+      return results[0];
+    });
+  }
+
+  async delete(node: string): Promise<void> {
+    const { process } = this.member(node);
+    const answer = await this.#ask(process, WRITE_MS, (options) => {
+      this.#deletes.begun += 1;
+      return this.node(node).service.keyValues.delete(NAMESPACE, KEY, undefined, options);
+    });
+    if (!answer) return;
+    this.#deletes.answered += 1;
+    this.#known = Math.max(this.#known, answer.head.version ?? 0);
+  }
+
+  async setLocalReads(node: string, localReads: LocalReads | 'none'): Promise<void> {
+    await this.#ask(this.member(node).process, WRITE_MS, (options) =>
+      this.node(node).service.namespaces.put(NAMESPACE, { localReads }, options),
+    );
+  }
+
+  /** Returns whether it was answered. */
+  async #change(node: string, timeoutMs: number, write: Request<{ readonly head: AnswerHead } | undefined>) {
+    const [least, { begun, answered }] = [this.#known + 1, this.#deletes];
+    const answer = await this.#ask(this.member(node).process, timeoutMs, write);
+    if (!answer) return false;
+    this.#judge(node, answer.head, least);
+    if (begun === answered) this.#deletes.overwritten = Math.max(this.#deletes.overwritten, begun);
+    this.result.written += 1;
     return true;
+  }
+
+  /** `undefined` if the request fails. A process that is killed meanwhile never answers. */
+  async #ask<Answer>(process: Process | undefined, timeoutMs: number, request: Request<Answer>) {
+    if (!process || process.clock.isPaused) return undefined;
+    const answered = request(optionsOf({ isDefaultLevel: true, timeoutMs })).catch(() => undefined);
+    return (await Promise.race([answered, this.time.sleep(2 * timeoutMs)])) ?? undefined;
+  }
+
+  #judge(node: string, { version = 0 }: AnswerHead, least: number): void {
+    if (version < least) this.#fail(`${node} answers version ${version}, after ${least} was due`);
+    this.#known = Math.max(this.#known, version);
+  }
+
+  #fail(why: string): void {
+    this.result.failure ??= `${Math.round(this.time.nowMs)} ms: ${why}`;
   }
 }

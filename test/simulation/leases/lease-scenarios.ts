@@ -6,16 +6,16 @@ import { DRIFT, type Kind, LeaseCluster, type LeaseRun, type Trouble } from './l
  * own. The writer grants it no lease, and it hears nothing of what is chosen.
  */
 
-const [GRANTOR, WRITER, READER] = ['us-1', 'eu-1', 'ap-1'];
+export const [GRANTOR, WRITER, READER] = ['us-1', 'eu-1', 'ap-1'];
 /** Each scenario is played at so many distances from the ticks of the nodes. */
 const VARIANTS = 5;
 
-const toReader = (from: string, kind: Kind): Trouble => ({ from, to: READER, kind });
-const fromReader = (to: string, kind: Kind): Trouble => ({ from: READER, to, kind });
-const NO_VALUES = [toReader(WRITER, 'questions'), toReader(GRANTOR, 'questions')];
+export const toReader = (from: string, kind: Kind): Trouble => ({ from, to: READER, kind });
+export const fromReader = (to: string, kind: Kind): Trouble => ({ from: READER, to, kind });
+export const NO_VALUES = [toReader(WRITER, 'questions'), toReader(GRANTOR, 'questions')];
 
 /** Lets the lease run out. Returns what gives the reader a new one, a round trip later. */
-async function withoutLease(cluster: LeaseCluster): Promise<() => void> {
+export async function withoutLease(cluster: LeaseCluster): Promise<() => void> {
   let last = (): void => {};
   const end = cluster.trouble({
     ...fromReader(GRANTOR, 'leases'),
@@ -131,28 +131,33 @@ function unnoticedLoss(cluster: LeaseCluster): Promise<void> {
 async function duringSlowWrite(cluster: LeaseCluster, slow: string, slowness: number): Promise<void> {
   const renew = await withoutLease(cluster);
   cluster.trouble(...NO_VALUES);
-  cluster.member(slow).disk.slowness = slowness;
+  const { disk } = cluster.member(slow);
+  // If the reader wrote last, the writer has no cached ballot, and its own promise must pass first.
+  if (cluster.firstSetting !== 'home') disk.slowness = slowness;
   const writing = cluster.write(WRITER);
   await cluster.time.sleep(10);
+  disk.slowness = slowness;
   renew();
   await cluster.time.sleep(120);
   await cluster.read(READER);
+  disk.slowness = 1;
   await writing;
   await cluster.time.sleep(300);
 }
 
-/** In the second half, all stores are databases. */
-export const SCENARIO_SEEDS = 2 * SCENARIOS.length * VARIANTS;
+/** In the second and the fourth quarter, all stores are databases. In the second half, the reader is the key's home. */
+export const SCENARIO_SEEDS = 4 * SCENARIOS.length * VARIANTS;
 
 export function runSeed(seed: number): Promise<LeaseRun> {
   const scene = SCENARIOS[(seed - 1) % SCENARIOS.length];
   const regions = scene === unnoticedLoss ? { ...THREE_REGIONS, sa: 1, af: 1 } : THREE_REGIONS;
   const cluster = new LeaseCluster(regions, (node) => 1 + (node === READER ? -DRIFT : DRIFT));
-  if (seed > SCENARIO_SEEDS / 2)
+  const isAtHome = seed > SCENARIO_SEEDS / 2;
+  if ((seed - 1) % (SCENARIO_SEEDS / 2) >= SCENARIO_SEEDS / 4)
     for (const member of cluster.simulated.members) member.disk = cluster.simulated.newServer();
-  return cluster.play(['ap'], async () => {
+  return cluster.play(isAtHome ? 'home' : ['ap'], async () => {
     cluster.trouble(fromReader(WRITER, 'leases'), fromReader('af-1', 'leases'));
-    await cluster.write(WRITER);
+    await cluster.write(isAtHome ? READER : WRITER);
     await cluster.settle();
     await cluster.time.sleep(110 * (Math.floor((seed - 1) / SCENARIOS.length) % VARIANTS));
     await cluster.read(READER);

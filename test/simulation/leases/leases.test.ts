@@ -2,6 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
+import * as simulator from '../runner/run.ts';
+import * as home from './home-leases.ts';
 import { LeaseCluster } from './lease-cluster.ts';
 import * as scenes from './lease-scenarios.ts';
 import { runSeed, SHARING_SEEDS } from './leases.ts';
@@ -30,5 +32,17 @@ describe('reads by lease show nothing old', () => {
     const { failure, byLease } = await runSeed(seed);
     expect(failure).toBeUndefined();
     expect(byLease).toBeGreaterThan(100);
+  });
+
+  it.each([1, 4, SHARING_SEEDS + 2])('at home, under the random faults of seed %i', async (seed) => {
+    const { failure, byLease } = await home.runSeed(seed);
+    expect(failure).toBeUndefined();
+    expect(byLease).toBeGreaterThan(50);
+  });
+
+  it.each(['transactions+home-reads', 'registers+upgrade+local-read-changes'])('at home, in %s', async (kind) => {
+    const { failure, counts } = await simulator.runSeed(1, kind.split('+'));
+    expect(failure).toBeUndefined();
+    expect(counts.readsAtHome).toBeGreaterThan(0);
   });
 });

@@ -1,3 +1,4 @@
+import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { DRIFT, type Kind, LeaseCluster, type LeaseRun, type Trouble, WRITE_MS } from './lease-cluster.ts';
@@ -7,10 +8,21 @@ const SHARING = { sharing: 2 };
 const FAULTS_MS = 40_000;
 const KINDS: readonly Kind[] = ['accepts', 'accepts', 'questions', 'replies', 'leases', 'grants', 'news', 'all'];
 
-type Fault = (cluster: LeaseCluster, random: SeededRandom) => unknown;
+export type Action = (cluster: LeaseCluster, random: SeededRandom) => unknown;
+
+interface Variant {
+  readonly localReads: LocalReads;
+  readonly write: Action;
+  readonly prepare?: (cluster: LeaseCluster) => void;
+  readonly moreFaults?: readonly Action[];
+}
 
 /** All regions read by lease all the time, under random faults. Every fourth seed has five regions. In every second thousand, two nodes share most stores. */
 export function runSeed(seed: number): Promise<LeaseRun> {
+  return runWith(seed, { localReads: 'all', write: (cluster, random) => cluster.write(random.pick(cluster.nodes)) });
+}
+
+export function runWith(seed: number, { localReads, write, prepare, moreFaults = [] }: Variant): Promise<LeaseRun> {
   const random = new SeededRandom(seed);
   const isSharing = seed % (2 * SHARING_SEEDS) > SHARING_SEEDS;
   const three = isSharing ? { us: SHARING, eu: seed % 2 ? 1 : SHARING, ap: SHARING } : THREE_REGIONS;
@@ -21,9 +33,10 @@ export function runSeed(seed: number): Promise<LeaseRun> {
   const faults = [
     onOneLink,
     onOneLink,
-    ...[isolate, slowDisk, pause, restart, loseDisk].filter(() => random.chance(0.4)),
+    ...[isolate, slowDisk, pause, restart, loseDisk, ...moreFaults].filter(() => random.chance(0.4)),
   ];
-  return cluster.play('all', async () => {
+  prepare?.(cluster);
+  return cluster.play(localReads, async () => {
     const untilMs = time.nowMs + FAULTS_MS;
     const repeat = async (restMsMax: number, step: () => unknown): Promise<void> => {
       while (time.nowMs < untilMs && result.failure === undefined) {
@@ -33,8 +46,7 @@ export function runSeed(seed: number): Promise<LeaseRun> {
     };
     for (const node of nodes) for (const restMs of [60, 500]) void repeat(restMs, () => cluster.read(node));
     const restMs = random.pick([300, 1_500, 4_000]);
-    for (let writers = 1 + random.below(2); writers > 0; writers--)
-      void repeat(restMs, () => cluster.write(random.pick(nodes)));
+    for (let writers = 1 + random.below(2); writers > 0; writers--) void repeat(restMs, () => write(cluster, random));
     await repeat(random.pick([300, 1_000, 2_500]), () => random.pick(faults)(cluster, random));
     if (result.failure !== undefined) return;
     for (const node of nodes) cluster.member(node).disk.slowness = 1;
@@ -48,7 +60,7 @@ function forSomeTime(cluster: LeaseCluster, random: SeededRandom, troubles: read
   cluster.time.at(random.between(200, 8_000), cluster.trouble(...troubles));
 }
 
-const onOneLink: Fault = (cluster, random) => {
+const onOneLink: Action = (cluster, random) => {
   const trouble = { from: random.pick(cluster.nodes), to: random.pick(cluster.nodes), kind: random.pick(KINDS) };
   forSomeTime(cluster, random, [
     random.chance(0.6) ? trouble : { ...trouble, fate: cluster.late(random.between(0, 1_700)) },
@@ -56,7 +68,7 @@ const onOneLink: Fault = (cluster, random) => {
 };
 
 /** A reader gets no values, and soon no leases either. */
-const isolate: Fault = (cluster, random) => {
+const isolate: Action = (cluster, random) => {
   const { nodes, time } = cluster;
   const to = random.pick(nodes);
   forSomeTime(
@@ -71,25 +83,25 @@ const isolate: Fault = (cluster, random) => {
   time.at(random.between(0, 1_000), () => forSomeTime(cluster, random, leases));
 };
 
-const slowDisk: Fault = (cluster, random) => {
+const slowDisk: Action = (cluster, random) => {
   cluster.member(random.pick(cluster.nodes)).disk.slowness = random.pick([1, 1, 100, 300]);
 };
 
-const pause: Fault = async ({ simulated, time }, random) => {
+const pause: Action = async ({ simulated, time }, random) => {
   const member = random.pick(simulated.members);
   simulated.pause(member);
   await time.sleep(random.between(100, 3_500));
   simulated.resume(member);
 };
 
-const restart: Fault = async (cluster, random) => {
+const restart: Action = async (cluster, random) => {
   const node = random.pick(cluster.nodes);
   cluster.crash(node);
   await cluster.start(node);
 };
 
 /** Only while all stores are whole. */
-const loseDisk: Fault = async (cluster, random) => {
+const loseDisk: Action = async (cluster, random) => {
   if (!cluster.nodes.every((node) => cluster.node(node).isBootstrapped)) return;
   const node = random.pick(cluster.nodes);
   if (cluster.member(node).process?.store.shared) return;

@@ -1,5 +1,6 @@
 import { BACKUP_MUTATIONS } from './backups.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
+import { HOME_MUTATIONS } from './home-reads.ts';
 import { LAW_MUTATIONS } from './laws.ts';
 import { LAYOUT_MUTATIONS } from './layout.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
@@ -37,6 +38,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...SLOW_PART_MUTATIONS,
   ...COUNTER_MUTATIONS,
   ...LEASE_MUTATIONS,
+  ...HOME_MUTATIONS,
   ...LAYOUT_MUTATIONS,
   ...LOSS_MUTATIONS,
   ...REGISTER_MUTATIONS,

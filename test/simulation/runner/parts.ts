@@ -86,7 +86,7 @@ export interface PartSpec extends Rules {
    * Such a part is drawn after those of earlier rounds, so the seeds that do not draw it run as if it did not exist. A kind that names
    * a fault has it only by name.
    */
-  readonly round?: 2 | 3;
+  readonly round?: 2 | 3 | 4;
   /** The faults of a run last about as long as the longest of these. */
   readonly faultsMs?: number;
   /** After every few faults, the cluster gets up to the longest of these without a new one. */

@@ -61,6 +61,8 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
   if (!namesFaults && !names.includes('plain')) drawFrom(SETTINGS, 2);
   if (drawsFaults) drawFrom(FAULTS, 3);
   if (drawsWorkloads && !namesFaults) drawFrom(WORKLOADS, 3);
+  if (!namesFaults && !names.includes('plain')) drawFrom(SETTINGS, 4);
+  if (drawsFaults) drawFrom(FAULTS, 4);
   return new Set(Object.keys(PARTS).filter((name) => plan.has(name)));
 }
 

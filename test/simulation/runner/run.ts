@@ -16,7 +16,7 @@ import type { Fault, Run, Spec, Workload } from './parts.ts';
 import { askedSettings, expectPlacements } from './placements.ts';
 import { drawPlan, PARTS, type Plan } from './plan.ts';
 import type { RunResult } from './run-result.ts';
-import { configure, layoutWith, memoLimitsWith } from './settings.ts';
+import { configure, layoutWith, localReadsWith, memoLimitsWith } from './settings.ts';
 
 const SETUP_MS = 10_000;
 /** In half of the runs, clients go on for this long after the faults, and meet what the last split has kept apart. */
@@ -131,8 +131,8 @@ class Runner implements Run {
     );
     const { namespaces } = members[0]!.process!.node.service;
     const options = { requestId: 'setup', level: 'quorum', timeoutMs: SETUP_MS } as const;
-    const firstRegions = this.cluster.layout.regions.slice(0, 2).map(({ name }) => name);
-    const localReads = this.has('lease-reads') ? this.#random.pick(['all', 'all', firstRegions] as const) : undefined;
+    const localReads = localReadsWith(this.has, this.cluster.layout, this.#random);
+    this.cluster.localReads?.onSetting(localReads);
     const created = this.workloads.flatMap((workload) => workload.namespaces).filter(({ name }) => name !== 'default');
     await Promise.all(
       created.map((namespace) => {
@@ -153,6 +153,7 @@ class Runner implements Run {
       runs: 1,
       runsJudged: exemptions.used.size === 0 ? 1 : 0,
       ...countUses('faults', FAULT_EXEMPTIONS, [exemptions]),
+      ...this.cluster.localReads?.total(),
     };
     for (const [name, count] of this.workloads.flatMap((workload) => Object.entries(workload.counts())))
       counts[name] = (counts[name] ?? 0) + count;

@@ -1,7 +1,9 @@
 import { MEMO_LIMITS, type MemoLimits } from '@meridian/core/base/memo-limits';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
+import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import type { CacheLimits } from '@meridian/server/node/runtime/limits';
 import { layoutOf, type RegionPlan, withZones } from '../cluster/layouts.ts';
+import { LocalReadCounts } from '../cluster/local-reads.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { PartSpec, Run } from './parts.ts';
@@ -17,7 +19,7 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
   },
   'shared-store': { about: 'the nodes of a region share a database', share: 0.25 },
   'five-regions': { about: 'there are five regions', share: 0.12 },
-  'lease-reads': { about: 'regions read strong namespaces by lease', share: 0.3 },
+  'lease-reads': { about: 'all regions, two, or the home of each key read strong namespaces by lease', share: 0.3 },
   'frequent-repair': { about: 'stores are compared all the time, which can also hide a loss', share: 0.1 },
   'wide-windows': { about: 'streams send 16 rows at once instead of 4', share: 0.2 },
   'small-is-large': { about: 'small calls take the bulk lane, and small rows travel as deltas', share: 0.3 },
@@ -52,6 +54,14 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
     share: 0.4,
     round: 2,
   },
+  'home-reads': {
+    about: 'strong namespaces begin with `localReads: home`',
+    share: 0.08,
+    round: 4,
+    needs: ['lease-reads'],
+    // It is refused then. `local-read-changes` sets it once the upgrade is finished.
+    excludes: ['upgrade'],
+  },
 };
 
 /** Often, so that records are removed while there are faults. */
@@ -75,6 +85,13 @@ const SMALL_MEMOS: MemoLimits = {
 
 export function memoLimitsWith(has: Run['has']): MemoLimits {
   return has('small-memos') ? SMALL_MEMOS : MEMO_LIMITS;
+}
+
+/** What the strong namespaces have at first. */
+export function localReadsWith(has: Run['has'], { regions }: Layout, random: SeededRandom): LocalReads | undefined {
+  if (!has('lease-reads')) return undefined;
+  if (has('home-reads')) return 'home';
+  return random.pick(['all', has('upgrade') ? 'all' : 'home', regions.slice(0, 2).map(({ name }) => name)] as const);
 }
 
 export function layoutWith(has: Run['has']): Layout {
@@ -116,4 +133,6 @@ export function configure(cluster: SimulatedCluster, has: Run['has'], random: Se
   cluster.keepsOldDefaults = !has('new-defaults');
   if (has('small-pages')) cluster.pageBytesMax = random.pick([200, 600, 2_000]);
   if (has('small-caches')) cluster.cacheLimits = SMALL_CACHES;
+  if (has('lease-reads'))
+    cluster.localReads = new LocalReadCounts(() => cluster.members.flatMap(({ process }) => process?.node ?? []));
 }

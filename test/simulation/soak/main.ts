@@ -14,6 +14,7 @@ const KINDS = [
   CLUSTER,
   'laws',
   'leases',
+  'home-leases',
   'slow-parts',
   'backups',
   'backup-months',
