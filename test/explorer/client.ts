@@ -4,15 +4,17 @@ import type { Ballot, ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import type { CacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
 import { NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Member, Members, Question, Reply } from '@meridian/core/consensus/paxos/messages';
-import type { Attempt, Operation, OperationResult, Transition } from '@meridian/core/consensus/paxos/operation';
+import type { Attempt, Done, Operation, OperationResult, Transition } from '@meridian/core/consensus/paxos/operation';
 import {
   onAnswers,
+  onLeaseOver,
   outcomeIfStopped,
   retry,
   settleNow,
   startChanges,
   startRead,
 } from '@meridian/core/consensus/paxos/proposer';
+import { openLeases } from '@meridian/core/consensus/paxos/readers';
 import { request as someChange } from '@meridian/core/consensus/paxos/register.testing';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { type Interned, intern, memoized } from './interning.ts';
@@ -46,6 +48,7 @@ export type Client = Interned<{
 export interface Reaction {
   readonly client: Client;
   readonly sent?: { readonly question: Interned<Question>; readonly to: readonly number[] } | undefined;
+  readonly done?: Done;
 }
 
 export function newClient(request: Request, round: number): Client {
@@ -60,6 +63,9 @@ export const begin = memoized((client: Client, seen: Seen, members: Members, bef
     id: `${at}.1/${at}` as ProposerId,
     quorum: { required: majorityOf(members.length) },
     compression: NO_COMPRESSION,
+    tellsHomes: true,
+    // No transaction runs here, so an intent is one that has failed.
+    statusOf: () => 'dropped' as const,
   };
   const attempt = attemptOf(client.request, Math.max(client.round, before?.round ?? 0), members, offers);
   const step =
@@ -90,6 +96,13 @@ export const writeBack = memoized(
   (client: Client): Reaction => react(client, settleNow(client.operation as Operation)),
 );
 
+/** The call to the reader fails, and the grantor says that the lease is over. `undefined` if the client does not wait for that lease. */
+export const giveUpOnReader = memoized((client: Client, reader: number): Reaction | undefined => {
+  const { operation } = hear(client, reader, undefined).client;
+  const [lease] = operation ? openLeases(operation.phase) : [];
+  return lease && react(client, onLeaseOver(operation as Operation, lease));
+});
+
 export function majorityOf(count: number): number {
   return Math.floor(count / 2) + 1;
 }
@@ -119,7 +132,10 @@ function react(client: Client, step: Transition): Reaction {
     );
   const over = { request, stage: 'over', round } as const;
   if (step.kind === 'done')
-    return { client: intern({ ...over, seen: seenIn(step.result, seen), chosen: step.chosen, cache: step.cache }) };
+    return {
+      client: intern({ ...over, seen: seenIn(step.result, seen), chosen: step.chosen, cache: step.cache }),
+      done: step,
+    };
   return {
     client: intern({
       ...over,

@@ -1,7 +1,8 @@
 // @module-tag ci
 
 import { expect, it } from 'vitest';
-import { explore, QUICK_PLANS } from './plans.ts';
+import { LeaseModel } from './lease-model.ts';
+import { explore, HOME_AND_LOST_DISK, QUICK_PLANS } from './plans.ts';
 import { search } from './search.ts';
 import { itFindsBugs, itFindsNoFault } from './searches.testing.ts';
 
@@ -10,7 +11,21 @@ itFindsNoFault(QUICK_PLANS);
 itFindsBugs([
   ['removed-row-vouches', 'read-after-missed-delete'],
   ['promises-elsewhere-forgotten', 'offer-after-missed-delete'],
+  // The rules of reads at home.
+  ['writer-ignores-home', 'home-and-offer'],
+  ['reader-ignores-home', 'home-and-offer'],
+  ['base-not-known', 'home-and-write'],
+  ['base-held-by-majority', 'home-and-write'],
+  ['tombstone-has-home', 'home-and-removal'],
+  ['home-ignores-intent', 'home-and-intent'],
+  ['confirmed-under-later-lease', 'home-moves'],
+  ['no-confirmation', 'home-and-write'],
 ]);
+
+it('a reader that keeps the lease of a lost disk is found', async () => {
+  const { history } = await search(new LeaseModel({ ...HOME_AND_LOST_DISK, leases: 'kept' }), 100_000);
+  expect(history).toMatch(/b loses its disk.*No order explains this/s);
+});
 
 it('a search that does not finish is no pass', async () => {
   expect((await explore('two-offers', 100)).verdict).toBe('unfinished');

@@ -1,8 +1,9 @@
-import { RegisterModel, type RegisterPlan } from './register-model.ts';
+import { LeaseModel, type LeasePlan } from './lease-model.ts';
+import { RegisterModel } from './register-model.ts';
 import { type Result, search } from './search.ts';
 import { TransactionModel, type TransactionPlan } from './transaction-model.ts';
 
-type Plans = Readonly<Record<string, RegisterPlan | TransactionPlan>>;
+type Plans = Readonly<Record<string, LeasePlan | TransactionPlan>>;
 
 const IN_STEP = [100, 100, 100] as const;
 const NEW = ['nothing', 'nothing', 'nothing'] as const;
@@ -14,6 +15,10 @@ const OFFER = { action: 1, at: 'a', offers: true } as const;
 const RIVAL_OFFER = { action: 10, at: 'c', offers: true } as const;
 const DELETE = { action: 'delete', at: 'a', offers: true } as const;
 const READ = { action: 'read', at: 'c' } as const;
+const WRITE = { action: 10, at: 'c' } as const;
+const leased = (held: LeasePlan['disks'][number]) => ({ disks: [held, held, held], leases: 'right' }) as const;
+const AT_HOME = leased('100 by a');
+export const HOME_AND_LOST_DISK = { ...AT_HOME, requests: [WRITE], losesDisk: true };
 
 /** What CI searches. */
 export const QUICK_PLANS: Plans = {
@@ -24,6 +29,12 @@ export const QUICK_PLANS: Plans = {
   'offer-without-change': { disks: [100, 100, 'nothing'], requests: [{ ...DELETE, at: 'c' }] },
   retry: { disks: IN_STEP, requests: [{ ...OFFER, attempts: 2 }] },
   'lost-disk': { disks: IN_STEP, requests: [{ action: 1, at: 'a' }], losesDisk: true },
+  'home-and-write': { ...AT_HOME, requests: [WRITE] },
+  'home-and-offer': { ...AT_HOME, requests: [{ ...OFFER, at: 'b' }] },
+  'home-and-intent': { ...leased("100 by a, with another's intent"), requests: [WRITE] },
+  'home-and-removal': { ...leased('deleted by a'), requests: [RIVAL_OFFER], removers: ['b', 'c'] },
+  'home-and-lost-disk': HOME_AND_LOST_DISK,
+  'home-moves': { ...leased(100), requests: [OFFER, RIVAL_OFFER] },
   'late-intent': { transactions: [BOTH], timeouts: 1 },
   'late-record': { transactions: [{ actions: { x: 1, y: 1, record: 1 } }], timeouts: 1 },
   'record-and-read': { transactions: [RECORDED, { actions: { record: 'read' } }], timeouts: 1 },
@@ -54,6 +65,10 @@ export const LONG_PLANS: Plans = {
   'delete-and-offer': { disks: IN_STEP, requests: [DELETE, RIVAL_OFFER], removers: ['a'] },
   'cached-ballot': { disks: IN_STEP, requests: [OFFER, { ...OFFER, action: 2 }] },
   'two-offers-and-lost-disk': { disks: IN_STEP, requests: [OFFER, RIVAL_OFFER], losesDisk: true },
+  'home-and-two-writes': { ...AT_HOME, requests: [{ action: 1, at: 'a' }, WRITE] },
+  'home-and-write-back': { ...AT_HOME, requests: [{ action: 1, at: 'b' }, READ] },
+  'home-and-cached-ballot': { ...AT_HOME, requests: [RIVAL_OFFER, { ...RIVAL_OFFER, action: 1 }] },
+  'home-deletes': { ...AT_HOME, requests: [DELETE, RIVAL_OFFER], removers: ['b', 'c'] },
   'transaction-and-write': { transactions: [BOTH, { actions: { x: 10 } }], timeouts: 0 },
   'late-intent-and-write': { transactions: [{ ...BOTH, leavesTraces: true }, { actions: { x: 10 } }], timeouts: 1 },
   'record-and-write': { transactions: [RECORDED, { actions: { x: 10 } }], timeouts: 0 },
@@ -73,5 +88,6 @@ const STATES_MAX = 5_000_000;
 export function explore(name: string, statesMax = STATES_MAX): Promise<Result> {
   const plan = QUICK_PLANS[name] ?? LONG_PLANS[name];
   if (!plan) throw new Error(`There is no plan called ${name}.`);
-  return 'disks' in plan ? search(new RegisterModel(plan), statesMax) : search(new TransactionModel(plan), statesMax);
+  if (!('disks' in plan)) return search(new TransactionModel(plan), statesMax);
+  return search(plan.leases ? new LeaseModel(plan) : new RegisterModel(plan), statesMax);
 }

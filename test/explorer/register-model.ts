@@ -1,5 +1,6 @@
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { Question } from '@meridian/core/consensus/paxos/messages';
+import { A, P, value } from '@meridian/core/consensus/paxos/register.testing';
 import { begin, type Client, hear, newClient, type Reaction, type Request, timeOut, writeBack } from './client.ts';
 import { type Interned, idsOf, intern, memoized } from './interning.ts';
 import { membersOf, NAMES, UNLUCKY } from './members.ts';
@@ -19,9 +20,24 @@ import {
   removeRow,
 } from './replica.ts';
 import type { Model, Step } from './search.ts';
-import { faultOf, type Numbers, nameOf, sentAfter } from './serial-order.ts';
+import { faultOf, type Numbers, nameOf, numberIn, sentAfter } from './serial-order.ts';
 
-const AT_FIRST = { nothing: EMPTY_DISK, 100: diskWith(100, 1), deleted: diskWith(null, 2) };
+const BY_A = { writer: A };
+const FAILED_INTENT = {
+  attempt: { id: 'failed', proposer: P, keys: ['k', 'other'], rounds: [1, 1] },
+  next: value(2),
+};
+const AT_FIRST = {
+  nothing: EMPTY_DISK,
+  100: diskWith(100, 1),
+  deleted: diskWith(null, 2),
+  '100 by a': diskWith(100, 1, BY_A),
+  'deleted by a': diskWith(null, 2, BY_A),
+  "100 by a, with another's intent": diskWith(100, 1, {
+    ...BY_A,
+    traces: { intent: FAILED_INTENT, commitMarkers: [] },
+  }),
+};
 
 export interface RegisterPlan {
   /** What each replica holds at first. The first one is up to date. */
@@ -40,7 +56,7 @@ type Letter = Interned<{
   readonly client: number | undefined;
 }>;
 
-interface State {
+export interface State {
   readonly disks: readonly Disk[];
   readonly clients: readonly Client[];
   readonly mail: readonly Letter[];
@@ -52,18 +68,18 @@ interface State {
 const letterOf = memoized(
   (question: Interned<Question>, to: number, client: number | undefined): Letter => intern({ question, to, client }),
 );
-const titleOf = memoized(({ action, at }: Request) => `"${nameOf({ k: action })}" at ${at}`);
+export const titleOf = memoized(({ action, at }: Request) => `"${nameOf({ k: action })}" at ${at}`);
 const kindOf = (question: Question): string => (question.kind === 'accept' && question.base ? 'offer' : question.kind);
 
 /** A few requests on one register, in every order of their messages and of what the replicas do in the background. */
 export class RegisterModel implements Model<State> {
   readonly starts: readonly State[];
+  readonly atFirst: Numbers;
   readonly #plan: RegisterPlan;
-  readonly #atFirst: Numbers;
 
   constructor(plan: RegisterPlan) {
     this.#plan = plan;
-    this.#atFirst = { k: plan.disks[0] === 100 ? 100 : null };
+    this.atFirst = { k: numberIn(AT_FIRST[plan.disks[0] ?? 'nothing'].row?.accepted?.value) };
     const writers = new Set(plan.requests.flatMap(({ action, at }) => (action === 'read' ? [] : at)));
     // Each node may have the highest ballots.
     this.starts = ordersOf([...writers]).map((order) => ({
@@ -78,6 +94,11 @@ export class RegisterModel implements Model<State> {
   *stepsFrom(state: State): Generator<Step<State>> {
     yield* stepsOfClients(state);
     yield* deliveries(state);
+    yield* this.inBackground(state);
+  }
+
+  /** What the replicas do without a request. */
+  *inBackground(state: State): Generator<Step<State>> {
     yield* catchingUp(state);
     if (this.#plan.removers) yield* removing(state, this.#plan.removers);
     if (this.#plan.losesDisk) yield* replacingDisk(state);
@@ -90,10 +111,10 @@ export class RegisterModel implements Model<State> {
 
   faultIn(state: State): string | undefined {
     const seen = state.clients.map((client) => client.seen);
-    let fault = faultOf(this.#atFirst, ...seen);
+    let fault = faultOf(this.atFirst, ...seen);
     for (const further of probe(...state.disks.map((disk, at) => (isFilling(state, at) ? undefined : disk)))) {
       if (further.outcome !== 'answered') fault ??= `A majority alone does not answer "${nameOf(further.actions)}".`;
-      fault ??= faultOf(this.#atFirst, ...seen, sentAfter(further, ...seen));
+      fault ??= faultOf(this.atFirst, ...seen, sentAfter(further, ...seen));
     }
     return fault;
   }
@@ -104,18 +125,23 @@ export class RegisterModel implements Model<State> {
 }
 
 function* stepsOfClients(state: State): Generator<Step<State>> {
-  const { clients, disks } = state;
-  for (const [at, client] of clients.entries()) {
+  for (const [at, client] of state.clients.entries()) {
     const title = titleOf(client.request);
     if (client.stage === 'running') yield [`${title} times out`, reacting(state, at, timeOut(client))];
     if (client.canSettle) yield [`${title} writes back`, reacting(state, at, writeBack(client))];
-    if (client.stage !== 'unsent') continue;
-    const before = clients.slice(0, at).findLast(({ request }) => request.at === client.request.at);
-    if (before && before.stage !== 'over') continue;
-    const members = membersOf(disks.length, (disks[NAMES.indexOf(client.request.at)] as Disk).knowsNewDisk);
-    const seen = sentAfter(client.seen, ...clients.map((other) => other.seen));
-    yield [`${title} begins`, reacting(state, at, begin(client, seen, members, before))];
+    const first = beginning(state, at);
+    if (first) yield [`${title} begins`, reacting(state, at, first)];
   }
+}
+
+/** The first step of a request, if it can begin now. */
+export function beginning({ clients, disks }: State, at: number): Reaction | undefined {
+  const client = clients[at] as Client;
+  if (client.stage !== 'unsent') return undefined;
+  const before = clients.slice(0, at).findLast(({ request }) => request.at === client.request.at);
+  if (before && before.stage !== 'over') return undefined;
+  const members = membersOf(disks.length, (disks[NAMES.indexOf(client.request.at)] as Disk).knowsNewDisk);
+  return begin(client, sentAfter(client.seen, ...clients.map((other) => other.seen)), members, before);
 }
 
 function* deliveries(state: State): Generator<Step<State>> {
@@ -135,7 +161,7 @@ function* deliveries(state: State): Generator<Step<State>> {
 }
 
 /** When a client goes on to another phase, its accepts stay on their way. Its prepares and queries are dropped. */
-function reacting(state: State, at: number, { client, sent }: Reaction): State {
+export function reacting(state: State, at: number, { client, sent }: Reaction): State {
   const [before, now] = [state.clients[at]?.operation, client.operation];
   const addsToPhase = now?.phase.kind === 'settle' || (before?.phase.kind === 'accept' && now?.phase.kind === 'accept');
   const mail = new Set(sent?.to.map((to) => letterOf(sent.question, to, at)));
@@ -208,7 +234,7 @@ function* replacingDisk(state: State): Generator<Step<State>> {
   }
 }
 
-function isFilling({ toCopyFrom }: State, at: number): boolean {
+export function isFilling({ toCopyFrom }: State, at: number): boolean {
   return at === UNLUCKY && Boolean(toCopyFrom?.length);
 }
 
