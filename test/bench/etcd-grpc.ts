@@ -10,7 +10,7 @@ const HEAD_BYTES = 5;
 const TXN = { compare: 1, success: 2 } as const;
 const TXN_ANSWER = { succeeded: 2, responses: 3 } as const;
 const OPERATION = { range: 1, put: 2 } as const;
-const RANGE = { key: 1, kvs: 2 } as const;
+const RANGE = { key: 1, kvs: 2, serializable: 7 } as const;
 const PUT = { key: 1, value: 2 } as const;
 const KEY_VALUE = { modRevision: 3, value: 5 } as const;
 const COMPARE = { target: 2, key: 3, modRevision: 6 } as const;
@@ -57,13 +57,18 @@ export class EtcdAccounts {
   }
 
   async open(keys: readonly string[]): Promise<void> {
-    for (const group of inGroups(keys)) await this.#txn(group.map((key) => putOf(key, OPENING_BALANCE)));
+    for (const group of inGroups(keys))
+      await txn(
+        this.#session,
+        group.map((key) => putOf(key, OPENING_BALANCE)),
+      );
   }
 
   /** Reads both accounts in one Txn. A second one compares their revisions, and puts both. */
   readonly byReadAndCommit: Transfer = async (from, to) => {
     const keys = [from, to];
-    const read = await this.#txn(
+    const read = await txn(
+      this.#session,
       keys.map((key) => field(TXN.success, field(OPERATION.range, field(RANGE.key, Buffer.from(key))))),
     );
     const rows = fieldsIn(read, TXN_ANSWER.responses)
@@ -78,26 +83,68 @@ export class EtcdAccounts {
         putOf(key, key === from ? balance - 1 : balance + 1),
       ];
     });
-    return numberIn(await this.#txn(commit), TXN_ANSWER.succeeded) === 1;
+    return numberIn(await txn(this.#session, commit), TXN_ANSWER.succeeded) === 1;
   };
 
   close(): void {
     this.#session.destroy();
   }
+}
 
-  #txn(fields: readonly Buffer[]): Promise<Buffer> {
-    return new Promise((resolve, reject) => {
-      const chunks: Buffer[] = [];
-      const stream = call(this.#session, 'KV/Txn').on('error', reject);
-      stream.on('data', (chunk: Buffer) => chunks.push(chunk));
-      stream.on('close', () =>
-        chunks.length === 0
-          ? reject(new Error('etcd refused a Txn.'))
-          : resolve(Buffer.concat(chunks).subarray(HEAD_BYTES)),
-      );
-      stream.end(framed(...fields));
-    });
+/** Counters in etcd, through one member. */
+export class EtcdCounters {
+  readonly #session: ClientHttp2Session;
+
+  constructor(url: string) {
+    this.#session = connect(url).on('error', () => undefined);
   }
+
+  put(key: string, count: number): Promise<unknown> {
+    return txn(this.#session, [putOf(key, count)]);
+  }
+
+  async get(key: string): Promise<number> {
+    return (await this.#range(key, false)).count;
+  }
+
+  /** The quickest way that is safe: the member answers the read alone, because the Txn fails if that was out of date. */
+  async update(key: string): Promise<void> {
+    for (let isLocal = true; ; isLocal = false) {
+      const { count, modRevision } = await this.#range(key, isLocal);
+      const answer = await txn(this.#session, [unchanged(key, modRevision), putOf(key, count + 1)]);
+      if (numberIn(answer, TXN_ANSWER.succeeded) === 1) return;
+    }
+  }
+
+  close(): void {
+    this.#session.destroy();
+  }
+
+  async #range(key: string, isLocal: boolean): Promise<{ readonly count: number; readonly modRevision: number }> {
+    const request = [field(RANGE.key, Buffer.from(key)), numberField(RANGE.serializable, Number(isLocal))];
+    const [row] = fieldsIn(await ask(this.#session, 'KV/Range', request), RANGE.kvs);
+    if (!row) throw new Error(`etcd lacks ${key}.`);
+    const count = Number(String(fieldsIn(row, KEY_VALUE.value)[0]));
+    return { count, modRevision: numberIn(row, KEY_VALUE.modRevision) };
+  }
+}
+
+function txn(session: ClientHttp2Session, fields: readonly Buffer[]): Promise<Buffer> {
+  return ask(session, 'KV/Txn', fields);
+}
+
+function ask(session: ClientHttp2Session, method: string, fields: readonly Buffer[]): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    const stream = call(session, method).on('error', reject);
+    stream.on('data', (chunk: Buffer) => chunks.push(chunk));
+    stream.on('close', () =>
+      chunks.length === 0
+        ? reject(new Error(`etcd refused a call of ${method}.`))
+        : resolve(Buffer.concat(chunks).subarray(HEAD_BYTES)),
+    );
+    stream.end(framed(...fields));
+  });
 }
 
 function putOf(key: string, balance: number): Buffer {

@@ -13,6 +13,7 @@ import { expiryPart } from './parts/expiry.ts';
 import { farPart } from './parts/far.ts';
 import { getPart } from './parts/get.ts';
 import { growthPart } from './parts/growth.ts';
+import { homePart } from './parts/home.ts';
 import { joinPart } from './parts/join.ts';
 import { lagPart } from './parts/lag.ts';
 import { latencyPart } from './parts/latency.ts';
@@ -59,6 +60,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   latency: latencyPart,
   rounds: roundsPart,
   far: farPart,
+  home: homePart,
   transactions: transactionsPart,
   lag: lagPart,
   watch: watchPart,

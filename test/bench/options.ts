@@ -17,6 +17,7 @@ export const PARTS = [
   'latency',
   'rounds',
   'far',
+  'home',
   'transactions',
   'lag',
   'watch',
