@@ -92,6 +92,8 @@ describe('the packages, installed outside of the checkout', () => {
         '{ items: { tea: 2 } }',
         "{ user: 'ada', theme: 'dark' }",
         'undefined',
+        'gold',
+        'undefined',
         'true',
         'true',
         'false',

@@ -18,6 +18,8 @@ interface Recipes {
   logIn(user: string): Promise<string>;
   sessionOf(id: string): Promise<unknown>;
   setTheme(id: string, theme: string | null): Promise<void>;
+  openSession(user: string): Promise<string>;
+  accountOf(id: string): Promise<{ plan?: string } | undefined>;
   saveCustomer(id: string, customer: { name: string; city: string } | undefined): Promise<void>;
   customersIn(city: string): Promise<unknown[]>;
   bookSeat(show: string): Promise<unknown>;
@@ -55,7 +57,11 @@ class StoppedDate extends Date {
 function applicationIn(region: string) {
   const found = [...(PAGE + CLIENT_PAGE).matchAll(DECLARATIONS)];
   const source = stripTypeScriptTypes(found.map(([text]) => text).join('\n'));
-  const clients = { nearby: cluster.client(region), exact: cluster.client(region, { namespace: 'exact' }) };
+  const clients = {
+    nearby: cluster.client(region),
+    exact: cluster.client(region, { namespace: 'exact' }),
+    users: cluster.client(region, { namespace: 'users' }),
+  };
   const given = { ...clients, meridian: clients.nearby, MeridianRequestError, Date: StoppedDate };
   const load = compileFunction(
     `${source}\nreturn { ${found.flatMap(([, name]) => name ?? []).join()} };`,
@@ -71,7 +77,8 @@ let eu: Application;
 let ap: Application;
 
 beforeAll(async () => {
-  cluster = await startCluster({ regions: ['us', 'eu', 'ap'], namespaces: { exact: { mode: 'strong' } }, rttMs: 20 });
+  const namespaces = { exact: { mode: 'strong' }, users: { mode: 'strong', localReads: 'home' } } as const;
+  cluster = await startCluster({ regions: ['us', 'eu', 'ap'], namespaces, rttMs: 20 });
   [us, eu, ap] = [applicationIn('us'), applicationIn('eu'), applicationIn('ap')];
 });
 afterAll(() => cluster.stop());
@@ -113,6 +120,17 @@ const RACES: Readonly<Record<string, () => Promise<void>>> = {
     expect(await eu.exact.transaction((tx) => tx.getMany(['balance:ada', 'balance:bob']), { readOnly: true })).toEqual([
       22, 78,
     ]);
+  },
+  'Accounts and sessions that follow their user': async () => {
+    const id = await ap.openSession('ada');
+    for (const plan of ['gold', 'free']) {
+      await ap.users.merge('account:ada', { plan: 'trial' });
+      expect(await ap.accountOf(id)).toMatchObject({ plan: 'trial' });
+      await us.users.merge('account:ada', { plan });
+      expect(await everywhere((one) => one.accountOf(id))).toMatchObject([{ plan }, { plan }, { plan }]);
+    }
+    await eu.users.delete(`session:${id}`);
+    expect(await everywhere((one) => one.accountOf(id))).toEqual([undefined, undefined, undefined]);
   },
   'A user with a unique name': async () => {
     expect(await successes((one) => one.setName(one.region, 'ada'))).toBe(1);
