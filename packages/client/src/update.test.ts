@@ -8,7 +8,8 @@ function overtaken() {
   const fetch: typeof globalThis.fetch = async (_url, { method, headers } = {}) => {
     withTurn.push(new Headers(headers).has('meridian-turn'));
     if (method !== 'GET') return Response.json({ code: 'CONDITION_FAILED' }, { status: 412 });
-    return Response.json({ value: 1, context: 'c' }, { headers: { 'meridian-region': 'us', etag: '"v1.1"' } });
+    const head = { 'meridian-region': 'us', 'meridian-guess': '0', etag: '"v1.1"' };
+    return Response.json({ value: 1, context: 'c' }, { headers: head });
   };
   return { client: new MeridianClient({ endpoint: 'http://a', fetch }), withTurn };
 }

@@ -1,5 +1,6 @@
 import { BACKUP_MUTATIONS } from './backups.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
+import { GUESS_MUTATIONS } from './guesses.ts';
 import { HOME_MUTATIONS } from './home-reads.ts';
 import { LAW_MUTATIONS } from './laws.ts';
 import { LAYOUT_MUTATIONS } from './layout.ts';
@@ -31,6 +32,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LAW_MUTATIONS,
   ...WATCH_MUTATIONS,
   ...TRANSACTION_MUTATIONS,
+  ...GUESS_MUTATIONS,
   ...RIGHTS_MUTATIONS,
   ...STEP_MUTATIONS,
   ...READINESS_MUTATIONS,

@@ -5,6 +5,7 @@ export interface Sent {
   readonly host: string;
   readonly path: string;
   readonly idempotencyKey: string | null;
+  readonly takesGuess: boolean;
   readonly text: string;
   readonly operations: readonly Readonly<Record<string, unknown>>[];
   readonly forUpdate?: true;
@@ -19,8 +20,9 @@ export function scripted(replies: readonly Reply[], options: Partial<ClusterOpti
     const { host, pathname, search } = new URL(input as string);
     if (pathname === '/health/ready') return Response.json({ status: 'ok' });
     const text = init.body as string;
-    const idempotencyKey = new Headers(init.headers).get('idempotency-key');
-    const request: Sent = { host, path: pathname + search, idempotencyKey, text, ...JSON.parse(text) };
+    const headers = new Headers(init.headers);
+    const [idempotencyKey, takesGuess] = [headers.get('idempotency-key'), headers.has('meridian-guess')];
+    const request: Sent = { host, path: pathname + search, idempotencyKey, takesGuess, text, ...JSON.parse(text) };
     const reply = replies[sent.push(request) - 1] ?? refused(400, 'UNEXPECTED_REQUEST');
     return reply(request, init.signal as AbortSignal);
   };

@@ -60,7 +60,7 @@ export async function inAtomicBatch(
   try {
     return await committed(step);
   } catch (thrown) {
-    if (!(thrown instanceof MissingKey)) throw thrown;
+    addMissing(step, thrown);
   }
   return options.isReadOnly ? search(step) : searchInTurn(step);
 }
@@ -92,13 +92,22 @@ async function search(step: AtomicBatch): Promise<Reply> {
     try {
       return await committed(count === 0 ? step : repeated);
     } catch (thrown) {
-      if (!(thrown instanceof MissingKey)) throw thrown;
+      addMissing(step, thrown);
     }
   }
   throw refusal(
     'VALUE_TOO_LARGE',
     `A script is run again up to ${SEARCHES_MAX} times to find the keys that are not in KEYS. So their names must not change from run to run, as they do with TIME. Nothing was written.`,
   );
+}
+
+/**
+ * Adds the keys that an attempt has missed. The attempt must not do that itself, because the node may discard it and call again with the
+ * same keys. @throws any other failure
+ */
+function addMissing({ read }: AtomicBatch, thrown: unknown): void {
+  if (!(thrown instanceof MissingKey)) throw thrown;
+  read.push(...thrown.keys);
 }
 
 /** @throws MissingKey */
@@ -188,8 +197,7 @@ async function run(
     // After a wrong guess, any failure may be due to that.
     if (copies.missing.length === 0) throw thrown instanceof EndOfAttempt ? thrown.cause : thrown;
   }
-  read.push(...copies.missing);
-  throw new MissingKey();
+  throw new MissingKey(copies.missing);
 }
 
 function* writesOf({ byKey }: WorkingCopies, nowMs: number, reserve: Reserve): Coroutine<readonly KeyUpdated[]> {

@@ -9,6 +9,12 @@ export class EndOfAttempt extends Error {}
 /** The attempt needs keys which were not read, so the step is retried with those keys added. */
 export class MissingKey extends EndOfAttempt {
   override readonly name = 'MissingKey';
+  readonly keys: readonly string[];
+
+  constructor(keys: readonly string[]) {
+    super();
+    this.keys = keys;
+  }
 }
 
 /** The in-memory working copies of a step's keys, for one attempt. */
@@ -53,7 +59,7 @@ export class WorkingCopies {
   of(key: string): WorkingCopy {
     this.#countLast();
     const copy = this.byKey.get(key) ?? this.#guess(this.missing.push(key));
-    if (!copy) throw new MissingKey();
+    if (!copy) throw new MissingKey(this.missing);
     this.byKey.set(key, copy);
     this.#last = { copy, madeBytes: copy.madeBytes };
     return copy;

@@ -25,7 +25,8 @@ export class TransactionWorkload implements Workload {
   async work(): Promise<void> {
     const pauseMs = this.#random.pick([100, 500, 1_500]);
     const work = () => this.#clients.work(pauseMs, this.#run.isOver);
-    await Promise.all(Array.from({ length: 3 + this.#random.below(4) }, work));
+    const sharing = Array.from({ length: 3 + this.#random.below(4) }, work);
+    await Promise.all([...sharing, this.#clients.wander(this.#run.isOver)]);
     this.#checkSerialOrder();
   }
 
@@ -39,8 +40,8 @@ export class TransactionWorkload implements Workload {
   }
 
   counts(): Readonly<Record<string, number>> {
-    const { acknowledged, tables } = this.#clients;
-    return { acknowledged, reads: tables.reduce((sum, { history }) => sum + history.length, 0) };
+    const { acknowledged, guesses, tables } = this.#clients;
+    return { acknowledged, guesses, reads: tables.reduce((sum, { history }) => sum + history.length, 0) };
   }
 
   async #readAll(): Promise<void> {

@@ -48,6 +48,18 @@ it.each<Asked & { readonly call: `${keyof Service}.${string}`; readonly with: re
     with: ['default', 'k', {}, 'read', { conditions: { idempotencyKey: 'once' } }],
   },
   {
+    request: 'GET /kv/k',
+    headers: { 'meridian-guess': '1' },
+    call: 'keyValues.get',
+    with: ['default', 'k', { mayGuess: true }],
+  },
+  {
+    request: 'GET /kv/k',
+    headers: { 'meridian-guess': '1', 'if-none-match': '"v1.1"' },
+    call: 'keyValues.get',
+    with: ['default', 'k', expect.not.objectContaining({ mayGuess: true })],
+  },
+  {
     request: 'GET /kv/?conflicts=true&max-staleness=1s',
     call: 'listing.list',
     with: ['default', { isOnlyConflicts: true, limit: 100 }, { maxStalenessMs: 1_000 }],

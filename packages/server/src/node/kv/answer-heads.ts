@@ -130,6 +130,10 @@ class MadeWhenRead implements AnswerHead {
     };
   }
 
+  get isGuess(): boolean {
+    return this.#served.isGuess === true;
+  }
+
   get context(): string {
     if (this.#context !== undefined) return this.#context;
     const { isRead, key, context } = this.#seen;

@@ -43,4 +43,5 @@ export interface Committed {
   /** See `TransactionAnswer`. */
   readonly isRepeat?: boolean | undefined;
   readonly hasTurn?: boolean | undefined;
+  readonly isGuess?: boolean | undefined;
 }

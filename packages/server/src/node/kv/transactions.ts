@@ -19,7 +19,7 @@ export class Transactions implements TransactionService {
   ): Promise<TransactionAnswer> {
     checkLimits(operations);
     const committed = await this.#writes.commit(name, { kind: 'transaction', operations, forUpdate }, options);
-    const { outcomes, isRepeat = false, hasTurn = false } = committed;
-    return { results: outcomes as readonly OperationAnswer[], isRepeat, hasTurn };
+    const { outcomes, isRepeat = false, hasTurn = false, isGuess = false } = committed;
+    return { results: outcomes as readonly OperationAnswer[], isRepeat, hasTurn, isGuess };
   }
 }

@@ -17,6 +17,8 @@ export interface Served {
   /** How many sequential rounds of messages to other replicas the request took. */
   readonly rounds: number;
   readonly isByLease?: true | undefined;
+  /** See `RequestOptions.mayGuess`. */
+  readonly isGuess?: true | undefined;
 }
 
 export interface ReadOutcome extends Served {

@@ -24,6 +24,8 @@ export interface TransactionAnswer {
   readonly isRepeat: boolean;
   /** Whether other transactions on these keys now wait briefly for the next transaction with the same idempotency key. */
   readonly hasTurn: boolean;
+  /** Whether the value that was read may be outdated. See `RequestOptions.mayGuess`. */
+  readonly isGuess: boolean;
 }
 
 export interface FailedOperation {

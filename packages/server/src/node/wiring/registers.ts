@@ -9,6 +9,7 @@ import { PromptFlags } from '../strong/registers/chosen/prompt-flags.ts';
 import { UnfinishedProposals } from '../strong/registers/chosen/unfinished-proposals.ts';
 import { VisibleRegister } from '../strong/registers/chosen/visible-register.ts';
 import { DurableAcceptor } from '../strong/registers/durable-acceptor.ts';
+import { Guesses } from '../strong/registers/guesses.ts';
 import { TracedReads } from '../strong/registers/intents/traced-reads.ts';
 import { KnownStores } from '../strong/registers/known-stores.ts';
 import { ConfirmedKeys } from '../strong/registers/leases/confirmed-keys.ts';
@@ -70,7 +71,8 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
   const { hotKeys, turns, ...transactions } = connectTransactions(context, { random }, intentParts);
   registers.onConflict = (key) => hotKeys.mark(key, true);
   const localRequests = new LocalRequests(context, { registers, reads, tracedReads, acceptor, hotKeys, turns });
-  const registerRequests = new RegisterRequests(context, localRequests, hotKeys);
+  const guesses = new Guesses(context, { localRequests, hotKeys, turns });
+  const registerRequests = new RegisterRequests(context, localRequests, hotKeys, guesses);
   const relaxedReads = new RelaxedReads(context, chosenFlags, view, unfinished);
   return {
     knownStores,
@@ -84,6 +86,7 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
     registers,
     unfinished,
     localRequests,
+    guesses,
     registerRequests,
     relaxedReads,
     grants,

@@ -44,6 +44,8 @@ export class ScriptDeletes {
   async run(named: readonly string[], script: (copies: WorkingCopies) => Promise<Reply>): Promise<Reply> {
     const onCopies = async (copies: WorkingCopies): Promise<Reply> => {
       this.unread.clear();
+      // The node discards an attempt on outdated values, together with the keys that it has asked for.
+      if (this.#included.length > 0) this.#included = this.#included.filter((key) => copies.byKey.has(key));
       try {
         return await script(copies);
       } finally {

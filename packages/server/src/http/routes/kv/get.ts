@@ -17,6 +17,7 @@ import {
   readOptionsOf,
   reidentifier,
   serviceOf,
+  withGuess,
   withTurn,
 } from '../../request/call.ts';
 import { wantedForm } from '../../request/media.ts';
@@ -36,6 +37,7 @@ import {
   type Base,
   ConditionHeaders,
   Envelope,
+  GuessHeader,
   KeyParams,
   NamespaceKeyParams,
   oneOf,
@@ -74,7 +76,7 @@ export function getValueRoute(app: App, http: HttpContext, base: Base): void {
         'Returns the envelope. With `?raw`, with `Accept: application/octet-stream`, or with an `Accept` that prefers the type of the value, returns only the value, with its own type.',
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: ReadQuery,
-      headers: Type.Object({ ...ConditionHeaders.properties, ...StalenessHeader }),
+      headers: Type.Object({ ...ConditionHeaders.properties, ...StalenessHeader, ...GuessHeader }),
       response: operationResponses(
         {
           200: valueAnswer('The value.', Envelope),
@@ -98,7 +100,7 @@ function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): 
   const { wait } = request.query as { wait?: string };
   const answer =
     wait === undefined
-      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, asked)
+      ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withGuess(asked, request))
       : readWhenChanged(http, request, key, durationOf('wait', wait, { min: 0, max: WAIT_MS_MAX }), asked);
   return answer instanceof Promise
     ? answer.then((later) => sendAnswer(http, request, reply, key, later))

@@ -1,0 +1,130 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { isEnough } from '@meridian/core/cluster/placement/quorum';
+import { decodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
+import { isAbsent, type RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { unlessBlank, withTraces } from '@meridian/core/consensus/transactions/traces';
+import { TRANSACTION_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
+import { CONSULT, consultResult } from '@meridian/core/protocol/calls';
+import { EXTRA } from '@meridian/core/protocol/extra-fields';
+import { isLive } from '@meridian/core/record/entries/record';
+import { plainBytesOf } from '@meridian/core/record/values/compressed-value';
+import type { Peer } from '../../cluster/peer.ts';
+import { forwardRead } from '../../routing/forward.ts';
+import type { Served } from '../../routing/outcomes.ts';
+import type { RunningRequest } from '../../runtime/deadline.ts';
+import type { NodeContext } from '../../store/context.ts';
+import type { HotKeys } from '../busy-keys/hot-keys.ts';
+import type { Turns } from '../busy-keys/turns.ts';
+import type { LocalRequests } from './local-requests.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'clusterClock' | 'metrics' | 'peers' | 'self' | 'status'
+>;
+
+interface Parts {
+  readonly localRequests: LocalRequests;
+  readonly hotKeys: HotKeys;
+  readonly turns: Turns;
+}
+
+export interface Guess {
+  readonly value: RegisterValue | null;
+  readonly served: Served;
+}
+
+/** After a new connection, replication needs about this long to bring what a short outage has kept from a store. */
+const STEADY_MS = 2_000;
+/** Another replica gets this share of a read's time for a guess. The rest is for a linearizable read. */
+const FORWARDED_SHARE = 1 / 4;
+/** So many keys are guessed at once, so that large values are given up before they are all in memory. */
+const KEYS_AT_ONCE = 16;
+
+/**
+ * Answers reads that a commit will check with the nearest chosen value, without asking a majority. Such a *guess* may be outdated. A wrong
+ * one costs a round trip and a run of the caller's function, so none is made if there is a sign that it would be wrong.
+ */
+export class Guesses {
+  readonly #context: Dependencies;
+  readonly #parts: Parts;
+
+  constructor(context: Dependencies, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Returns `undefined` if the key should be read linearizably. Never rejects. */
+  async of(key: RecordKey, request: RunningRequest): Promise<Guess | undefined> {
+    if (this.#context.catalog.isReplicaHere(key)) return this.here(key);
+    return this.#isBusy(key) ? undefined : this.#elsewhere(key, request).catch(() => undefined);
+  }
+
+  /** The values of all keys, which need not be of one moment, or `undefined` unless each has a guess. */
+  async ofAll(keys: readonly RecordKey[], request: RunningRequest): Promise<readonly Guess[] | undefined> {
+    if (keys.some((key) => this.#isBusy(key))) return undefined;
+    const all: Guess[] = [];
+    let bytes = 0;
+    for (let at = 0; at < keys.length; at += KEYS_AT_ONCE)
+      for (const guess of await Promise.all(keys.slice(at, at + KEYS_AT_ONCE).map((key) => this.of(key, request)))) {
+        bytes += guess?.value ? plainBytesOf(guess.value) : 0;
+        if (!guess || bytes > TRANSACTION_BYTES_MAX) return undefined;
+        all.push(guess);
+      }
+    return all;
+  }
+
+  /** The guess of this node's own store, which must be a replica of the key. */
+  async here(key: RecordKey): Promise<Guess | undefined> {
+    if (this.#isBusy(key) || !this.#isInTouch(key)) return undefined;
+    const [chosen, accepted = null] = await this.#parts.localRequests.latestValues(key);
+    if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
+    // Only a majority decides that a value has expired.
+    if (!isAbsent(chosen) && !isLive(chosen, this.#context.clusterClock.wallMs())) return undefined;
+    const value = unlessBlank(chosen);
+    const served = {
+      ...this.#context.self.whoAmI(),
+      asked: 1,
+      answered: 1,
+      hops: [],
+      rounds: 0,
+      isGuess: true,
+    } as const;
+    return { value: value && withTraces(value, undefined), served };
+  }
+
+  /** A replica that makes no guess reads linearizably instead, which takes it at least one round unless it has a lease. */
+  async #elsewhere(key: RecordKey, request: RunningRequest): Promise<Guess> {
+    const soon = { ...request, deadline: request.deadline.share(FORWARDED_SHARE) };
+    const extras = [[EXTRA.mayGuess, true]] as const;
+    const { result, hop } = await forwardRead(this.#context, key, [CONSULT, key], consultResult, soon, extras);
+    const [store, value, rounds, asked, answered] = result;
+    const served = { node: hop.node, region: hop.region, store, asked, answered, hops: [hop], rounds: rounds + 1 };
+    return { value: decodeRegisterValue(value), served: rounds > 0 ? served : { ...served, isGuess: true } };
+  }
+
+  /** The reads of a busy key wait for their turns, which a guess would jump. */
+  #isBusy(key: RecordKey): boolean {
+    return this.#parts.hotKeys.isHot(key) || this.#parts.turns.isHeld(key);
+  }
+
+  /**
+   * Whether this store has its data, and has been connected to a majority for long enough to get what it had missed. Its bound on
+   * staleness would be the wrong measure, because that rises while writes keep coming, although their notices arrive.
+   */
+  #isInTouch(key: RecordKey): boolean {
+    const { catalog, clock, peers, self, status } = this.#context;
+    if (!status.mayVote || !status.isReady || catalog.layout.isChanging) return false;
+    const nowMs = clock.monotonicMs();
+    const isSteady = ({ isUp, upAtMs }: Peer): boolean => isUp && nowMs - upAtMs >= STEADY_MS;
+    const replicas = catalog.replicas(key);
+    const stores = replicas
+      .map(({ store }) => store)
+      .filter((store) => store === self.store || peers.nodesOf(store).some(isSteady));
+    return isEnough(catalog.quorum(replicas), new Set(stores));
+  }
+}
+
+/** Whether a write or a transaction is under way. A proposal that only resolves traces keeps the version. */
+function isChanging(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
+  return chosen?.version !== accepted?.version || (chosen?.traces?.intent ?? accepted?.traces?.intent) !== undefined;
+}
