@@ -1,4 +1,5 @@
 import { BACKUP_MUTATIONS } from './backups.ts';
+import { BUSY_KEY_MUTATIONS } from './busy-keys.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
 import { GUESS_MUTATIONS } from './guesses.ts';
 import { HOME_MUTATIONS } from './home-reads.ts';
@@ -47,6 +48,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...REPLICATION_MUTATIONS,
   ...LINK_MUTATIONS,
   ...OFFER_MUTATIONS,
+  ...BUSY_KEY_MUTATIONS,
   ...SETTING_MUTATIONS,
   ...SLEEP_MUTATIONS,
 };

@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
+import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
@@ -48,7 +49,12 @@ export function busyKeyRecoversFromHiccup(): Promise<void> {
 }
 
 /** One conflict sends a region's transactions to the meeting node. When that is forgotten, some of them are still under way there. */
-export function busyKeysCoolDownWithoutConflict(): Promise<void> {
+export const busyKeysCoolDownWithoutConflict = () => returnAfterOneConflict(USED_KEYS_SINCE - 1);
+
+/** The same, if the keys move back while they are still hot. */
+export const busyKeysMoveBackWithoutConflict = () => returnAfterOneConflict(USED_KEYS_SINCE);
+
+function returnAfterOneConflict(protocol: number): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     const { time } = cluster;
     const transfer = async (node: string): Promise<number> => {
@@ -63,7 +69,10 @@ export function busyKeysCoolDownWithoutConflict(): Promise<void> {
     const slowestMs = Math.max(...(await Promise.all(times)).slice(60));
     ok(slowestMs < 1_200, `a transaction has taken ${slowestMs} ms`);
   };
-  return inBank(play, {}, withDemoDelays);
+  return inBank(play, {}, (cluster) => {
+    withDemoDelays(cluster);
+    for (const member of cluster.simulated.members) member.protocol = protocol;
+  });
 }
 
 /** A slow replica is only passed over while there is a better one. */
@@ -232,6 +241,7 @@ export const FOR_CI = [
   countsStayExactBesideSlowDecider,
   transactionsOfTwoRegionsRecoverFromHiccup,
   busyKeysCoolDownWithoutConflict,
+  busyKeysMoveBackWithoutConflict,
   refusedTransactionWaitsForNoSlowReplica,
   refusedWriteWaitsForNoSlowReplica,
   busyKeyRecoversFromHiccup,

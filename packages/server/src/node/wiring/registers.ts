@@ -69,7 +69,7 @@ export function connectRegisters(context: NodeContext, { random }: NodeOptions) 
   const tracedReads = new TracedReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
   const intentParts = { intentProposer, decisions, statusCache, tracedReads, acceptor, unfinished };
   const { hotKeys, turns, ...transactions } = connectTransactions(context, { random }, intentParts);
-  registers.onConflict = (key) => hotKeys.mark(key, true);
+  registers.onConflict = (key) => hotKeys.onLost(key, true);
   const localRequests = new LocalRequests(context, { registers, reads, tracedReads, acceptor, hotKeys, turns });
   const guesses = new Guesses(context, { localRequests, hotKeys, turns });
   const registerRequests = new RegisterRequests(context, localRequests, hotKeys, guesses);

@@ -1,4 +1,4 @@
-import { type NamespaceId, type NodeName, recordKey } from '@meridian/core/base/ids';
+import { type NamespaceId, type NodeName, type RegionName, recordKey } from '@meridian/core/base/ids';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it, vi } from 'vitest';
 import { AWAY, WELL } from '../../cluster/grade.ts';
@@ -24,6 +24,7 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
     self: { node: 'us', region: 'us' },
     clock: { monotonicMs: () => now.ms },
     localStore: { isStalled },
+    upgrade: { isOn: () => true },
     catalog: {
       isPlacedIn: (_id: string, region: string) => placedIn.includes(region),
       replicas: () => replicas.map((store) => ({ store })),
@@ -38,8 +39,13 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
     distanceMs: (_id: string, node: string) => distancesMs[node],
     tellDistance: vi.fn(),
     tellHot: vi.fn(),
+    tellUsed: vi.fn(),
   };
-  return { hotKeys: new HotKeys(context as never, notices), notices, now };
+  return {
+    hotKeys: new HotKeys(context as never, notices, { nodesInLine: () => [], vacate: () => undefined }),
+    notices,
+    now,
+  };
 }
 
 it.each([
@@ -51,6 +57,33 @@ it.each([
   ['is neither away nor has a stalled disk', { away: 'eu', isStalled: true }, 'ap'],
 ])('the meeting node %s', (_title, changes, node) => {
   expect(hotKeysWith(changes).hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
+});
+
+it.each([
+  ['stays in the only region that uses it', {}, [], 'us'],
+  ['meets at the nearest node if another region uses it too', {}, ['ap'], 'eu'],
+  ['leaves a region whose disk is stalled', { isStalled: true }, [], 'eu'],
+])('a hot key %s', (_title, changes, others, node) => {
+  const { hotKeys } = hotKeysWith(changes);
+  hotKeys.mark(KEY);
+  for (const region of others) hotKeys.onToldUsed(KEY, region as RegionName, 0);
+  hotKeys.onUsed([KEY]);
+  expect(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
+});
+
+it('takes a key to be shared for a second after it has turned hot by a lost ballot, and says so', () => {
+  const { hotKeys, notices, now } = hotKeysWith();
+  const nodes = [];
+  for (now.ms of [0, 999, 1_000]) {
+    hotKeys.onLost(KEY);
+    hotKeys.onUsed([KEY]);
+    nodes.push(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us');
+  }
+  expect(nodes).toEqual(['eu', 'eu', 'us']);
+  expect(notices.tellUsed.mock.calls).toEqual([
+    [KEY, 1_000],
+    [KEY, 0],
+  ]);
 });
 
 it('tells the others of a hot key once a second, and at once when it begins to change', () => {

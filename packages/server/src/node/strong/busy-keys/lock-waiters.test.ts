@@ -9,7 +9,12 @@ const KEY = 'locks.1\0door' as RecordKey;
 function lineOn({ clock, time }: StoreAlone) {
   const lock = { isFree: false };
   const turns = new Turns(clock);
-  const waiters = new LockWaiters({ clock, turns, hotKeys: { mark() {} } as never, isFree: async () => lock.isFree });
+  const waiters = new LockWaiters({
+    clock,
+    turns,
+    hotKeys: { onWaitedFor() {} } as never,
+    isFree: async () => lock.isFree,
+  });
   /** Resolves with the time at which the wait has ended, and with whether the caller has a turn. */
   const wait = (name: string, ms = 60_000) =>
     waiters.wait(KEY, name, ms, 100).then(() => [time.nowMs, turns.has(name)]);

@@ -1,5 +1,5 @@
 import { BoundedMap } from '@meridian/core/base/bounded-map';
-import type { RecordKey } from '@meridian/core/base/ids';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import type { CancelTimer, Clock } from '../../../ports/clock.ts';
 import type { Deadline } from '../../runtime/deadline.ts';
@@ -15,6 +15,8 @@ export type ValuesAfter = ReadonlyMap<RecordKey, RegisterValue>;
 export interface Wish {
   /** Stands for one caller in all its tries. Writes without a turn may have none. */
   readonly name: string | undefined;
+  /** The node that has sent it here, or this one. */
+  readonly from?: NodeName | undefined;
   readonly keys: readonly RecordKey[];
   /** After this time the request goes ahead anyway (`waitMsOf`). */
   readonly waitMs: number;
@@ -39,6 +41,7 @@ interface Caller {
 }
 
 interface Waiter {
+  readonly from: NodeName | undefined;
   readonly keys: readonly RecordKey[];
   readonly place: number;
   readonly arrival: number;
@@ -49,6 +52,7 @@ interface Waiter {
 }
 
 interface Turn {
+  readonly from: NodeName | undefined;
   readonly keys: readonly RecordKey[];
   readonly fromMs: number;
   readonly cancelTimer: CancelTimer;
@@ -87,11 +91,18 @@ export class Turns {
     return this.#held.has(key);
   }
 
+  /** The nodes whose requests wait for the key, or have a turn on it. */
+  nodesInLine(key: RecordKey): readonly NodeName[] {
+    return [...this.#turns.values(), ...this.#line.waiters].flatMap(({ from, keys }) =>
+      from && keys.includes(key) ? from : [],
+    );
+  }
+
   /**
    * Waits for a turn, in place of any that the caller has. So no two callers wait for each other. `has` then says whether it came in time.
    * The result may have the values that the write before it has left. They were current during the wait, so they can answer a read.
    */
-  take({ name, keys, waitMs }: Wish & { readonly name: string }): Promise<ValuesAfter | undefined> {
+  take({ name, from, keys, waitMs }: Wish & { readonly name: string }): Promise<ValuesAfter | undefined> {
     this.#drop(name);
     const caller = this.#callers.get(name) ?? {
       place: ++this.#arrivals,
@@ -108,22 +119,32 @@ export class Turns {
       const end: Waiter['end'] = (why, values) => {
         if (why === 'free') {
           caller.beganAtMs ??= this.#clock.monotonicMs();
-          this.give(name, keys, caller.turnMs - caller.usedMs);
+          this.#begin(name, from, keys, caller.turnMs - caller.usedMs);
         }
         resolve(values);
       };
-      this.#wait({ keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
+      this.#wait({ from, keys, place: caller.place, wants: name, leavesIfOvertaken: false, end }, waitMs);
     });
   }
 
   /** Begins a turn at once. No other turn may hold one of the keys. If it runs out, `onUnused` can pass it on. */
   give(name: string, keys: readonly RecordKey[], turnMs: number, onUnused?: () => void): void {
+    this.#begin(name, undefined, keys, turnMs, onUnused);
+  }
+
+  #begin(
+    name: string,
+    from: NodeName | undefined,
+    keys: readonly RecordKey[],
+    turnMs: number,
+    onUnused?: () => void,
+  ): void {
     const cancelTimer = this.#clock.timer(Math.ceil(turnMs), () => {
       this.#release(name);
       onUnused?.();
       this.#admit();
     });
-    this.#turns.set(name, { keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
+    this.#turns.set(name, { from, keys, fromMs: this.#clock.monotonicMs(), cancelTimer });
     for (const key of keys) this.#held.add(key);
   }
 
@@ -131,6 +152,13 @@ export class Turns {
   stop(): void {
     for (const waiter of this.#line.waiters) this.#dismiss(waiter);
     for (const name of this.#turns.keys()) this.#release(name);
+  }
+
+  /** Like `stop`, for one key. Its writes go to another node now, so each turn here would only run out. */
+  vacate(key: RecordKey): void {
+    for (const waiter of this.#line.waiters.filter(({ keys }) => keys.includes(key))) this.#dismiss(waiter);
+    for (const [name, { keys }] of this.#turns) if (keys.includes(key)) this.#release(name);
+    this.#admit();
   }
 
   /** The caller will not write after all. */
@@ -149,7 +177,10 @@ export class Turns {
     return new Promise((resolve) => {
       const end: Waiter['end'] = (why) =>
         resolve(ifOvertaken && why === 'overtaken' ? Promise.resolve().then(ifOvertaken) : this.#run(write));
-      this.#wait({ keys, place, wants: undefined, leavesIfOvertaken: ifOvertaken !== undefined, end }, waitMs);
+      this.#wait(
+        { from: write.from, keys, place, wants: undefined, leavesIfOvertaken: ifOvertaken !== undefined, end },
+        waitMs,
+      );
     });
   }
 

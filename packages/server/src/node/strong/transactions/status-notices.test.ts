@@ -20,7 +20,10 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
       replicas: () => [{}],
       replicasInRegion: (_key: string, region: string) => (region === 'eu' ? [{}] : []),
     },
-    peers: { all: () => ['eu', 'us'].map((region, node) => ({ region, node, isUp: true, told: {} })) },
+    peers: {
+      all: () => ['eu', 'us'].map((region, node) => ({ region, node, isUp: true, told: {} })),
+      get: () => ({ region: 'eu' }),
+    },
     links: { send: (node: number, notice: Decided): void => others[node]?.notices.onDecided(SENDER, notice) },
   };
   const start = () => {
@@ -28,6 +31,7 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
     const intentProposer = { replicasOf: () => ({ roundMs: 10, farthestMs: () => 20 }) };
     const notices = new StatusNotices(context as never, { statusCache, intentProposer } as never);
     notices.onHot = (key) => hot.push(key);
+    notices.onUsed = (key) => hot.push(key);
     return { notices, statusCache, hot };
   };
   const others = [start(), start()] as const;
@@ -36,13 +40,17 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
   return others;
 }
 
-it('names hot keys only to the regions that hold them, and no more than fit in a message', () =>
+it.each([
+  ['hot', (notices: StatusNotices, key: RecordKey) => notices.tellHot(key, true)],
+  ['used', (notices: StatusNotices, key: RecordKey) => notices.tellUsed(key, 0.5)],
+])('names %s keys only to the regions that hold them, and no more than fit in a message', (_kind, tell) =>
   onStore(async (alone) => {
     const others = await afterTelling(alone, (notices) => {
-      for (let at = 0; at <= HOT_KEYS_TOLD_MAX; at++) notices.tellHot(recordKey(SHOP, `${at}`), true);
+      for (let at = 0; at <= HOT_KEYS_TOLD_MAX; at++) tell(notices, recordKey(SHOP, `${at}`));
     });
     expect(others.map(({ hot }) => hot.length)).toEqual([HOT_KEYS_TOLD_MAX, 0]);
-  }));
+  }),
+);
 
 it('tells the outcomes of its attempts, and its distance', () =>
   onStore(async (alone) => {
