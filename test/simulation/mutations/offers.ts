@@ -96,6 +96,17 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('offers', 'deleteOfKeyThatNearReplicaLacks'),
   },
+  'overtaken-means-dropped': {
+    rule: '4: an attempt with an overtaken key is dropped only if that key lacks its trace',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
+        find: 'if (first && !hasTrace(first, attempt.id))',
+        replacement: 'if (first)',
+      },
+    ],
+    foundBy: scenario('transactions', 'overtakenIntentIsKeptByAFence'),
+  },
   'turn-never-grows': {
     rule: 'a caller that has outlasted its turn gets a longer one',
     edits: [

@@ -1,8 +1,9 @@
 // Transactions whose messages are held up.
 
 import { deepStrictEqual } from 'node:assert';
+import { DECIDED, REQUEST } from '@meridian/core/protocol/messages';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import { asks, isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
   add,
   numbersIn,
@@ -28,5 +29,38 @@ export function incrementOvertakesHalfOfTransfer(): Promise<void> {
     await transfer;
     await cluster.settle();
     deepStrictEqual(await numbersIn(cluster, 'ap-1', [a, b]), [91, 11], 'a transfer is applied in part');
+  });
+}
+
+/**
+ * A transfer uses cached ballots, and one of them is refused after a fence has taken over its intent. All of it is so quick that the
+ * coordinator takes the fence for a write that it had not heard of. The transfer has committed, and must not be made again.
+ */
+export function overtakenIntentIsKeptByAFence(): Promise<void> {
+  return onStage(async (stage) => {
+    const { cluster, a, b } = stage;
+    cluster.simulated.network.delayMs = () => 0;
+    for (const { disk } of cluster.simulated.members) disk.slowness = 0;
+    await stage.open('ap-1');
+    const late = stage.holdUp(({ from, message }) => from === 'ap-1' && isAbout(message, a));
+    // So eu-1 reads no intent, and finds it with the promises for its fence.
+    const blind = stage.lose(
+      ({ from, to, message }) =>
+        from === 'eu-1' &&
+        message[0] === REQUEST &&
+        isAbout(message, a) &&
+        asks(message[4], to === 'ap-1' ? 'query' : 'prepare'),
+    );
+    const transfer = transact(cluster, 'ap-1', [add(a, -10), add(b, 10)], PATIENT);
+    await stage.until('b has the intent', async () => (await stage.accepted('eu-1', b))?.traces?.intent);
+    const options = optionsOf({ level: 'strong', ...PATIENT });
+    const news = stage.lose(({ message }) => message[0] === DECIDED);
+    await cluster.node('eu-1').service.keyValues.edit('bank', b, { kind: 'increment', by: 100 }, options);
+    // The notice that the fence is chosen must come before the refusals.
+    await cluster.time.sleep(10);
+    for (const rule of [blind, late, news]) rule.end();
+    await transfer;
+    await cluster.settle();
+    deepStrictEqual(await numbersIn(cluster, 'ap-1', [a, b]), [-9, 111]);
   });
 }
