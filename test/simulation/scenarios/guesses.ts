@@ -87,7 +87,7 @@ export function anUpdateBeyondTheQuota(): Promise<void> {
   return whileBehind(
     async (clients) => {
       const decide = (text: string) => putting(text === 'old' ? large : 'small');
-      deepStrictEqual(await update(clients, decide), ['written', 'old', 'new']);
+      deepStrictEqual(await update(clients, decide).catch(String), ['written', 'old', 'new']);
       await rejects(
         update(clients, () => putting(large)),
         { code: 'QUOTA_EXCEEDED' },
