@@ -64,7 +64,10 @@ it('leaves out lost transactions that meet later ones, and names the time that h
   const { plan } = await ask({ source: sourceOf(cluster), wanted });
   await plan?.rows.close();
   const leftOut = plan?.rows.caveats.find((caveat) => caveat.kind === 'left-out');
-  expect(leftOut?.doubts).toMatchObject([{ reason: 'written-since-loss', keys: 10 }]);
+  expect(leftOut?.doubts).toMatchObject([
+    { reason: 'written-since-loss', keys: 10 },
+    { reason: 'overwritten-since-loss', examples: ['stock'] },
+  ]);
   const [way] = leftOut?.ways ?? [];
   assert(leftOut && way?.kind === 'earlier');
   const [{ stores }, beforeMs] = [leftOut.doubts[0]!, way.atMs];

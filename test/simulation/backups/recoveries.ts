@@ -14,7 +14,8 @@ import { callsOf, SILENT, sourceOf } from './simulated-restore.ts';
  * 1. A restore that succeeds has each transfer wholly or not at all. One of fewer keys says that it may cut them.
  * 2. Once the cluster is healthy and backed up, the latest moment restores without a flag, whatever was lost.
  * 3. What an error or a warning advises works, and gives right data (`advised-operator.ts`).
- * 4. A restore says so if it leaves out a transfer that the backup has.
+ * 4. A restore says so if it leaves out a transfer that the backup has, even if its accounts were written again, and names a time
+ *    that has it. After a loss that lost nothing, it does not.
  */
 
 const [MINUTE_MS, DAY_MS] = [60_000, 24 * 3_600_000];
@@ -31,6 +32,8 @@ export interface Plot {
   readonly slowMs: number;
   /** Whether the shop writes again before the restore. */
   readonly goesOn: boolean;
+  /** Whether it then writes every account, and does not wait for a backup. */
+  readonly rewritesAll?: boolean;
   /** The time from the recovery to the restore. */
   readonly laterMs: number;
   readonly isContinuous?: boolean;
@@ -55,6 +58,7 @@ export async function runSeed(seed: number): Promise<Outcome> {
     isContinuous: random.chance(0.5),
     isPruned: random.chance(0.25),
     removesTombstones: random.chance(0.5),
+    rewritesAll: random.chance(0.5),
   };
   return playRecovery(plot, seed);
 }
@@ -85,6 +89,8 @@ class Shop {
   readonly #times = { backedUpMs: 0, notedMs: 0 };
   /** The accounts just before the loss. */
   #beforeLoss: Keys = {};
+  /** The accounts with which the shop went on, if it did. */
+  #afterLoss: Keys | undefined;
 
   constructor(operator: Operator, plot: Plot) {
     this.#operator = operator;
@@ -112,7 +118,7 @@ class Shop {
   }
 
   async loseDisks(): Promise<void> {
-    const [operator, { loses, isCopiedLast, slowMs }] = [this.#operator, this.#plot];
+    const [operator, { loses, isCopiedLast, slowMs, goesOn, rewritesAll }] = [this.#operator, this.#plot];
     const { cluster, random } = operator;
     const [first, ...others] = random.shuffled(
       cluster.members.filter(({ region }) => loses !== 'only-replica' || region === 'us-east'),
@@ -136,13 +142,14 @@ class Shop {
     await operator.wait(1_500);
     await operator.must(({ service }) => service.layout.acceptLoss(this.#options()));
     await operator.settle();
-    await operator.backUp(0);
+    if (!(goesOn && rewritesAll)) await operator.backUp(0);
   }
 
   async goOn(): Promise<void> {
-    const [operator, { goesOn, laterMs, busyMs = 0 }] = [this.#operator, this.#plot];
+    const [operator, { goesOn, rewritesAll, laterMs, busyMs = 0 }] = [this.#operator, this.#plot];
     if (goesOn) {
-      await this.#transfer(1);
+      this.#afterLoss = await this.#read('bank');
+      await this.#transfer(rewritesAll ? PAIRS : 1);
       for (const key of CARTS.filter((one) => one.startsWith('paid')))
         for (const namespace of ['default', 'exact'])
           await operator.must(({ service }) =>
@@ -183,15 +190,19 @@ class Shop {
     else if (atMs === undefined) throw new InvariantBroken(11, `the latest moment is refused: ${answer.error}`);
     else await checkNothingBetter(answer.error, command, [this.#times.backedUpMs]);
     const text = answer.plan ? answer.notes : answer.error;
+    const owesTime = atMs === undefined && this.#afterLoss && answer.warnings.includes('left-out');
+    if (owesTime && advisedBy(text, command).length === 0) throw new InvariantBroken(11, `no time in "${text}"`);
     for (const advised of advisedBy(text, command)) {
       // A later moment may have the mistake that the operator wants to undo.
       if (atMs !== undefined && atMs >= this.#times.backedUpMs && (advised.source.atMs ?? 0) > atMs)
         throw new InvariantBroken(11, `an earlier time works, but the advice is "${text}"`);
-      await this.#check(advised, await follow(advised, text));
+      const restored = await this.#check(advised, await follow(advised, text));
+      if (owesTime && this.#plot.isCopiedLast && !isDeepStrictEqual(restored, this.#beforeLoss))
+        throw new InvariantBroken(1, `the advice of "${text}" gives ${JSON.stringify(restored)}`);
     }
   }
 
-  async #check({ wanted, source }: Command, { plan, warnings }: Planned): Promise<void> {
+  async #check({ wanted, source }: Command, { plan, warnings }: Planned): Promise<Keys> {
     const { from } = plan.namespaces[0]!;
     const restored: Record<string, string> = {};
     for await (const { key, values } of plan.rows.keys(from))
@@ -211,17 +222,21 @@ class Shop {
       if (!isTold || !isDeepStrictEqual(restored, live)) throw new InvariantBroken(16, `half a transfer: ${text}`);
     } else if (Object.keys(restored).length < 2 * PAIRS && !warnings.includes('went-on'))
       throw new InvariantBroken(1, `accounts are missing: ${text}`);
-    if (from.name !== 'bank' || source.atMs !== undefined || source.withoutStores) return;
+    if (from.name !== 'bank' || source.atMs !== undefined || source.withoutStores) return restored;
     if (goesOn && !isDeepStrictEqual(restored, live)) throw new InvariantBroken(6, `two histories: ${text}`);
     if (this.#lacksCopied(restored, live) && !warnings.includes('left-out'))
       throw new InvariantBroken(1, `transfers are left out in silence: ${text}`);
+    if (isDeepStrictEqual(this.#afterLoss, this.#beforeLoss) && warnings.includes('left-out'))
+      throw new InvariantBroken(11, `nothing was lost, but it warns: ${text}`);
+    return restored;
   }
 
+  /** A later transfer includes an earlier one only if the shop went on with that. */
   #lacksCopied(restored: Keys, live: Keys): boolean {
-    const { goesOn, isCopiedLast, isPruned } = this.#plot;
+    const { isCopiedLast, isPruned } = this.#plot;
     return Object.entries(this.#beforeLoss).some(([key, value]) => {
       const isCopied = live[key] === value || (isCopiedLast && !isPruned);
-      return isCopied && restored[key] !== value && !(goesOn && key.endsWith(':0'));
+      return isCopied && restored[key] !== value && this.#afterLoss?.[key] !== value;
     });
   }
 

@@ -166,6 +166,28 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('recoveries', 'latestMomentRestoresBesideLostWrites'),
   },
+  'rewritten-keys-hide-lost-writes': {
+    rule: 'a restore names lost writes also after their keys were written again',
+    edits: [
+      {
+        file: 'packages/server/src/restore/overwritten-rows.ts',
+        find: ' && version <= mark',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('recoveries', 'rewrittenAccountsHideNoLostTransfers'),
+  },
+  'harmless-loss-is-told': {
+    rule: 'a restore names no write as lost that a surviving disk has had',
+    edits: [
+      {
+        file: 'packages/server/src/restore/overwritten-rows.ts',
+        find: 'if (count > 0)',
+        replacement: 'if (count < 0)',
+      },
+    ],
+    foundBy: scenario('recoveries', 'rewrittenAccountsShowNoHarmlessLoss'),
+  },
   'packs-hide-the-cut-before-a-loss': {
     rule: 'the search for the last cut before a loss begins at that loss',
     edits: [

@@ -35,6 +35,16 @@ export function latestMomentRestoresBesideLostWrites(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, goesOn: true });
 }
 
+/** No account shows any longer that the shop has gone on without transfers. */
+export function rewrittenAccountsHideNoLostTransfers(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, goesOn: true, rewritesAll: true });
+}
+
+/** The survivor had all transfers, which only its earlier segments show. */
+export function rewrittenAccountsShowNoHarmlessLoss(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'majority', isCopiedLast: true, goesOn: true, rewritesAll: true });
+}
+
 /** The survivor has transfers that no snapshot from before the loss has, and nobody has written since. */
 export function latestMomentRestoresAfterUncopiedTransfers(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority' });
@@ -51,6 +61,8 @@ export function snapshotBeforeLossIsFoundAmongPacks(): Promise<void> {
 }
 
 export const FOR_CI = [
+  rewrittenAccountsHideNoLostTransfers,
+  rewrittenAccountsShowNoHarmlessLoss,
   snapshotBeforeLossIsFoundAmongPacks,
   latestMomentRestoresBesideLostWrites,
   latestMomentRestoresAfterUncopiedTransfers,

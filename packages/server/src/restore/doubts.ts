@@ -11,6 +11,8 @@ export type DoubtReason =
   | 'lost-disk-damaged'
   /** Only lost disks have the last writes of these strong keys, and other keys were written without knowing of them. */
   | 'written-since-loss'
+  /** Only lost disks show the last writes of these keys before a loss, and the keys were written again since. */
+  | 'overwritten-since-loss'
   /** The keys have changed between the last cut and a loss, which may have taken the other keys of those transactions. */
   | 'lost-since-cut'
   /** The namespace has had transactions, and no cut from before a loss has enough of its stores. */

@@ -4,6 +4,7 @@ import type { Segment } from '../node/backup/listing.ts';
 import type { Doubt, DoubtReason } from './doubts.ts';
 import type { MergedRows } from './merged-rows.ts';
 import type { Leads } from './restore-errors.ts';
+import type { StorePoint } from './restore-point.ts';
 
 const OF_LOSS = new Set<DoubtReason>([
   'lost-disk',
@@ -40,10 +41,16 @@ export function leadsFrom(rows: MergedRows, doubts: readonly Doubt[], segments: 
   const beforeDamage = rows.copies.flatMap(
     ({ intactUntilMs, damagedUpTo }) => (damagedUpTo > 0 && intactUntilMs) || [],
   );
-  const beginnings = rows.point.flatMap(({ segments: [first] }) => (first ? firstMsOf(first) : []));
+  const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
+  const beginnings = rows.point.flatMap(beginningOf);
+  // No moment of a copy works that is damaged from its beginning, so a step back within it would waste a try.
+  const ofUseless = rows.copies.flatMap(({ intactUntilMs, damagedUpTo, point }) =>
+    damagedUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
+  );
   const times = [
     ...ofDoubts,
     ...beforeDamage,
+    Math.min(...ofUseless) - 1,
     rows.earliestAtMs,
     Math.min(...beginnings) - 1,
     Math.max(...beginnings) - 1,

@@ -33,6 +33,10 @@ export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[
 export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
   stores.length > 1 || namespaces.includes(id);
 
+/** Whether the lost stores may have been a majority of these replicas. */
+export const areLostIn = ({ stores }: KnownLoss, replicas: Replicas): boolean =>
+  [...replicas.values()].some((count) => quorumOf(count) <= stores.length);
+
 /** The last copies of the stores from before the loss was found. */
 export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
   const before = segments.filter(
@@ -86,8 +90,7 @@ export async function recoverLost(
   for (const { id, definition } of await rows.namespaces()) {
     if (!mayHaveLost(loss, id)) continue;
     const [before, since] = [await rows.replicaMap(id, lost.copies), await rows.replicaMap(id, later)];
-    const wereLost = (replicas: Replicas): boolean =>
-      [...replicas.values()].some((count) => quorumOf(count) <= loss.stores.length);
+    const wereLost = (replicas: Replicas): boolean => areLostIn(loss, replicas);
     const isLost = (key: RecordKey): boolean => wereLost(before.of(key));
     const wasThere = loss.namespaces.includes(id) || lost.copies.some(({ namespaces }) => namespaces.has(id));
     const mayHaveDeleted = (copy: StoreCopy): boolean => {

@@ -13,6 +13,7 @@ import {
 import { MergedRows, type Wants } from './merged-rows.ts';
 import { dropOutdated } from './outdated-rows.ts';
 import { copiesBetween, keepDeleted, onlyInLost } from './outlived-rows.ts';
+import { noteOverwritten } from './overwritten-rows.ts';
 import { pointBefore, type StorePoint } from './restore-point.ts';
 import type { StoreCopy } from './store-copy.ts';
 import type { Observer, Warning } from './surroundings.ts';
@@ -92,6 +93,7 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
       await settleAmongCopies(reading, lost);
       for (const copy of later) await dropOutlived({ ...reading, wants }, rows, lost, found, copy);
       const keys = await recoverLost(rows, lost, found, later, reading.allowsMissing);
+      await noteOverwritten(reading, rows, lost, found);
       const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
       if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
       rows.standIns.push(...lost.copies.filter((copy) => !later.some((one) => one.point.store === copy.point.store)));

@@ -281,6 +281,15 @@ export class MergedRows {
     return (await this.#definition(name)) !== undefined;
   }
 
+  /** When the namespace of this name was dropped, if it is. Once its data is gone, the definition tells only a later time. */
+  async droppedAtMs(name: string): Promise<number | undefined> {
+    const [bytes] = await this.table.get([definitionKey(name)]);
+    const definition = this.#parsed<Definition>(bytes);
+    if (!bytes || !definition?.isDropped) return undefined;
+    const drop = definition.kept?.find(({ generation }) => generation === definition.generation);
+    return drop?.droppedAtMs ?? this.#valuesOf(bytes)[0]?.timeMs;
+  }
+
   async #definition<Stored>(name: string): Promise<Stored | undefined> {
     const [bytes] = await this.table.get([definitionKey(name)]);
     return this.#parsed(bytes);

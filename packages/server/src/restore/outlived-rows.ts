@@ -9,11 +9,11 @@ import type { Row } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
- * A write was not lost if a disk still had it after the loss, or had a newer one. If a later copy of that disk lacks the key, it was
+ * A write was not lost if a surviving or new disk has had it, or a newer one. If a later copy of that disk lacks the key, it was
  * deleted. The latest copy cannot show that once the tombstone is gone, so the disk's earlier copies are asked.
  */
 
-/** The full copies that the disk of `copy` had made before it, since the lost disks were last copied. */
+/** The full copies that the disk of `copy` had made before it, since the lost disks were last copied. A survivor's last one before that counts too. */
 export function copiesBetween(
   lost: MergedRows,
   loss: KnownLoss,
@@ -21,10 +21,12 @@ export function copiesBetween(
   segments: readonly Segment[],
 ): readonly StorePoint[] {
   const own = segments.filter(({ store, atMs }) => store === copy.point.id && atMs <= copy.point.atMs);
-  const isSince = ({ store, atMs }: StorePoint): boolean =>
-    loss.stores.includes(store) ? versionByClock(atMs) >= loss.mark : atMs >= lost.earliestAtMs;
+  const hasSurvived = !loss.stores.includes(copy.point.store);
   const between: StorePoint[] = [];
-  for (let one = pointBefore(copy.point, own); one && isSince(one); one = pointBefore(one, own)) between.unshift(one);
+  for (let one = pointBefore(copy.point, own); one; one = pointBefore(one, own)) {
+    if (hasSurvived || versionByClock(one.atMs) >= loss.mark) between.unshift(one);
+    if (hasSurvived ? one.atMs < lost.earliestAtMs : versionByClock(one.atMs) < loss.mark) break;
+  }
   return between;
 }
 

@@ -8,7 +8,7 @@ import {
 import { consequencesOf, lockWarnings } from './consequences.ts';
 import type { BackupNamespace, MergedRows, NamespaceSize } from './merged-rows.ts';
 import { foundRestored, occupiedIn, type WithOccupied } from './occupied-namespaces.ts';
-import { type BackupSource, type ReadBackup, readBackup } from './read-backup.ts';
+import { type BackupSource, ensureMoment, type ReadBackup, readBackup } from './read-backup.ts';
 import { RestoreRefused } from './restore-errors.ts';
 import {
   fittedPlacement,
@@ -91,9 +91,15 @@ export interface PlanContext {
  */
 export async function planRestore(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
+  // Nobody is told to replace live keys for a moment that the backup lacks.
+  const afterMoment = async (error: unknown): Promise<never> => {
+    if (error instanceof RestoreRefused) await ensureMoment(source, observer);
+    throw error;
+  };
   // The cluster is checked first, because a large backup takes long to read.
   if (cluster) await ensurePlace(wanted, cluster);
-  const occupied = cluster && wanted.kind === 'all' ? await occupiedIn(cluster, wanted) : new Map<string, string>();
+  const occupied =
+    cluster && wanted.kind === 'all' ? await occupiedIn(cluster, wanted).catch(afterMoment) : new Map<string, string>();
   const roleNames = withAccess ? await cluster?.roleNames() : [];
   if (cluster && !roleNames) throw new RestoreRefused({ kind: 'cluster-open' });
   const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
@@ -105,7 +111,7 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
     const { chosen, skipped } =
       wanted.kind === 'all'
         ? await chosenOfAll(wanted, read, occupied, cluster, source.nowMs)
-        : { chosen: await chosenByName(wanted, rows), skipped: [] };
+        : { chosen: wanted.kind === 'none' ? [] : [await read.named(wanted.namespace)], skipped: [] };
     for (const from of chosen) {
       await checkSplit(wanted, from, rows, context, source.allowsMissing);
       namespaces.push({
@@ -230,16 +236,4 @@ async function chosenOfAll(
   const namespaces = names.filter((name) => occupied.has(name));
   if (namespaces.length === 0 || may.replaces) return { chosen, skipped };
   throw new RestoreRefused({ kind: 'not-restored', namespaces, empty: names.filter((name) => !occupied.has(name)) });
-}
-
-async function chosenByName(
-  wanted: Exclude<Wanted, { kind: 'all' }>,
-  rows: MergedRows,
-): Promise<readonly BackupNamespace[]> {
-  if (wanted.kind === 'none') return [];
-  const all = await rows.namespaces();
-  const { namespace } = wanted;
-  const chosen = all.filter(({ name }) => name === namespace);
-  if (chosen.length > 0) return chosen;
-  throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
 }

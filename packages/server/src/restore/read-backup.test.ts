@@ -238,7 +238,7 @@ describe('the copy of a lost disk', () => {
 
   it('gives the keys that were not written since, unless it is left out', async () => {
     const copies: Copy[] = [lost, [NEW_US, 4, again, { ...lossOf('us-1'), ...removed(1, false) }]];
-    expect(await restored(copies, ONLY_US)).toBe('again7 lost2');
+    expect(await restored(copies, ONLY_US)).toBe('again7 lost2 without again');
     expect(await restored(copies, ONLY_US, { withoutStores: [US] })).toBe('again7');
   });
 
@@ -248,7 +248,7 @@ describe('the copy of a lost disk', () => {
 
   it('is left out once the new disk has removed tombstones that the backup lacks', async () => {
     expect(await restored([lost, [NEW_US, 4, again, { ...lossOf('us-1'), ...removed(1) }]], ONLY_US)).toBe(
-      'again7 without lost',
+      'again7 without lost again',
     );
   });
 
@@ -334,7 +334,7 @@ describe('the copy of a lost disk', () => {
   it('is left out if its strong writes meet later ones, also if either is a delete', async () => {
     const [a, b] = [chosen('a', 9), chosen('b', 9)];
     expect(await afterLoss([a], [chosen('b', 1, RAISED)])).toBe(`b${RAISED} without a`);
-    expect(await afterLoss([a, b], [chosen('b', 1, RAISED, DELETED)])).toBe('without a');
+    expect(await afterLoss([a, b], [chosen('b', 1, RAISED, DELETED)])).toBe('without a b');
     expect(await afterLoss([chosen('a', 10, 10, DELETED)], [a, chosen('b', 1, RAISED)])).toBe(
       `a9 b${RAISED} without a`,
     );
@@ -349,11 +349,31 @@ describe('the copy of a lost disk', () => {
     expect(await restored(copies, STRONG)).toBe('written-since-loss a');
   });
 
-  it('is sure if each of its strong values has survived, ended or been written again', async () => {
+  it('is named if a strong key was written again, and not for values that have survived or ended', async () => {
     const ended = [chosen('c', 9, 9, DELETED), chosen('d', 9, 9, { expiresAtMs: hour(3) })];
     expect(await afterLoss([chosen('a', 9), chosen('b', 9), ...ended], [chosen('a', 9), chosen('b', 1, RAISED)])).toBe(
-      `a9 b${RAISED}`,
+      `a9 b${RAISED} without b`,
     );
+  });
+
+  it.each([
+    [STRONG, chosen('a', 8), chosen('a', 9), chosen('a', 1, RAISED), `a${RAISED}`],
+    [{}, written('a', US, 1), written('a', US, 2), written('a', AP, 7, 4), 'a7'],
+  ])('is named for a rewritten key unless a survivor had its write: %j', async (settings, older, last, anew, value) => {
+    const loss = lossOf('us-1', 'eu-1');
+    const after = (...survivor: Copy[]) =>
+      restored(
+        [
+          [US, 1, [last], {}],
+          [EU, 1, [last], {}],
+          ...survivor,
+          ...[AP, NEW_US, NEW_EU].map((store): Copy => [store, 9, [anew], loss]),
+        ],
+        settings,
+      );
+    expect(await after([AP, 0, [older], {}], [AP, 3, [older], loss])).toBe(`${value} without a`);
+    expect(await after([AP, 0, [older], {}], [AP, 3, [last], loss])).toBe(value);
+    expect(await after([AP, 1, [last], {}])).toBe(value);
   });
 
   it('gives the whole of a transaction of which one key still has the intent', async () => {

@@ -65,6 +65,8 @@ export interface BackupSource {
 export interface ReadBackup {
   /** The caller closes them. */
   readonly rows: MergedRows;
+  /** @throws RestoreRefused if the backup shows no such namespace at that moment */
+  readonly named: (name: string) => Promise<BackupNamespace>;
   /** Whether the target was meant to get this namespace. One with a region gets only some. */
   readonly isHeld: (namespace: BackupNamespace) => boolean;
   /**
@@ -114,6 +116,12 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
     });
     if (read) return read;
   }
+}
+
+/** Looks only at the names of the objects. @throws RestoreRefused if the backup has no such moment, BackupTargetError */
+export async function ensureMoment(place: BackupSource, observer: Observer): Promise<void> {
+  const { backup, listing } = clusterAt(await listClusters(place.backup), momentOf(place), place.clusterNumber);
+  pointIn(await chosenSegments({ ...place, backup }, listing, observer), place);
 }
 
 /** Adds the stores of the layout that were last copied long ago, if the others lack keys without them. */
@@ -237,10 +245,22 @@ async function judged(
     await observer.warn({ kind: 'in-doubt', namespace, doubts });
     return false;
   };
+  const areTooFew = layout ? lacking.length >= quorumOf(stores.length) : rows.brokenStores.size > 0;
+  const named = async (namespace: string): Promise<BackupNamespace> => {
+    const all = await rows.namespaces();
+    const wanted = all.find(({ name }) => name === namespace);
+    if (wanted) return wanted;
+    const absent = { kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) } as const;
+    const droppedAtMs = await rows.droppedAtMs(namespace);
+    if (droppedAtMs !== undefined)
+      throw new RestoreRefused({ ...absent, isDropped: true }, { earlierMs: [droppedAtMs - 1], lostDisks: [] });
+    if (areTooFew && rows.brokenStores.size > 0)
+      throw unsure({ kind: 'definition-missing', namespace, stores: [...rows.brokenStores] });
+    throw new RestoreRefused(absent);
+  };
   const checkAccess = (): void => {
-    const areTooFew = layout ? lacking.length >= quorumOf(stores.length) : rows.brokenStores.size > 0;
     if ((areTooFew && !mayLack) || (rows.doubts.about(CATALOG_NAMESPACE).length > 0 && !allowsMissing))
       throw unsure({ kind: 'access-in-doubt' });
   };
-  return { rows, isHeld, check, checkAccess };
+  return { rows, named, isHeld, check, checkAccess };
 }

@@ -20,7 +20,14 @@ export type Refusal =
   /** The placement that was asked for wants more replicas in this region than the cluster has stores there. */
   | { readonly kind: 'no-such-placement'; readonly region: string; readonly stores: number }
   /** The backup has only the namespaces in `found`. */
-  | { readonly kind: 'not-in-backup'; readonly namespace: string; readonly found: readonly string[] }
+  | {
+      readonly kind: 'not-in-backup';
+      readonly namespace: string;
+      readonly found: readonly string[];
+      readonly isDropped?: boolean;
+    }
+  /** The copies of these stores are damaged, and too few others are there to tell whether the namespace existed. */
+  | { readonly kind: 'definition-missing'; readonly namespace: string; readonly stores: readonly StoreName[] }
   /** Two clusters with these numbers were writing to the place at the same time. */
   | { readonly kind: 'two-clusters'; readonly numbers: readonly [number, number] }
   | { readonly kind: 'no-such-cluster'; readonly number: number; readonly found: readonly number[] }

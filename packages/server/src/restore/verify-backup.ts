@@ -1,12 +1,13 @@
 import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { folderOf } from '@meridian/core/protocol/backup-names';
+import { firstMsOf, folderOf } from '@meridian/core/protocol/backup-names';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import { damageName } from '../node/backup/copy-notes.ts';
-import { copiesOf, isChain, type Segment } from '../node/backup/listing.ts';
+import { copiesOf, firstAfterGap, type Segment } from '../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../ports/backup-target.ts';
 import { type ListedCluster, listClusters } from './listed-clusters.ts';
 import { readSegments } from './read-segments.ts';
 import { RestoreRefused } from './restore-errors.ts';
+import { momentsIn } from './restore-point.ts';
 import type { Observer } from './surroundings.ts';
 
 /** A copy of a store that is not whole. */
@@ -14,6 +15,9 @@ export interface DamagedCopy {
   readonly store: StoreName;
   /** The first object that cannot be read. `undefined` if one is missing from the list. */
   readonly object: string | undefined;
+  /** The damage concerns the store's moments from this time on, until a later copy had ended. `undefined` if there is none yet. */
+  readonly fromMs: number;
+  readonly untilMs: number | undefined;
   /** Whether the target has taken the note that asks the store's node for a new copy. */
   readonly isReported: boolean;
 }
@@ -30,8 +34,9 @@ export async function verifyBackup(place: Backup, observer: Observer): Promise<V
   const clusters = (await listClusters(place)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
   if (clusters.length === 0) throw new RestoreRefused({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
   const sum = { objects: 0, records: 0, bytes: 0, damage: [] as DamagedCopy[] };
-  for (const cluster of clusters) {
-    const { objects, records, bytes, damage } = await verifyCluster(cluster, observer);
+  for (const [at, cluster] of clusters.entries()) {
+    const ofLater = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);
+    const { objects, records, bytes, damage } = await verifyCluster(cluster, ofLater, observer);
     sum.objects += objects;
     sum.records += records;
     sum.bytes += bytes;
@@ -40,10 +45,18 @@ export async function verifyBackup(place: Backup, observer: Observer): Promise<V
   return sum;
 }
 
-async function verifyCluster({ backup, listing: { segments } }: ListedCluster, observer: Observer): Promise<Verified> {
-  const broken = new Map<string, { readonly copy: Segment; readonly object?: string }>();
-  for (const copy of copiesOf(segments))
-    if (copy[0] && !isChain(copy)) broken.set(folderOf(copy[0]), { copy: copy[0] });
+/** `ofLater` are the segments of the clusters that have taken the place over since. */
+async function verifyCluster(
+  { backup, listing: { segments } }: ListedCluster,
+  ofLater: readonly Segment[],
+  observer: Observer,
+): Promise<Verified> {
+  const broken = new Map<string, { readonly copy: Segment; readonly fromMs: number; readonly object?: string }>();
+  for (const copy of copiesOf(segments)) {
+    const next = firstAfterGap(copy);
+    // Nothing tells when the missing segments were written, but it was after the one before them.
+    if (next) broken.set(folderOf(next), { copy: next, fromMs: copy[copy.indexOf(next) - 1]?.atMs ?? next.copy });
+  }
   const bytes = segments.reduce((sum, { object }) => sum + object.bytes, 0);
   const progress = observer.progress('read', bytes);
   let [done, records, damaged] = [0, 0, 0];
@@ -51,8 +64,9 @@ async function verifyCluster({ backup, listing: { segments } }: ListedCluster, o
     // A damaged pack is reported even if its originals could stand in, because a rule of the bucket may remove them first.
     const alone = segments.map((segment) => ({ ...segment, originals: [] }));
     for await (const { segment, rows, bytes: share } of readSegments(backup, alone)) {
-      if (!rows && !broken.has(folderOf(segment)))
-        broken.set(folderOf(segment), { copy: segment, object: segment.object.name });
+      const fromMs = firstMsOf(segment);
+      if (!rows && fromMs < (broken.get(folderOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
+        broken.set(folderOf(segment), { copy: segment, fromMs, object: segment.object.name });
       records += rows?.length ?? 0;
       damaged += rows?.filter(({ record }) => !isReadable(record)).length ?? 0;
       done += share;
@@ -63,8 +77,12 @@ async function verifyCluster({ backup, listing: { segments } }: ListedCluster, o
   }
   if (damaged > 0) await observer.warn({ kind: 'records-damaged', records: damaged });
   const damage: DamagedCopy[] = [];
-  for (const { copy, object } of broken.values())
-    damage.push({ store: storeNameOf(copy.store), object, isReported: await report(backup, copy) });
+  for (const { copy, object, fromMs } of broken.values()) {
+    const store = storeNameOf(copy.store);
+    const later = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
+    const untilMs = momentsIn([...later, ...ofLater]).fromMs ?? undefined;
+    damage.push({ store, object, fromMs, untilMs, isReported: await report(backup, copy) });
+  }
   return { objects: segments.length, records, bytes, damage };
 }
 

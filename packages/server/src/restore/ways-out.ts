@@ -19,8 +19,8 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
   'may-split',
   'store-behind',
 ]);
-/** The backup is in no doubt about these, but a later time may have what is wanted. */
-const TOO_EARLY = new Set<Refusal['kind']>(['no-complete-copy', 'not-in-backup']);
+/** The backup is in no doubt about these, but another time may have what is wanted. */
+const NOT_THERE = new Set<Refusal['kind']>(['no-complete-copy', 'not-in-backup']);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
@@ -33,8 +33,12 @@ export async function planOrAdvise(source: BackupSource, wanted: Wanted, context
     (one: Wanted): Attempt<RestorePlan> =>
     (from, observer) =>
       planRestore(from, one, { ...context, observer });
+  // Whether another time works does not depend on the keys that the cluster has. The next run tells of those.
+  const elsewhen = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
   try {
-    return await readOrAdvise(source, context.observer, planning(wanted));
+    return await readOrAdvise(source, context.observer, (from, observer) =>
+      planning(from === source ? wanted : elsewhen)(from, observer),
+    );
   } catch (error) {
     if (!(error instanceof RestoreRefused && error.refusal.kind === 'would-split')) throw error;
     const tried = trying(planning({ kind: 'namespace', namespace: error.refusal.namespace }), context.observer);
@@ -60,7 +64,7 @@ export async function readOrAdvise<Result extends Read>(
   };
   const result = await attempt(source, { ...observer, warn }).catch(async (error: unknown) => {
     if (!(error instanceof RestoreRefused)) throw error;
-    if (!TOO_EARLY.has(error.refusal.kind)) {
+    if (!NOT_THERE.has(error.refusal.kind)) {
       if (!error.leads) throw error;
       await observer.warn({ kind: 'searching' });
     }

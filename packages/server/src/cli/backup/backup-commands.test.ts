@@ -224,7 +224,7 @@ describe('meridian backup', () => {
     rmSync(first);
     expect(await backup('verify', './backups')).toMatchObject({
       code: 1,
-      err: expect.stringContaining('a part of the store us is missing'),
+      err: expect.stringMatching(/the store us from .* until .* \(a part is missing\)/),
     });
   });
 

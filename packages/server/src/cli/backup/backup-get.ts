@@ -1,5 +1,4 @@
 import { type BackupSource, readBackup } from '../../restore/read-backup.ts';
-import { RestoreRefused } from '../../restore/restore-errors.ts';
 import type { Observer } from '../../restore/surroundings.ts';
 import { readOrAdvise } from '../../restore/ways-out.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -46,15 +45,13 @@ export function get(given: string, wantedKey: string, flags: GetFlags, dependenc
 
 /** The caller closes the rows. @throws RestoreRefused */
 async function readKey(source: BackupSource, namespace: string, wantedKey: string, observer: Observer) {
-  const { rows, check } = await readBackup(
+  const { rows, named, check } = await readBackup(
     { ...source, isOneKey: true },
     (name, key) => name === namespace && key === wantedKey,
     observer,
   );
   try {
-    const all = await rows.namespaces();
-    const from = all.find(({ name }) => name === namespace);
-    if (!from) throw new RestoreRefused({ kind: 'not-in-backup', namespace, found: all.map(({ name }) => name) });
+    const from = await named(namespace);
     await check(from);
     return { rows, from };
   } catch (error) {

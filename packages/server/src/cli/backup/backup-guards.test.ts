@@ -2,7 +2,9 @@ import { existsSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { StoreId } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
+import { DEFAULT_DEFINITION, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
@@ -225,6 +227,16 @@ describe('reading a backup', () => {
     expect(await backup('verify')).toMatchObject(said(3, 'no complete backup'));
   });
 
+  it('says which times are damaged, and asks for a new copy only until there is one', async () => {
+    await writeSegment(target, { atMs: AT_MS });
+    target.damaged.add(await writeSegment(target, { copy: AT_MS, atMs: AT_MS + 10_000, ...range(1, 2) }));
+    expect((await backup('verify')).err).toMatch(/us from 2026-01-02 00:00:10 UTC on.*meridian backup create/);
+    await writeSegment(target, { atMs: AT_MS + 60_000 });
+    const { code, err } = await backup('verify');
+    expect(err).toMatch(/us from 2026-01-02 00:00:10 UTC until 2026-01-02 00:01:00 UTC.*Later times are whole/);
+    expect([code, err.includes('backup create')]).toEqual([1, false]);
+  });
+
   it('reports damage also to somebody who may not write', async () => {
     target.damaged.add(await writeSegment(target, { atMs: AT_MS }));
     target.onWrite = () => Promise.reject(new BackupTargetError('DENIED', 'It refuses.'));
@@ -240,6 +252,40 @@ describe('reading a backup', () => {
       expect(await backup(line)).toMatchObject(said(0, 'A disk had damaged 1 record'));
     },
   );
+});
+
+describe('a refusal names its cause, and a time that works,', () => {
+  const SHOP = [namespaceRow('shop'), keyRow('shop', 'a')];
+  const LINES = ['restore --namespace shop --plan', 'get a --namespace shop'];
+  const follow = (line: string, err: string) => backup(`${line} ${/"(--at [^"]+)"/.exec(err)?.[1] ?? '--no-advice'}`);
+
+  it.each(LINES)('if damage hides the namespace: %s', async (line) => {
+    await writeSegment(target, { atMs: AT_MS }, {}, SHOP);
+    for (let at = 1; at <= 10; at++)
+      for (const [offset, store] of (['us.abc', 'eu.abc'] as StoreId[]).entries())
+        await writeSegment(target, { store, copy: AT_MS + 1, atMs: AT_MS + 1_000 * at + offset, ...range(at, at + 1) });
+    const refused = await backup(line);
+    expect(refused).toMatchObject(said(1, 'The backup is damaged'));
+    expect(await follow(line, refused.err)).toMatchObject({ code: 0 });
+  });
+
+  it.each(LINES)('if the namespace was dropped: %s', async (line) => {
+    const body = Buffer.from(JSON.stringify({ ...DEFAULT_DEFINITION, isDropped: true }));
+    const dropped = encodeRecord(record([sibling(dot('us.abc', 2), AT_MS + 5_000, { body })]));
+    await writeSegment(target, { atMs: AT_MS }, {}, SHOP);
+    await writeSegment(target, { atMs: AT_MS + DAY_MS }, {}, [{ key: definitionKey('shop'), record: dropped }]);
+    const refused = await backup(line);
+    expect(refused).toMatchObject(said(3, 'had been dropped'));
+    expect(await follow(line, refused.err)).toMatchObject({ code: 0 });
+  });
+
+  it('if no backup is that old, before it advises to replace live keys', async () => {
+    await writeSegment(target, { atMs: AT_MS }, { a: textRecord('a') });
+    await backup('restore --all --yes');
+    const refused = await backup('restore --all --plan --at 2025-01-01T00:00:00Z');
+    expect(refused).toMatchObject(said(3, 'no complete backup'));
+    expect(await follow('restore --all --plan', refused.err)).toMatchObject(said(4, 'not empty'));
+  });
 });
 
 describe('meridian backup create', () => {

@@ -120,6 +120,8 @@ function doubtText(doubt: Doubt): string {
       return `The cluster lost writes with ${stores}, whose last copy is damaged.`;
     case 'written-since-loss':
       return `The cluster lost the last writes of ${keys}, and clients have written other keys since. Together they may give a state that never existed.`;
+    case 'overwritten-since-loss':
+      return `Clients have written ${keys} again since the loss of ${stores}, and no other disk shows the last writes before it.`;
     case 'lost-since-cut':
       return `The last transactions before the loss of ${stores} may be there in part, in ${keys}.`;
     case 'no-cut-before-loss':
@@ -229,7 +231,12 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
     case 'not-in-backup':
       return new CommandFailure(
         EXIT.notFound,
-        `The backup has no namespace "${refusal.namespace}" at that time. It has ${refusal.found.join(', ')}.${waysText(waysOut)}`,
+        `The backup has no namespace "${refusal.namespace}" at that time${refusal.isDropped ? ', because it had been dropped' : ''}. It has ${refusal.found.join(', ')}.${waysText(waysOut)}`,
+      );
+    case 'definition-missing':
+      return new CommandFailure(
+        EXIT.failed,
+        `The backup is damaged: parts of ${refusal.stores.join(', ')} are missing, and the rest does not show a namespace "${refusal.namespace}" at that time.${waysText(waysOut) || ' No other time was found that has it.'}`,
       );
     case 'two-clusters':
       return new CommandFailure(

@@ -113,13 +113,21 @@ export async function verify(given: string, flags: ReadingFlags, dependencies: D
 }
 
 function damageText(damage: readonly DamagedCopy[]): string {
-  const found = damage.map(({ store, object }) =>
-    object === undefined ? `a part of the store ${store} is missing` : `${object} cannot be read`,
-  );
-  const next = damage.every(({ isReported }) => isReported)
-    ? 'A node that still adds to such a copy makes a new one after its next hourly check, or at the next "meridian backup create".'
+  const found = damage.map(({ store, object, fromMs, untilMs }) => {
+    const until = untilMs === undefined ? 'on' : `until ${secondText(untilMs)}`;
+    const why = object === undefined ? 'a part is missing' : `${object} cannot be read`;
+    return `the store ${store} from ${secondText(fromMs)} ${until} (${why})`;
+  });
+  return `The backup is damaged: ${found.join('; ')}. ${damageAdvice(damage)}`;
+}
+
+function damageAdvice(damage: readonly DamagedCopy[]): string {
+  const current = damage.filter(({ untilMs }) => untilMs === undefined);
+  if (current.length === 0)
+    return 'Later times are whole, and a further copy would not repair these. This command fails until they are pruned.';
+  return current.every(({ isReported }) => isReported)
+    ? 'A node that still adds to such a copy soon begins a new one, or at once with "meridian backup create".'
     : 'To ask the nodes for a new copy, run this again with the right to write to the backup.';
-  return `The backup is damaged: ${found.join('; ')}. ${next}`;
 }
 
 export async function prune(

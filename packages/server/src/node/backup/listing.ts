@@ -42,12 +42,16 @@ export function copiesOf<One extends SegmentName>(segments: readonly One[]): rea
 
 /** Whether none is missing among these segments of one copy: each begins where an earlier one ends. */
 export function isChain(segments: readonly SegmentName[]): boolean {
+  return firstAfterGap(segments) === undefined;
+}
+
+export function firstAfterGap<One extends SegmentName>(segments: readonly One[]): One | undefined {
   let upTo = 0;
   for (const segment of segments) {
-    if (segment.after > upTo) return false;
+    if (segment.after > upTo) return segment;
     upTo = Math.max(upTo, segment.upTo);
   }
-  return true;
+  return undefined;
 }
 
 function listingOf(objects: Iterable<BackupObject>): Listing {
