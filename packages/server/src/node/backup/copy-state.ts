@@ -32,6 +32,8 @@ export interface Copy {
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
+  /** When the target was last listed to see that the copy is intact. */
+  checkedAtMs: number;
   /** When the target last took a segment, or 0. */
   uploadedAtMs: number;
   /** Whether the previous copy has failed, and the target has taken nothing since. */
@@ -65,6 +67,7 @@ export function nextCopy(
     stored: before?.stored ?? new StoredCuts(context, place.target),
     progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
     completeAtMs: before?.completeAtMs ?? null,
+    checkedAtMs: before?.checkedAtMs ?? 0,
     uploadedAtMs: before?.uploadedAtMs ?? 0,
     isTargetFailing: before?.state === 'failed',
     last: place.publicKey === before?.place.publicKey ? before?.last : undefined,

@@ -1,5 +1,5 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import { firstMsOf, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
+import { firstMsOf, folderOf, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
@@ -37,21 +37,32 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   const { store, clusterClock } = context;
   const listing = await listBackup(target, segmentsOf(store.id));
   const nowMs = clusterClock.wallMs();
-  const ends = listing.segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
-  search.onCovered(ends.length === 0 ? null : ends.reduce((last, { atMs }) => Math.max(last, atMs), 0));
   const copies = copiesOf(listing.segments);
+  // A complete copy comes before an unfinished one that is to replace it, because it gives a restore point at once.
+  const complete = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
+  const ends = listing.segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
+  const isCovered = ends.length > 0 && complete && isIntact(complete, listing);
+  search.onCovered(isCovered ? ends.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
   const newest = copies.at(-1);
   if (!newest) return { latest: undefined, usable: undefined };
   // Another node of the store may have added segments while the target was listed.
   await store.shared?.refresh();
   const latest = lastOf(newest);
-  // A complete copy comes before an unfinished one that is to replace it, because it gives a restore point at once.
-  const complete = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
   for (const copy of new Set([complete ?? newest, newest])) {
     const usable = await usableEnd(context, target, listing, copy, search);
     if (usable && usable.copy > (search.replaces ?? 0)) return { latest, usable };
   }
   return { latest, usable: undefined };
+}
+
+/** Lists only the copy that has this segment. @throws BackupTargetError */
+export async function isStillIntact(target: BackupTarget, segment: SegmentName): Promise<boolean> {
+  const listing = await listBackup(target, folderOf(segment));
+  return listing.segments.length > 0 && isIntact(listing.segments, listing);
+}
+
+function isIntact(copy: readonly SegmentName[], { notes }: Listing): boolean {
+  return isChain(copy) && !notes.has(damageName(lastOf(copy)));
 }
 
 export function isDueForRenewal({ copy }: SegmentName, nowMs: number): boolean {
@@ -74,7 +85,7 @@ async function usableEnd(
   const nowMs = context.clusterClock.wallMs();
   // The number of a copy does not tell its age if a clock was ahead, now or at any earlier copy.
   const isOld = copy.some((segment) => nowMs - firstMsOf(segment) > COPY_AGAIN_MS);
-  if (!last || isOld || !isChain(copy) || listing.notes.has(damageName(last))) return undefined;
+  if (!last || isOld || !isIntact(copy, listing)) return undefined;
   const settings = await settingsOf(target, last, listing);
   const isAlike = settings.publicKey === publicKey && settings.region === region;
   return isAlike && canBeContinued(last, context) ? last : undefined;

@@ -156,6 +156,36 @@ describe('a scheduled backup', () => {
     ),
   );
 
+  it.each<[string, (cluster: TestCluster) => unknown]>([
+    ['its beginning is gone', (cluster) => cluster.simulated.backups.objects.delete(namesIn(cluster)[0]!)],
+    [
+      'verify has found damage',
+      (cluster) => {
+        cluster.simulated.backups.damaged.add(namesIn(cluster)[0]!);
+        return verifyBackup(cluster.simulated.backups, SILENT);
+      },
+    ],
+  ])('stops counting on a copy within a minute if %s', (_name, harm) =>
+    onCluster(
+      { us: 1 },
+      async (cluster) => {
+        await writeFor(cluster, 3);
+        await harm(cluster);
+        const begun = Promise.withResolvers<void>();
+        cluster.simulated.backups.onWrite = (_object, _bytes, store) => begun.promise.then(store);
+        await sleep(cluster, 65_000);
+        expect(healthOf(cluster)?.ageSeconds).toBeNull();
+        begun.resolve();
+        await sleep(cluster, 2_000);
+        expect([copiesIn(cluster).size, healthOf(cluster)?.ageSeconds]).toEqual([2, expect.any(Number)]);
+      },
+      (cluster) => {
+        schedule()(cluster);
+        cluster.simulated.packPeriods = undefined;
+      },
+    ),
+  );
+
   it('removes old objects from a full target, and then goes on', () =>
     onCluster(
       { us: 1 },
