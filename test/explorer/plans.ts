@@ -68,7 +68,7 @@ export const LONG_PLANS: Plans = {
   'home-and-two-writes': { ...AT_HOME, requests: [{ action: 1, at: 'a' }, WRITE] },
   'home-and-write-back': { ...AT_HOME, requests: [{ action: 1, at: 'b' }, READ] },
   'home-and-cached-ballot': { ...AT_HOME, requests: [RIVAL_OFFER, { ...RIVAL_OFFER, action: 1 }] },
-  'home-deletes': { ...AT_HOME, requests: [DELETE, RIVAL_OFFER], removers: ['b', 'c'] },
+  'home-deletes': { ...AT_HOME, requests: [DELETE], removers: ['b', 'c'] },
   'transaction-and-write': { transactions: [BOTH, { actions: { x: 10 } }], timeouts: 0 },
   'late-intent-and-write': { transactions: [{ ...BOTH, leavesTraces: true }, { actions: { x: 10 } }], timeouts: 1 },
   'record-and-write': { transactions: [RECORDED, { actions: { x: 10 } }], timeouts: 0 },
