@@ -79,8 +79,8 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
-        find: 'isSettled && !offer &&',
-        replacement: 'isSettled &&',
+        find: 'isChosen && !offer &&',
+        replacement: 'isChosen &&',
       },
     ],
     foundBy: scenario('offers', 'writerBuildsOnOutdatedValue'),

@@ -27,6 +27,7 @@ export interface Call {
 }
 
 const COPY = "redis.call('SET', KEYS[1], redis.call('GET', KEYS[1])); return 1";
+const LOOK = "return redis.call('GET', KEYS[1])";
 const SWAP = `local a, b = redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])
   redis.call('SET', KEYS[1], b); redis.call('SET', KEYS[2], a); return 1`;
 
@@ -58,6 +59,7 @@ export const CALLS = {
       }),
   },
   'transaction, 3 in turn': { keys: 3, run: readInTurnAndWrite },
+  'transaction, no write': { keys: 1, run: ({ db, key }) => db.transaction((tx) => tx.get(key)) },
   transact: {
     keys: 2,
     run: ({ db, keys }) => db.transact(keys.map((key) => ({ op: 'increment', key, increment: 1 }))),
@@ -84,6 +86,7 @@ export const CALLS = {
   },
   'script, 1 key': { keys: 1, run: ({ redis, key }) => succeeds(redis(['EVAL', COPY, '1', key])) },
   'script, 2 keys': { keys: 2, run: ({ redis, keys }) => succeeds(redis(['EVAL', SWAP, '2', ...keys])) },
+  'script, no write': { keys: 1, run: ({ redis, key }) => succeeds(redis(['EVAL', LOOK, '1', key])) },
 } as const satisfies Record<string, Call>;
 
 function readInTurnAndWrite({ db, keys, value }: Scene): Promise<unknown> {

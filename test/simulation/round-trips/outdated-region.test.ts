@@ -16,6 +16,11 @@ const refused = (write: Promise<unknown>) => expect(write).rejects.toMatchObject
 const WRITES = {
   increment: (db, key) => db.increment(key),
   transact: (db, key) => db.transact([{ op: 'increment', key, increment: 1 }]),
+  'transact, only checked': (db, key) =>
+    db.transact([
+      { op: 'check', key, ifMatch: '*' },
+      { op: 'increment', key: `${key} too`, increment: 1 },
+    ]),
   'put, refused': (db, key, ifMatch) => refused(db.put(key, 0, { ifMatch })),
   'transact, refused': (db, key, ifMatch) => refused(db.transact([{ op: 'put', key, value: 0, ifMatch }])),
 } satisfies Record<string, Write>;
@@ -29,10 +34,22 @@ const OVERTAKING = [
 ] as const;
 
 it('an offer that builds on an outdated value is followed by promises at once, and makes no key hot', () =>
-  expectTrips('eu', { increment: 3, transact: 3, 'put, refused': 3, 'transact, refused': 3.5 }));
+  expectTrips('eu', {
+    increment: 3,
+    transact: 3,
+    'transact, only checked': 3,
+    'put, refused': 3,
+    'transact, refused': 3.5,
+  }));
 
 it('the same holds for a cached ballot', () =>
-  expectTrips('ap', { increment: 3, transact: 4, 'put, refused': 3, 'transact, refused': 4 }));
+  expectTrips('ap', {
+    increment: 3,
+    transact: 4,
+    'transact, only checked': 4.5,
+    'put, refused': 3,
+    'transact, refused': 4,
+  }));
 
 /** `former` has written each key before Frankfurt. If that is Tokyo, it still has a ballot in its cache. */
 function expectTrips(former: string, trips: Record<keyof typeof WRITES, number>): Promise<void> {
@@ -54,7 +71,7 @@ function expectTrips(former: string, trips: Record<keyof typeof WRITES, number>)
         await cluster.time.sleep(afterMs);
         const ms = await msOf(cluster, () => write(tokyo, key, head.etag as string));
         slowest[name] = Math.max(slowest[name] ?? 0, tripsOf(ms, 'ap', Object.keys(THREE_REGIONS)));
-        expect((await frankfurt.get(key))?.value).toBe(name.endsWith('refused') ? 1 : 2);
+        expect((await frankfurt.get(key))?.value).toBe(/refused|checked/.test(name) ? 1 : 2);
       }
     expect({ slowest, hot }).toEqual({ slowest: trips, hot: [] });
   });

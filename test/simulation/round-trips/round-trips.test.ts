@@ -20,6 +20,7 @@ const IN_THREE_REGIONS: Table = {
   'transaction, 1 read': '1',
   'transaction, 2 at once': '2',
   'transaction, 3 in turn': '3',
+  'transaction, no write': '1',
   transact: '1',
   'transact, refused': '1',
   lock: '1',
@@ -28,6 +29,7 @@ const IN_THREE_REGIONS: Table = {
   'MULTI of 2 INCR': '1',
   'script, 1 key': '1',
   'script, 2 keys': '1',
+  'script, no write': '1',
 };
 
 async function expectTrips(setup: Setup, table: Table): Promise<void> {
@@ -182,6 +184,7 @@ describe('each call keeps its number of round trips', () => {
         'transaction, 1 read': '1.5',
         'transaction, 2 at once': '2',
         'transaction, 3 in turn': '3.5',
+        'transaction, no write': '1.5',
         transact: '1',
         'transact, refused': '1',
         lock: '1',
@@ -190,6 +193,7 @@ describe('each call keeps its number of round trips', () => {
         'MULTI of 2 INCR': '1.5',
         'script, 1 key': '1.5',
         'script, 2 keys': '1.5',
+        'script, no write': '1.5',
       },
     ),
   );

@@ -16,3 +16,10 @@ it.each([
   if (winner) winners.onChosen(KEY, ballotOf(winner.round), winner.atMs);
   expect([winners.excusesOffer(KEY, 1_000), winners.excusesCached(KEY, 1_000, ballotOf(5))]).toEqual(excuses);
 });
+
+it('takes only the ballot of a notice for chosen', () => {
+  const winners = new Winners();
+  expect(winners.hasWon(KEY, ballotOf(5))).toBe(false);
+  winners.onChosen(KEY, ballotOf(5), 0);
+  expect([4, 5, 6].map((round) => winners.hasWon(KEY, ballotOf(round)))).toEqual([false, true, false]);
+});

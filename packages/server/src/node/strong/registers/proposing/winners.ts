@@ -1,6 +1,6 @@
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import { type Ballot, compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 
 /** Each is needed only for a round trip. */
 const KEYS_MAX = 1_000;
@@ -17,6 +17,11 @@ export class Winners {
   /** `atMs` is about when its proposer found the ballot chosen, by this node's monotonic clock. */
   onChosen(key: RecordKey, ballot: Ballot, atMs: number): void {
     this.#latest.set(key, { ballot, atMs });
+  }
+
+  hasWon(key: RecordKey, ballot: Ballot): boolean {
+    const latest = this.#latest.get(key);
+    return latest !== undefined && sameBallot(latest.ballot, ballot);
   }
 
   /** Whether an offer that all have declined was only outdated, for a request that began at `sinceMs`. */

@@ -1,0 +1,30 @@
+import { blank } from '@meridian/core/consensus/transactions/traces';
+import type { TransactionStep } from '@meridian/core/consensus/transactions/transaction';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { expect, it } from 'vitest';
+import { Coordinator } from './coordinator.ts';
+import { Snapshots } from './snapshots.ts';
+
+const PASSES: TransactionStep = { key: 'a', action: 'check', condition: { kind: 'always' } };
+const FAILS: TransactionStep = { key: 'b', action: 'check', condition: { kind: 'present' } };
+const OUT_OF_BOUNDS: TransactionStep = {
+  key: 'b',
+  action: { kind: 'edit', edit: { kind: 'increment', by: '-1', min: 0 } },
+  condition: { kind: 'always' },
+};
+
+it.each([
+  ['the failed check of a guess', FAILS, true, 'failed'],
+  ['no other failed check', FAILS, false, undefined],
+  ['no check that has passed', { ...PASSES, key: 'b' }, true, undefined],
+  ['no refused edit', OUT_OF_BOUNDS, true, undefined],
+])('values that are not of one moment answer %s', async (_title, step, checksGuess, kind) => {
+  let version = 0;
+  const tracedReads = { read: async () => ({ ...blank(0), version: ++version }), peek: async () => undefined };
+  const replicas = { proposer: { id: 'eu.1/1' }, attempt: () => ({ round: 1, wallMs: 0 }) };
+  const parts = { snapshots: new Snapshots({ tracedReads } as never), intentProposer: { replicasOf: () => replicas } };
+  const coordinator = new Coordinator({ catalog: { versionBaseOf: () => 0 } } as never, parts as never);
+  const transaction = { steps: [PASSES, step], session: EMPTY_VECTOR, checksGuess };
+  const call = { namespace: 'bank.1', requestId: 'test', deadline: { share: () => undefined } };
+  expect((await coordinator.read(transaction as never, call as never))?.kind).toBe(kind);
+});
