@@ -32,7 +32,8 @@ function clientOf({ guess, now, later = guess, refuses, says = '1', tagPrefix = 
       return isCurrent ? Response.json({}, { headers }) : Response.json({ code: 'CONDITION_FAILED' }, { status: 412 });
     }
     const isGuess = asked.has('meridian-guess');
-    sent.push(isGuess ? 'guess' : asked.has('meridian-turn') ? 'turn' : 'read');
+    const hasTurn = asked.has('meridian-turn');
+    sent.push(isGuess ? `guess${hasTurn ? ' in turn' : ''}` : hasTurn ? 'turn' : 'read');
     const value = isGuess ? (sent.length === 1 ? guess : later) : now;
     if (isGuess && says !== null) headers.set('meridian-guess', says);
     headers.set('meridian-context', `c${value}`);
@@ -68,9 +69,11 @@ describe('the guess of an update', () => {
     expect(await updating({ guess: 7, now: 7 }, next)).toBe('8: guess, write 8');
   });
 
-  it('is followed by a second one if it is wrong, and then by a turn', async () => {
+  it('is followed by a second one if it is wrong, then by one in a turn, and then by none', async () => {
     expect(await updating({ ...WRONG, later: 7 }, next)).toBe('8: guess, write 2, guess, write 8');
-    expect(await updating({ ...WRONG, later: 3 }, next)).toBe('8: guess, write 2, guess, write 4, turn, write 8');
+    expect(await updating({ ...WRONG, later: 3 }, next)).toBe(
+      '8: guess, write 2, guess, write 4, guess in turn, write 4, turn, write 8',
+    );
   });
 
   it('is not tried twice', async () => {

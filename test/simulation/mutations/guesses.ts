@@ -40,14 +40,12 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'guess-of-busy-key': {
     rule: 'no guess jumps the turns of a busy key',
-    edits: [
-      { file: GUESSES, find: 'this.#isBusy(key) || !this.#isInTouch(key)', replacement: '!this.#isInTouch(key)' },
-    ],
+    edits: [{ file: GUESSES, find: '(!hasTurn && this.#isBusy(key)) || ', replacement: '' }],
     foundBy: scenario('guesses', 'signsOfAWrongGuess'),
   },
   'guess-while-cut-off': {
     rule: 'a replica that is cut off makes no guess',
-    edits: [{ file: GUESSES, find: 'this.#isBusy(key) || !this.#isInTouch(key)', replacement: 'this.#isBusy(key)' }],
+    edits: [{ file: GUESSES, find: ' || !this.#isInTouch(key)', replacement: '' }],
     foundBy: scenario('guesses', 'aReplicaThatIsCutOff'),
   },
   'guess-adds-keys-to-script': {

@@ -74,8 +74,8 @@ export class Guesses {
   }
 
   /** The guess of this node's own store, which must be a replica of the key. */
-  async here(key: RecordKey): Promise<Guess | undefined> {
-    if (this.#isBusy(key) || !this.#isInTouch(key)) return undefined;
+  async here(key: RecordKey, hasTurn = false): Promise<Guess | undefined> {
+    if ((!hasTurn && this.#isBusy(key)) || !this.#isInTouch(key)) return undefined;
     const [chosen, accepted = null] = await this.#parts.localRequests.latestValues(key);
     if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
     // Only a majority decides that a value has expired.
