@@ -159,8 +159,12 @@ async function attempt(step: AtomicBatch, reserve: Reserve): Promise<Outcome> {
     isTentative: step.options.isTentative,
   };
   if (isReadOnly) return run(step, await severalKeys.get(space.name, read, options), reserve);
-  const decide = async (found: readonly ReadAnswer[], namespace: Namespace): Promise<KeysUpdated<Outcome>> => {
-    const result = await run(step, found, reserve, namespace);
+  const decide = async (
+    found: readonly ReadAnswer[],
+    namespace: Namespace,
+    isGuess = false,
+  ): Promise<KeysUpdated<Outcome>> => {
+    const result = await run(step, found, reserve, namespace, isGuess);
     return { result, writes: await space.budget.queue.run(writesOf(result.copies, space.nowMs(), reserve)) };
   };
   return severalKeys.update(space.name, { read, replaced, unlocked }, { decide }, options);
@@ -171,6 +175,7 @@ async function run(
   found: readonly ReadAnswer[],
   reserve: Reserve,
   namespace?: Namespace,
+  mayBeOutdated = false,
 ): Promise<Outcome> {
   const readBytes = found.reduce((sum, answer) => sum + space.memoryOf(answer), 0);
   reserve(readBytes);
@@ -187,6 +192,7 @@ async function run(
     reserve(Math.max(readBytes, madeBytes));
   });
   copies.listings = listings;
+  copies.mayBeOutdated = mayBeOutdated;
   for (const [at, key] of read.entries()) copies.add(key, space.copyOf(found[at], namespace, nowMs), found[at]);
   for (const key of options.replaced ?? []) copies.add(key, space.copyOf(undefined, namespace, nowMs));
   try {

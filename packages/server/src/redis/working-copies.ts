@@ -28,6 +28,8 @@ export class WorkingCopies {
   readonly random: Draws;
   /** Set if the step has been repeated several times. */
   listings: KeptListings | undefined;
+  /** Set if the values are the node's guess, and not those of a linearizable read. */
+  mayBeOutdated = false;
   readonly #guess: (missing: number) => WorkingCopy | undefined;
   readonly #onGrowth: (madeBytes: number) => void;
   #madeBytes = 0;

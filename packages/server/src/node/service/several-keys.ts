@@ -66,9 +66,17 @@ export interface UpdatedKeys {
 export interface KeysUpdater<Result> {
   /**
    * `found` has the results for the keys in `read`, in the same order. The function must have no side effects, as retries call it again.
+   * With `isGuess`, the results may be outdated, and it may throw `GuessDeclined`.
    */
-  readonly decide: (found: readonly ReadAnswer[], namespace: Namespace) => Promise<KeysUpdated<Result>>;
+  readonly decide: (
+    found: readonly ReadAnswer[],
+    namespace: Namespace,
+    isGuess?: boolean,
+  ) => Promise<KeysUpdated<Result>>;
 }
+
+/** An updater will not decide by a guess. It is called again with the results of a linearizable read, even if they are the same. */
+export class GuessDeclined extends Error {}
 
 export interface KeysUpdated<Result> {
   readonly result: Result;

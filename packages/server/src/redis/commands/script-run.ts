@@ -1,4 +1,5 @@
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
+import { GuessDeclined } from '../../node/service/several-keys.ts';
 import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
 import type { OnCopies } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
@@ -49,6 +50,9 @@ const KEYLESS: ReadonlySet<string> = new Set([
 ]);
 /** Commands that Redis allows in scripts, but Meridian does not, because they go beyond the keys of the script's step. */
 const WHOLE_NAMESPACE: ReadonlySet<string> = new Set(['dbsize', 'flushall', 'flushdb']);
+
+/** A script may never end on an outdated value, and would hold a thread for its whole time. Nearly all scripts need far less than this. */
+const ON_GUESS_MS_MAX = 250;
 
 /** Compiles a script without running it. The reply is the script's hash, or the compiler's error. */
 export async function compile(client: Client, program: Program): Promise<Reply> {
@@ -102,7 +106,7 @@ export function runScript(
     }
     return yield* respOf(reply, protocol, answerBytesMax);
   }
-  const how = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1 };
+  const how = { isOnlyCompiled: false, seed: copies.random.uint32() >>> 1, isOnGuess: copies.mayBeOutdated };
   return replyOf(client, script, how, (words, protocol) => client.budget.queue.run(answered(words, protocol)));
 }
 
@@ -167,15 +171,23 @@ function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<
 async function replyOf(
   client: Client,
   { sha, name, source, keys, args }: Program & Pick<Script, 'keys' | 'args'>,
-  { isOnlyCompiled, seed }: Pick<Script, 'isOnlyCompiled' | 'seed'>,
+  { isOnlyCompiled, seed, isOnGuess }: Pick<Script, 'isOnlyCompiled' | 'seed'> & { readonly isOnGuess?: boolean },
   call: ScriptHost['call'],
 ): Promise<Reply> {
   const { frontEnd, protocol, options } = client;
   const { scriptMsMax, scriptAnswerBytesMax } = frontEnd.limits;
   const end: ScriptEnd = await frontEnd.lua.run(
     { sha, source, keys, args, protocol, seed, replyBytesMax: scriptAnswerBytesMax, isOnlyCompiled },
-    { owner: client, namespace: client.user, msMax: scriptMsMax, call },
+    {
+      owner: client,
+      namespace: client.user,
+      msMax: isOnGuess ? Math.min(ON_GUESS_MS_MAX, scriptMsMax) : scriptMsMax,
+      call,
+    },
   );
+  // The wait for a thread is shorter on a guess too.
+  if (isOnGuess && end.kind === 'stopped' && (end.limit === 'time' || end.limit === 'busy'))
+    throw new EndOfAttempt(undefined, { cause: new GuessDeclined() });
   if (end.kind === 'stopped') throw stopped(end.limit, client);
   if (end.kind === 'invalid') {
     frontEnd.scripts.delete(name);
