@@ -131,6 +131,7 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
       return { away: away.map(({ name }) => name), earlierNodes: [] };
     },
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
+    canReadAtHome: async () => service.upgrade.status().isFinished,
     store: async () => ({ name: 'simulated', bytesFree: undefined }),
     prepare(name, { formerGeneration: generation, formerVersionBase: versionBase, formerIds, ...settings }) {
       return inVirtualTime(

@@ -9,6 +9,7 @@ it.each([
   [new MeridianRequestError(504, 'OUTCOME_UNKNOWN', ''), DOUBLING],
   [new MeridianRequestError(429, 'RATE_LIMITED', ''), new Array(600).fill(1_000)],
   [new MeridianRequestError(403, 'FORBIDDEN', ''), []],
+  [new MeridianRequestError(409, 'UPGRADE_NOT_READY', ''), []],
   [new Error('a mistake'), []],
 ])('retries only for as long as that can help after %s', async (error, expected) => {
   const pauses: number[] = [];

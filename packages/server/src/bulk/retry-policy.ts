@@ -64,11 +64,16 @@ export async function patiently<Answer>(
     try {
       return await request();
     } catch (error) {
-      const pauseMs = isTemporary(error) ? retryPolicy.after(error) : undefined;
+      const pauseMs = isTemporary(error) && !waitsForOperator(error) ? retryPolicy.after(error) : undefined;
       if (pauseMs === undefined) throw error;
       await pause(pauseMs);
     }
   }
+}
+
+/** Such a request will work later, but not because time has passed. */
+function waitsForOperator(error: unknown): boolean {
+  return error instanceof MeridianRequestError && error.code === 'UPGRADE_NOT_READY';
 }
 
 export function isLimit(error: unknown): error is MeridianRequestError {

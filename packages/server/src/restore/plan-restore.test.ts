@@ -79,6 +79,17 @@ describe('the plan of a restore', () => {
     ]);
   });
 
+  it.each<Wanted>([
+    { kind: 'all' },
+    { kind: 'namespace', namespace: 'users' },
+    { kind: 'copy', namespace: 'users', prefix: '', as: 'new' },
+  ])('is refused if the cluster cannot read at home yet: %j', async (wanted) => {
+    const rows = [PRIVATE, namespaceRow('users', { mode: 'strong', localReads: 'home' })];
+    const planIf = (can: boolean) => planOf(rows, wanted, { cluster: { ...cluster, canReadAtHome: async () => can } });
+    await expect(planIf(false)).rejects.toMatchObject({ refusal: { kind: 'needs-upgrade', namespace: 'users' } });
+    expect((await planIf(true)).namespaces.at(-1)?.from.name).toBe('users');
+  });
+
   it.each([
     ['all', { eu: 1 }],
     [{ us: 1 }, { us: 1 }],

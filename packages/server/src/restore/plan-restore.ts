@@ -112,6 +112,7 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
       wanted.kind === 'all'
         ? await chosenOfAll(wanted, read, occupied, cluster, source.nowMs)
         : { chosen: wanted.kind === 'none' ? [] : [await read.named(wanted.namespace)], skipped: [] };
+    if (cluster && wanted.kind !== 'keys') await ensureSettingsKnown(chosen, cluster);
     for (const from of chosen) {
       await checkSplit(wanted, from, rows, context, source.allowsMissing);
       namespaces.push({
@@ -156,6 +157,12 @@ async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<voi
     throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
   if (wanted.kind === 'keys' && !(await cluster.settingsOf(wanted.namespace)))
     throw new RestoreRefused({ kind: 'no-live-namespace', namespace: wanted.namespace });
+}
+
+async function ensureSettingsKnown(chosen: readonly BackupNamespace[], cluster: RestoreCluster): Promise<void> {
+  const atHome = chosen.find(({ definition }) => definition.localReads === 'home');
+  if (atHome && !(await cluster.canReadAtHome()))
+    throw new RestoreRefused({ kind: 'needs-upgrade', namespace: atHome.name });
 }
 
 /**

@@ -35,6 +35,8 @@ export type Refusal =
   | { readonly kind: 'cluster-open' }
   /** A token of the backup has a role that neither the backup nor the cluster has. */
   | { readonly kind: 'no-such-role'; readonly token: string; readonly role: string }
+  /** The namespace has `localReads: home`, which the cluster gets only with an upgrade. */
+  | { readonly kind: 'needs-upgrade'; readonly namespace: string }
   | { readonly kind: 'name-taken'; readonly namespace: string }
   | { readonly kind: 'no-live-namespace'; readonly namespace: string }
   /** These namespaces have keys. Those in `written` have certainly not got them from a restore. */

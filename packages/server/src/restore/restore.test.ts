@@ -38,6 +38,7 @@ class Scene {
     hasKeys: async () => true,
     regions: async () => new Map([['us-east', 1]]),
     condition: async () => ({ away: [], earlierNodes: [] }),
+    canReadAtHome: async () => true,
     store: async () => ({ name: 'us-1', bytesFree: undefined }),
     prepare: async (name) => {
       this.#change(`prepare ${name}`);

@@ -47,6 +47,8 @@ export interface RestoreCluster {
   /** How many stores each region has. */
   regions(): Promise<ReadonlyMap<string, number>>;
   condition(): Promise<ClusterCondition>;
+  /** Whether an upgrade has brought `localReads: home`, or none was needed. */
+  canReadAtHome(): Promise<boolean>;
   /** The store of the node that is asked. `bytesFree` is unknown if that store is a database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */

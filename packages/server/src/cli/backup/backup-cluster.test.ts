@@ -50,3 +50,13 @@ it('a restore takes over a target that a new node has not tried yet', async () =
   const started = node.requests.filter(({ method }) => method === 'POST');
   expect(started.map((request) => JSON.parse(request.body))).toEqual([{ target: 'main', takeOver: true }]);
 });
+
+it.each([
+  ['0.7.0', true, false],
+  ['0.8.0', false, false],
+  ['0.8.0', true, true],
+  ['0.10.0', false, true],
+])('a node of %s whose upgrade is finished (%s) can read at home: %s', async (version, isFinished, can) => {
+  node.intercept = () => ({ status: 200, body: { version, isFinished, waitingFor: [] } });
+  expect(await restoreClusterOf({}, dependencies()).canReadAtHome()).toBe(can);
+});

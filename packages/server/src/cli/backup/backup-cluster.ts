@@ -45,6 +45,11 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       const earlier = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isEarlier(version)));
       return { away, earlierNodes: earlier.map(({ name }) => name) };
     },
+    async canReadAtHome() {
+      const { version, isFinished } = await client.upgradeStatus();
+      // It came with 0.8.0. A later release may wait for its own upgrade.
+      return version.startsWith('0.8.') ? isFinished : !/^0\.[0-7]\./.test(version);
+    },
     async store() {
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };

@@ -295,6 +295,12 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
         EXIT.conflict,
         `--resume cannot tell which moment the interrupted restore was of: the one that was read is only a copy of the present namespace ${refusal.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or give its moment as a time with --at.`,
       );
+    case 'needs-upgrade':
+      return new CommandFailure(
+        EXIT.failed,
+        `The namespace ${refusal.namespace} has the local reads "home", which need release 0.8.0. Nothing was changed. Upgrade all nodes, run "meridian upgrade finish", and restore again.`,
+        { code: 'UPGRADE_NOT_READY' },
+      );
     case 'no-room':
       return new CommandFailure(
         EXIT.failed,
