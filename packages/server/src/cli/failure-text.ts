@@ -3,6 +3,9 @@ import { escapeControls } from '@meridian/core/base/control-characters';
 import { isLoopback } from '../config/loopback.ts';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 
+/** How nodes before 0.8.0 refuse `localReads: home`. */
+const HOME_IS_UNKNOWN = '"localReads" must be one of none, all.';
+
 /** What a failed command writes to stderr: one line of text, or one of JSON. Empty if the error has no message. */
 export function failureText(error: unknown, isJson: boolean, hasClusterFile = false): string {
   const line = errorLine(error);
@@ -29,6 +32,8 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
     return ' Name the file of a valid token with --token-file.';
   if (error instanceof MeridianRequestError && ['NO_SUCH_PATH', 'METHOD_NOT_ALLOWED'].includes(error.code))
     return ' The node runs an earlier version without this command (see "meridian status --nodes"), or the endpoint has a needless path, such as /docs.';
+  if (error instanceof MeridianRequestError && error.detail === HOME_IS_UNKNOWN)
+    return ' "home" needs release 0.8.0. Upgrade all nodes, and run "meridian upgrade finish".';
   const isRefused = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;
   if (!isRefused) return '';
   const mayBeDemo = !hasClusterFile && URL.canParse(error.endpoint) && isLoopback(new URL(error.endpoint).hostname);

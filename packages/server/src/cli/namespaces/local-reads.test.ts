@@ -12,3 +12,19 @@ describe.each([
     expect(JSON.parse(out)).toMatchObject({ localReads });
   });
 });
+
+describe('a refusal of --local-reads', () => {
+  const node = ServedNode.forEachTest();
+  const errorFor = async (word: string) =>
+    (await node.run(`namespace create users --mode strong --local-reads ${word}`)).err;
+
+  it('names the words that are no regions', async () => {
+    expect(await errorFor('Home')).toMatch(/no region "Home".*"all", "home" or "none"/);
+  });
+
+  it('names the upgrade if a node of 0.7.0 does not know home', async () => {
+    const body = { code: 'INVALID_BODY', detail: '"localReads" must be one of none, all.' };
+    node.intercept = () => ({ status: 400, body });
+    expect(await errorFor('home')).toContain('Upgrade all nodes, and run "meridian upgrade finish".');
+  });
+});
