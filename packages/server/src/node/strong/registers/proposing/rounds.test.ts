@@ -2,6 +2,7 @@ import type { NodeName, RecordKey, RegionName, StoreId, StoreName } from '@merid
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { majorityOf } from '@meridian/core/cluster/placement/quorum';
 import { proposerIdFor, Rounds as RoundNumbers, ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
+import { floorBallot, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Accept, Held, Member, Question, Reply } from '@meridian/core/consensus/paxos/messages';
 import { startChanges, startRead } from '@meridian/core/consensus/paxos/proposer';
 import { REGISTERS_MAX } from '@meridian/core/protocol/calls';
@@ -85,6 +86,8 @@ class Bench {
   readonly replicas: ReplicaSet;
   /** Replicas that never answer. */
   readonly silent = new Set<string>();
+  /** Replicas that answer after 20 ms. */
+  readonly late = new Set<string>();
   /** Replicas that cannot be asked. */
   readonly away = new Set<string>();
   /** Replicas that are graded as slow. */
@@ -119,6 +122,7 @@ class Bench {
       id: PROPOSER,
       rounds: new RoundNumbers(),
       statusCache: new StatusCache(),
+      onFloorElsewhere: () => {},
       idOf: (name: StoreName) => MEMBERS.find((one) => one.name === name)?.id,
     };
     this.replicas = new ReplicaSet(
@@ -135,6 +139,7 @@ class Bench {
         this.asked.push(`${name}: ${questions[0]?.kind} ${keys.map((one) => one.split('\0')[1]).join()}`);
         if (this.away.has(name)) return undefined;
         await new Promise(this.silent.has(name) ? () => {} : setImmediate);
+        if (this.late.has(name)) await new Promise<void>((resolve) => clock.timer(20, resolve));
         return questions.map((question, at) => answers(name, keys[at] as RecordKey, question));
       },
     };
@@ -169,14 +174,14 @@ class Bench {
   }
 
   /** In one round, or in two where no ballot was promised before. `current` is the value that the cache knows. */
-  change(name: string, { isCached = true, bytes = 1, current = proposal.value } = {}) {
+  change(name: string, { isCached = true, isOffer = false, bytes = 1, current = proposal.value } = {}) {
     const request = {
       idempotencyId: null,
       mutation: { kind: 'put' as const, value: { body: new Uint8Array(bytes), contentType: 'a/b', ttlMs: null } },
       session: new Map(),
       condition: { kind: 'always' as const },
     };
-    const attempt = this.replicas.attempt(8);
+    const attempt = { ...this.replicas.attempt(8), near: isOffer ? { members: [HERE], floor: NO_FLOOR } : undefined };
     const entry = isCached
       ? { ballot: ballot(4), proposal: { ...proposal, value: current }, members: attempt.members }
       : undefined;
@@ -313,6 +318,22 @@ describe('changes that begin in one turn of the event loop', () => {
     const outcomes = await Promise.all([bench.change('a'), bench.change('b')]);
     expect(outcomes.map(({ done }) => done.result.kind)).toEqual(['change', 'change']);
     expect(bench.asked).toHaveLength(3);
+  });
+
+  it('wait for a slow replica if a floor has refused their offer, since a retry could not tell whether they were applied', async () => {
+    const floor = floorBallot({ round: 5, version: 2 });
+    let hasFloor = false;
+    const bench = new Bench((name, _key, question) => {
+      const asked = (question as Accept).ballot;
+      if (question.kind === 'prepare')
+        return { ...empty, kind: 'promised', ballot: asked, committed: hasFloor ? floor : null };
+      hasFloor = true;
+      return name === 'eu-1' ? { kind: 'refused', ballot: asked, promised: floor } : acceptance(question);
+    });
+    bench.slow.add('ap-1');
+    bench.late.add('ap-1');
+    const { done } = await bench.change('a', { isCached: false, isOffer: true });
+    expect(done.result).toMatchObject({ kind: 'change', verdicts: [{ kind: 'changed', version: 1 }] });
   });
 
   const refusedOnceBy =
