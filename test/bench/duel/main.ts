@@ -22,6 +22,7 @@ const HELP = `Compares what a request costs in this checkout and in another buil
 
 The workloads: ${Object.keys(WORKLOADS).join(', ')}.
 The names that begin with "stores" and "copies" have four stores in one region, with one and with three copies of a key.
+Those that begin with "paced" send one request at a time, at a fixed rate. The others keep the nodes busy.
 On PostgreSQL, the processor time is that of the node alone, and the syncs are the transactions that write.`;
 
 const options = readOptions({

@@ -5,7 +5,7 @@ import type { Session } from '../session.ts';
 import { isSteady } from '../statistics.ts';
 import { type Counters, countersBy, sumOf } from './counters.ts';
 import { type Build, type Side, startSide } from './side.ts';
-import { connectTo } from './waves.ts';
+import { connectTo, type Waves } from './waves.ts';
 import { CONNECTIONS, type Load, PLACED_NAMESPACE, times, type Workload } from './workloads.ts';
 
 /** A round has a fixed number of laps. It measures those that the warm-up leaves. */
@@ -42,9 +42,9 @@ export async function playRound(
     sides.push(running.adopt(await startSide(session, build, workload, database?.url), (side) => side.stop()));
   }
   await sleep(FIRST_SCAN_MS);
-  if (workload.fill) {
-    using fill = await inTimeSlices(sides, workload.fill);
-    await fill.play(1);
+  for (const earlier of [workload.fill, workload.rehearsal]) {
+    using load = earlier && (await inTimeSlices(sides, earlier));
+    await load?.play(1);
   }
   const held = workload.copies === undefined ? [] : await keysHeldBy(sides[0]!.urls, PLACED_NAMESPACE);
   using load = await inTimeSlices(sides, workload, held);
@@ -89,7 +89,7 @@ function countersOf(sides: readonly Side[]): Promise<readonly Counters[]> {
 
 /** Gives all sides the same requests in short turns, so that a slow second of the machine hits all. `play` returns the operations of each. */
 async function inTimeSlices(sides: readonly Side[], load: Load, held: HeldKeys = []) {
-  const { connections = CONNECTIONS, operations = 1, waves, request } = load;
+  const { connections = CONNECTIONS, operations = 1, waves, wavesPerSecond, request } = load;
   const clients = await Promise.all(sides.map((side) => connectTo(side, load)));
   let index = 0;
   return {
@@ -100,7 +100,7 @@ async function inTimeSlices(sides: readonly Side[], load: Load, held: HeldKeys =
         const first = index === waves * connections ? all.shift() : undefined;
         if (first) await Promise.all(clients.map((client) => client.send(first)));
         for (const client of Math.random() < 0.5 ? clients : clients.toReversed())
-          for (const wave of all) await client.send(wave);
+          await sendAll(client, all, wavesPerSecond);
       }
       return turns * waves * connections * operations;
     },
@@ -108,6 +108,16 @@ async function inTimeSlices(sides: readonly Side[], load: Load, held: HeldKeys =
       for (const client of clients) client.close();
     },
   };
+}
+
+/** A wave that is late does not move the times of those behind it. */
+async function sendAll(client: Waves, all: readonly Buffer[][], perSecond = Number.POSITIVE_INFINITY): Promise<void> {
+  const startMs = performance.now();
+  for (const [at, wave] of all.entries()) {
+    const earlyMs = startMs + (1_000 * at) / perSecond - performance.now();
+    if (earlyMs > 0) await sleep(earlyMs);
+    await client.send(wave);
+  }
 }
 
 /** Work that is put off is not free, so the counters are read only when the nodes have come to rest. */

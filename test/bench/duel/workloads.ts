@@ -17,6 +17,8 @@ export interface Load {
   /** The waves of one turn, which should take about 30 ms. */
   readonly waves: number;
   readonly connections?: number;
+  /** How many waves begin in a second. Without it, each begins once the one before is answered. */
+  readonly wavesPerSecond?: number;
   /** How many operations one request stands for. */
   readonly operations?: number;
   /** The requests go to the nodes of the first region in turn. */
@@ -40,6 +42,8 @@ export interface Workload extends Load, Shape {
   readonly turns?: number;
   /** One turn of it comes first. */
   readonly fill?: Load;
+  /** One turn of it follows the fill, for a workload that has too few requests to warm up the compiler. */
+  readonly rehearsal?: Load;
   /** For how long the nodes put work off. */
   readonly restMs?: number;
 }
@@ -159,7 +163,7 @@ const STRINGS = { ...strings(16, () => true), waves: Math.ceil(KEYS / 16 / CONNE
 const SCRIPT = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('expire', KEYS[1], 600)";
 const QUORUM = '?consistency=quorum';
 
-export const WORKLOADS: Readonly<Record<string, Workload>> = {
+const SATURATED = {
   get: { waves: 14, ...gets() },
   put: { waves: 10, ...puts('', KEYS) },
   merge: { waves: 3, ...merges() },
@@ -202,4 +206,19 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'copies-routed': putsOnStores(3, 'routed'),
   'postgres-get': { hasPostgres: true, waves: 6, ...gets() },
   'postgres-put': { hasPostgres: true, waves: 3, ...puts('', KEYS) },
+} satisfies Record<string, Workload>;
+
+/** The same requests one by one, at a rate that leaves the node idle in between. Each pays for a turn of the event loop, and for a commit. */
+function paced(workload: Workload, wavesPerSecond: number): Workload {
+  const rehearsal = { ...workload, connections: 4, waves: 4 * wavesPerSecond };
+  return { ...workload, rehearsal, connections: 1, wavesPerSecond, waves: wavesPerSecond / 20 };
+}
+
+export const WORKLOADS: Readonly<Record<string, Workload>> = {
+  ...SATURATED,
+  'paced-get': paced(SATURATED.get, 1_000),
+  'paced-put': paced(SATURATED.put, 500),
+  'paced-redis-get': paced(SATURATED['redis-get'], 1_000),
+  'paced-redis-set': paced(SATURATED['redis-set'], 500),
+  'paced-strong-put': paced(SATURATED['strong-put'], 200),
 };
