@@ -2,6 +2,9 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { Clock } from '../../ports/clock.ts';
 
+/** Clients choose the names of namespaces, so the empty tables are dropped once there are this many tables. */
+const TABLES_KEPT = 64;
+
 interface Lock {
   readonly key: string;
   holders: number;
@@ -22,7 +25,7 @@ export interface WantedLock {
  * asked.
  */
 export class KeyLocks {
-  /** The locks by namespace, and then by key. A namespace has a table only while one of its keys is locked. */
+  /** The locks by namespace, and then by key. An empty table stays, or each lone write would make one. */
   readonly #locks = new Map<string, KeyMap<Lock>>();
   readonly #clock: Clock;
 
@@ -44,7 +47,9 @@ export class KeyLocks {
       lock.holders += 1;
       held.push(lock);
     }
-    const leave = (): void => this.#leave(namespace, locks, held);
+    const leave = (): void => {
+      for (const lock of held) release(locks, lock);
+    };
     // Whoever has to wait gives up what it holds, and takes its locks in the order of their keys. So no two can wait for each other.
     if (held.length < keys.length) for (const lock of held.splice(0)) release(locks, lock);
     const working = held.length < keys.length ? this.#inOrder(wanted, keys, locks, held).then(work) : work();
@@ -55,10 +60,15 @@ export class KeyLocks {
   #locksIn(namespace: string): KeyMap<Lock> {
     let locks = this.#locks.get(namespace);
     if (!locks) {
+      if (this.#locks.size >= TABLES_KEPT) this.#dropUnused();
       locks = new KeyMap();
       this.#locks.set(namespace, locks);
     }
     return locks;
+  }
+
+  #dropUnused(): void {
+    for (const [namespace, { size }] of this.#locks) if (size === 0) this.#locks.delete(namespace);
   }
 
   /** Adds each lock to `held` as it gets it, also if it then throws. */
@@ -79,10 +89,6 @@ export class KeyLocks {
     }
   }
 
-  #leave(namespace: string, locks: KeyMap<Lock>, held: readonly Lock[]): void {
-    for (const lock of held) release(locks, lock);
-    if (locks.size === 0 && this.#locks.get(namespace) === locks) this.#locks.delete(namespace);
-  }
 }
 
 export function tooManyWaiting(): MeridianError {

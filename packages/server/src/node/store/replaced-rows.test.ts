@@ -19,9 +19,9 @@ it('a record has the one that was committed before as its base, and holds on to 
   expect([rows.baseOf(first), rows.baseOf(commit(rows, 'a'))]).toEqual([undefined, undefined]);
 });
 
-it('no small bases are kept, and of large ones the latest 32 MiB', () => {
+it('no small bases are kept, and of large ones at most 32 MiB', () => {
   const [rows, large] = [new ReplacedRows(10), new Uint8Array(16 * 1024 * 1024)];
-  for (const key of 'abc') rows.onWrite(storedKey(key), large);
+  for (const key of 'abce') rows.onWrite(storedKey(key), large);
   rows.onWrite(storedKey('d'), new Uint8Array(9));
-  expect('abcd'.split('').filter((key) => rows.baseOf(commit(rows, key)))).toEqual(['b', 'c']);
+  expect('abcde'.split('').filter((key) => rows.baseOf(commit(rows, key)))).toEqual(['c', 'e']);
 });

@@ -1,7 +1,15 @@
 import type { RecordKey } from '@meridian/core/base/ids';
+import { KeyMap } from '@meridian/core/base/key-map';
 import type { StoredRow } from '../../ports/store.ts';
 
+/** A write that fails leaves its entry behind. So all entries are dropped when they would take more than this. */
 const BYTES_MAX = 32 * 1024 * 1024;
+
+/** The record that was committed last, and how many writes of its key have not been committed. */
+interface Committed {
+  readonly record: Uint8Array;
+  writes: number;
+}
 
 /**
  * Remembers which large record a write has replaced, until replication has sent the new one as a delta on it. It is only a hint: with a
@@ -9,8 +17,8 @@ const BYTES_MAX = 32 * 1024 * 1024;
  */
 export class ReplacedRows {
   readonly #fromBytes: number;
-  /** For keys with a write under way: the record that was committed last, and how many writes have not been committed. */
-  readonly #committed = new Map<RecordKey, { record: Uint8Array; writes: number }>();
+  /** The keys with a write under way. In a `Map`, their records would stay in memory until the next major collection. */
+  #committed = new KeyMap<Committed>();
   #bytes = 0;
   readonly #bases = new WeakMap<Uint8Array, Uint8Array>();
 
@@ -34,7 +42,8 @@ export class ReplacedRows {
       this.#bases.set(record, known.record);
       // Otherwise each version of a busy key would keep the one before it in memory.
       this.#bases.delete(known.record);
-      this.#forget(key);
+      this.#committed.delete(key);
+      this.#bytes -= known.record.length;
       if (known.writes > 1) this.#keep(key, record, known.writes - 1);
     }
   }
@@ -45,16 +54,11 @@ export class ReplacedRows {
   }
 
   #keep(key: RecordKey, record: Uint8Array, writes: number): void {
+    if (this.#bytes + record.length > BYTES_MAX) {
+      this.#committed = new KeyMap();
+      this.#bytes = 0;
+    }
     this.#committed.set(key, { record, writes });
     this.#bytes += record.length;
-    for (const oldest of this.#committed.keys()) {
-      if (this.#bytes <= BYTES_MAX) break;
-      this.#forget(oldest);
-    }
-  }
-
-  #forget(key: RecordKey): void {
-    this.#bytes -= this.#committed.get(key)?.record.length ?? 0;
-    this.#committed.delete(key);
   }
 }
