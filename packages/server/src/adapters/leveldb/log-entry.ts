@@ -39,6 +39,8 @@ const NUMBER_AT = 16;
 const HEADER_BYTES = 24;
 const ROW_BYTES = 2 + SEQUENCE_BYTES + 4;
 const BUFFER_BYTES = 256 * 1024;
+/** A buffer that has grown is kept up to this size. A node that has fallen behind would otherwise make one for each commit. */
+const KEPT_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Encodes all entries into the same buffer, so each must be on disk before the next one is encoded. */
 export class LogEntryWriter {
@@ -85,7 +87,7 @@ export class LogEntryWriter {
 
   #makeRoom(bytes: number): void {
     if (bytes > this.#buffer.length) this.#buffer = Buffer.alloc(toSectors(bytes));
-    else if (this.#buffer.length > BUFFER_BYTES && bytes <= BUFFER_BYTES) this.#buffer = Buffer.alloc(BUFFER_BYTES);
+    else if (this.#buffer.length > KEPT_BYTES_MAX && bytes <= BUFFER_BYTES) this.#buffer = Buffer.alloc(BUFFER_BYTES);
   }
 
   #uint32(value: number): void {
