@@ -48,7 +48,7 @@ interface Entry<Value> {
 export class KeyMap<Value> {
   size = 0;
   readonly #seed = seedOfNewTables;
-  #buckets = new Array<Entry<Value> | undefined>(16);
+  #buckets = new Array<Entry<Value> | undefined>(4);
 
   get(key: string): Value | undefined {
     return this.size === 0 ? undefined : this.#find(key, hashOfKey(key, this.#seed))?.value;

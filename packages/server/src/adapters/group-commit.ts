@@ -1,3 +1,4 @@
+import { appended } from '@meridian/core/base/appended';
 import type { RecordKey } from '@meridian/core/base/ids';
 import {
   type Commit,
@@ -153,7 +154,7 @@ export class GroupCommit implements UpdateQueue {
         isPrefetching: false,
       };
       if (isFirst) this.#queue.unshift(request);
-      else this.#queue.push(request);
+      else this.#queue = appended(this.#queue, request);
       const prefetched = this.#target.prefetch?.(keys);
       if (prefetched) this.#holdUntil(prefetched, request);
       if (!this.#isBusy && this.#hasReady) this.#schedule();
@@ -204,13 +205,13 @@ export class GroupCommit implements UpdateQueue {
   }
 
   #take(batch: CommitBatch): Request[] {
-    const requests: Request[] = [];
+    let requests: Request[] = [];
     const queue = this.#queue;
     while (requests.length < queue.length && !batch.isLarge && !batch.hasReadMuch) {
       const request = queue[requests.length] as Request;
       if (!this.#isReady(request) || (requests[0]?.isSecondAttempt && !request.isSecondAttempt)) break;
       batch.run(request);
-      requests.push(request);
+      requests = appended(requests, request);
     }
     // Drop the taken requests from the queue at once, or it would keep their values and records in memory.
     this.#queue = queue.slice(requests.length);

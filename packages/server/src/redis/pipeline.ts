@@ -1,3 +1,4 @@
+import { appended } from '@meridian/core/base/appended';
 import type { Client } from './client.ts';
 import { CommandOrder, type Waiting } from './command-order.ts';
 import { Output } from './output.ts';
@@ -21,7 +22,7 @@ export class Pipeline {
   readonly #client: Client;
   readonly #onProgress: () => void;
   readonly #order: CommandOrder<Place>;
-  readonly #places: Place[] = [];
+  #places: Place[] = [];
   /** Of running commands, and of answers that wait for earlier ones. */
   #bytes = 0;
   #isAlone = false;
@@ -98,7 +99,7 @@ export class Pipeline {
 
   #placeFor(work: Work, bytes: number): Place {
     const place = { work, beginsRun: false, waitedMs: 0, reply: undefined, bytes };
-    this.#places.push(place);
+    this.#places = appended(this.#places, place);
     this.#bytes += bytes;
     return place;
   }

@@ -1,7 +1,6 @@
 import { constants, fdatasync, writeSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { promisify } from 'node:util';
 import { invariant } from '@meridian/core/base/invariant';
 import { StoreOpenError } from '../../ports/store.ts';
 import { DamageFound } from './damage/damaged-file.ts';
@@ -378,7 +377,9 @@ async function writeAll(handle: FileHandle, bytes: Buffer, at: number): Promise<
   }
 }
 
-const synced = promisify(fdatasync);
+function synced(fd: number): Promise<void> {
+  return new Promise((resolve, reject) => fdatasync(fd, (error) => (error ? reject(error) : resolve())));
+}
 
 /**
  * Segments are zeroed in writes of this size, because small writes make later commits cheaper. Linux caches the bytes of one write as one

@@ -33,3 +33,14 @@ it.each([
 ])('locks on keys %s', async (_name, callers, starts) => {
   expect(await startsOf(callers)).toEqual(starts);
 });
+
+it('a lock still holds after the tables of many other namespaces were dropped', () =>
+  onStore(async ({ clock, time }) => {
+    const locks = new KeyLocks(clock);
+    const hold = <Result>(namespace: string, work: () => Promise<Result>) =>
+      locks.hold({ namespace, isExclusive: true, timeoutMs: 30 }, ['a'], work);
+    const beganAtMs = time.nowMs;
+    void hold('default', () => time.sleep(10));
+    for (let other = 0; other < 200; other++) await hold(`other-${other}`, async () => undefined);
+    expect(await hold('default', async () => time.nowMs - beganAtMs)).toBe(10);
+  }));

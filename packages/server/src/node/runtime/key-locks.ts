@@ -1,3 +1,4 @@
+import { appended } from '@meridian/core/base/appended';
 import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
 import type { Clock } from '../../ports/clock.ts';
@@ -40,12 +41,12 @@ export class KeyLocks {
   hold<Result>(wanted: WantedLock, keys: readonly string[], work: () => Promise<Result>): Promise<Result> {
     const { namespace, isExclusive } = wanted;
     const locks = this.#locksIn(namespace);
-    const held: Lock[] = [];
+    let held: Lock[] = [];
     for (const key of keys) {
       const lock = lockOf(locks, key, isExclusive);
       if (!isFree(lock, isExclusive)) break;
       lock.holders += 1;
-      held.push(lock);
+      held = appended(held, lock);
     }
     const leave = (): void => {
       for (const lock of held) release(locks, lock);

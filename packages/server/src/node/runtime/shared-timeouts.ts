@@ -1,3 +1,4 @@
+import { appended } from '@meridian/core/base/appended';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Deadline } from './deadline.ts';
 
@@ -7,7 +8,7 @@ const EARLY_BY_MAX = 0.005;
 interface SharedTimer {
   readonly atMs: number;
   /** What fails each piece of work. The entry is removed when the work ends. */
-  readonly failures: ((() => void) | undefined)[];
+  failures: ((() => void) | undefined)[];
   readonly cancel: CancelTimer;
   running: number;
 }
@@ -24,7 +25,8 @@ export class SharedTimeouts {
   race<Result>(deadline: Deadline, work: Promise<Result>, late: () => Error): Promise<Result> {
     return new Promise((resolve, reject) => {
       const timer = this.#timerFor(deadline);
-      const at = timer.failures.push(() => reject(late())) - 1;
+      const at = timer.failures.length;
+      timer.failures = appended(timer.failures, () => reject(late()));
       timer.running += 1;
       work.then(
         (result) => {

@@ -1,10 +1,11 @@
+import { appended } from '@meridian/core/base/appended';
 import type { Sequence } from '@meridian/core/base/ids';
 import type { RecordWrite, UpdateDecision, UpdateView } from '../../ports/store.ts';
 
 /** Puts the decisions about several keys together, as that of one update. */
 export class CombinedDecision<Result> implements UpdateDecision<readonly Result[]> {
-  readonly writes: RecordWrite[] = [];
-  readonly result: Result[] = [];
+  writes: RecordWrite[] = [];
+  result: Result[] = [];
   workBytes = 0;
   /** The sequence that the next key's first write gets. */
   nextSequence: Sequence;
@@ -15,10 +16,10 @@ export class CombinedDecision<Result> implements UpdateDecision<readonly Result[
 
   add({ writes, result, workBytes = 0 }: UpdateDecision<Result>): void {
     for (const write of writes) {
-      this.writes.push(write);
+      this.writes = appended(this.writes, write);
       this.nextSequence = (this.nextSequence + (write.sequences ?? 1)) as Sequence;
     }
-    this.result.push(result);
+    this.result = appended(this.result, result);
     this.workBytes += workBytes;
   }
 }
