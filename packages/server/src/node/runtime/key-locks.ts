@@ -89,7 +89,6 @@ export class KeyLocks {
       if (this.#clock.monotonicMs() - sinceMs > timeoutMs) throw tooManyWaiting();
     }
   }
-
 }
 
 export function tooManyWaiting(): MeridianError {
