@@ -1,3 +1,13 @@
+/** Reads a little-endian number of 32 bits. It is quicker than `readInt32LE`, and does not check the place, so the bytes must be verified. */
+export function int32At(bytes: Uint8Array, at: number): number {
+  return (
+    (bytes[at] as number) |
+    ((bytes[at + 1] as number) << 8) |
+    ((bytes[at + 2] as number) << 16) |
+    ((bytes[at + 3] as number) << 24)
+  );
+}
+
 /** Reads the numbers and byte strings of LevelDB's files in order. Each method throws a RangeError if it runs past the end. */
 export class ByteReader {
   readonly #bytes: Buffer;

@@ -8,7 +8,7 @@ it('lists only blocks that nothing has overwritten, and takes few new ones once 
   let taken = 0;
   for (let number = 0; number < 800; number++) {
     const content = contentOf(number);
-    cache.add(blocks, number, content.length).set(content);
+    cache.add(blocks, number, content.length)?.set(content);
     if (!blocks.has(number)) continue;
     taken += 1;
     expect([...blocks].filter(([at, block]) => !block.equals(contentOf(at)))).toEqual([]);
@@ -21,6 +21,6 @@ it('lists only blocks that nothing has overwritten, and takes few new ones once 
 it('keeps no block that would take more than a sixteenth of its room', () => {
   const cache = new BlockCache(1_600);
   const blocks: CachedBlocks = new Map();
-  for (const bytes of [100, 101]) expect(cache.add(blocks, bytes, bytes)).toHaveLength(bytes);
+  expect([100, 101].map((bytes) => cache.add(blocks, bytes, bytes)?.length)).toEqual([100, undefined]);
   expect([...blocks.keys()]).toEqual([100]);
 });

@@ -17,6 +17,7 @@ import { TableWatch } from '../damage/table-watch.ts';
 import { DiskSpace } from '../disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { LoggedDatabase } from '../logged-database.ts';
+import { RecentPages } from './recent-pages.ts';
 
 /** A page cache. Time passes only in synchronous reads that miss it. While `stuck` is set, the reads of the pool gather there. */
 const disk = { pages: new Set<string>(), isCold: false, waits: 0, stuck: undefined as (() => void)[] | undefined };
@@ -134,4 +135,19 @@ it('never shows a row that was read ahead and then replaced', () =>
       await (commit.mock.contexts[0] as LoggedDatabase).drain();
     }
     expect(text(await store.get(key('k20')))).toBe('new');
+  }));
+
+it('reads at once again when the fetches have shown that the store is warm', () =>
+  withColdStore(async (store) => {
+    await store.get(key('k21'));
+    disk.isCold = false;
+    // Each read needs the pool, until the fetches have earned what one wait has cost. The clock stands still.
+    vi.spyOn(RecentPages.prototype, 'has').mockReturnValue(false);
+    let fetches = 0;
+    for (let read = store.get(key('k30')); read instanceof Promise && fetches < 1_000; read = store.get(key('k30'))) {
+      await read;
+      fetches += 1;
+    }
+    expect(fetches).toBeGreaterThan(500);
+    expect(fetches).toBeLessThan(1_000);
   }));

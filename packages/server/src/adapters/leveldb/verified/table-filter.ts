@@ -1,3 +1,5 @@
+import { int32At } from '../damage/byte-reader.ts';
+
 /*
  * Asks the Bloom filters that LevelDB writes into each SSTable. The filter block has one filter for each stretch of the file, then their
  * offsets, the offset of these offsets, and the logarithm of a stretch's length. The constants are part of that format.
@@ -6,12 +8,12 @@
 const SEED = 0xbc9f_1d34;
 const FACTOR = 0xc6a4_a793;
 
-function hashOf(key: Buffer): number {
+export function filterHashOf(key: Buffer): number {
   const rest = key.length % 4;
   const words = key.length - rest;
   let hash = SEED ^ Math.imul(key.length, FACTOR);
   for (let at = 0; at < words; at += 4) {
-    hash = Math.imul(hash + key.readInt32LE(at), FACTOR);
+    hash = Math.imul(hash + int32At(key, at), FACTOR);
     hash ^= hash >>> 16;
   }
   if (rest === 0) return hash;
@@ -19,13 +21,13 @@ function hashOf(key: Buffer): number {
   return hash ^ (hash >>> 24);
 }
 
-/** `false` if the data block at the offset `blockAt` has no entry of `key`. */
-export function mayHold(filters: Buffer, blockAt: number, key: Buffer): boolean {
-  const offsetAt = filters.readInt32LE(filters.length - 5) + 4 * (blockAt >>> (filters[filters.length - 1] as number));
-  const start = filters.readInt32LE(offsetAt);
+/** `false` if the data block at the offset `blockAt` has no entry of the key with this `filterHashOf`. */
+export function mayHold(filters: Buffer, blockAt: number, keyHash: number): boolean {
+  const offsetAt = int32At(filters, filters.length - 5) + 4 * (blockAt >>> (filters[filters.length - 1] as number));
+  const start = int32At(filters, offsetAt);
   // The last byte of a filter says how many of its bits each key sets.
-  const last = filters.readInt32LE(offsetAt + 4) - 1;
-  let hash = hashOf(key);
+  const last = int32At(filters, offsetAt + 4) - 1;
+  let hash = keyHash;
   const step = (hash >>> 17) | (hash << 15);
   for (let left = filters[last] as number; left > 0; left--) {
     const bit = (hash >>> 0) % (8 * (last - start));

@@ -1,17 +1,33 @@
+import { KeySearch, type SortedKeyList } from './key-search.ts';
 import type { TableReader } from './table-reader.ts';
 
 /** Tables that do not overlap, in key order: one level of LevelDB, or a single table. */
-export type Run = readonly TableReader[];
+export class Run implements SortedKeyList {
+  readonly tables: readonly TableReader[];
+  #search: KeySearch | undefined;
 
-/** The position of the first table that has a key from `key` on, or the length of the run if there is none. */
-export function tableFrom(run: Run, key: Buffer): number {
-  let low = 0;
-  for (let high = run.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (isBelow((run[middle] as TableReader).lastKey, key)) low = middle + 1;
-    else high = middle;
+  constructor(tables: readonly TableReader[]) {
+    this.tables = tables;
   }
-  return low;
+
+  /** The position of the first table that has a key from `key` on, or the count of tables if there is none. */
+  tableFrom(key: Buffer): number {
+    if (this.count === 1) return this.isBelow(0, key) ? 1 : 0;
+    this.#search ??= new KeySearch(this);
+    return this.#search.placeFrom(key);
+  }
+
+  get count(): number {
+    return this.tables.length;
+  }
+
+  keyAt(table: number): Buffer {
+    return (this.tables[table] as TableReader).lastKey;
+  }
+
+  isBelow(table: number, key: Buffer): boolean {
+    return isBelow(this.keyAt(table), key);
+  }
 }
 
 /** For short keys, this takes less time than the native call of `Buffer.compare`. */
@@ -41,7 +57,7 @@ export function* blocksOfScan(
     table < endTable || (table === endTable && block <= endBlock);
     [table, block] = place
   ) {
-    const reader = run[table];
+    const reader = run.tables[table];
     if (!reader) return;
     yield [reader, block];
     place = after(run, place);
@@ -49,15 +65,15 @@ export function* blocksOfScan(
 }
 
 function blockFrom(run: Run, key: Buffer): BlockOfRun {
-  const table = tableFrom(run, key);
-  return [table, run[table]?.blockOf(key) ?? 0];
+  const table = run.tableFrom(key);
+  return [table, run.tables[table]?.blockOf(key) ?? 0];
 }
 
 function after(run: Run, [table, block]: BlockOfRun): BlockOfRun {
-  return block + 1 < (run[table]?.blockCount ?? 0) ? [table, block + 1] : [table + 1, 0];
+  return block + 1 < (run.tables[table]?.blockCount ?? 0) ? [table, block + 1] : [table + 1, 0];
 }
 
 function before(run: Run, [table, block]: BlockOfRun): BlockOfRun {
-  const previous = block === 0 ? run[table - 1] : undefined;
+  const previous = block === 0 ? run.tables[table - 1] : undefined;
   return previous ? [table - 1, previous.blockCount - 1] : [table, Math.max(0, block - 1)];
 }

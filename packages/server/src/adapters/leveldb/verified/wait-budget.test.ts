@@ -35,3 +35,36 @@ it('recovers within seconds from a pause of an hour', () => {
   budget.add(-3_600_000, 0, 8_192);
   expect([budget.isSpentAt(0), budget.isSpentAt(30_000)]).toEqual([true, false]);
 });
+
+/** Reads 2,000 times a second for a minute, and returns the shares of the reads that the pool took and of the time that was waited. */
+function playBusy(waitMsOf: (read: number) => number, isCounted = true) {
+  let [deviceReads, fetches, waitedMs] = [0, 0, 0];
+  const budget = new WaitBudget(() => (isCounted ? deviceReads : 0));
+  for (let read = 0; read < 120_000; read++) {
+    const [nowMs, waitMs] = [read / 2, waitMsOf(read)];
+    const isFetched = budget.isSpentAt(nowMs);
+    const onFetched = isFetched ? budget.onFetch() : undefined;
+    if (waitMs > 0) deviceReads += 1;
+    if (isFetched) fetches += 1;
+    else budget.add(nowMs - waitMs, nowMs, 8_192);
+    if (!isFetched) waitedMs += waitMs;
+    onFetched?.(nowMs);
+  }
+  return { fetched: fetches / 120_000, waited: waitedMs / 60_000 };
+}
+
+it('leaves the reads of a warm store on the event loop, although a few are cold', () => {
+  expect(playBusy((read) => (read % 1_000 === 999 ? 8 : 0)).fetched).toBe(0);
+});
+
+it('comes back from the pool within two seconds, if the fetches do not need the disk', () => {
+  expect(playBusy((read) => (read === 0 ? 100 : 0)).fetched).toBeLessThan(2 / 60);
+});
+
+it.each([true, false])('earns nothing by the fetches of a cold store (counted by the system: %s)', (isCounted) => {
+  expect(playBusy(() => 2, isCounted).waited).toBeLessThan(0.0025);
+});
+
+it('saves up so little that it soon notices when a warm store turns cold', () => {
+  expect(60_000 * playBusy((read) => (read < 118_000 ? 0 : 2)).waited).toBeLessThan(35);
+});

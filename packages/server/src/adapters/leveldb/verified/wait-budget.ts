@@ -5,6 +5,13 @@ const COPIED_BYTES_PER_MS = 1_000_000;
 const WAITING_SHARE = 1 / 500;
 /** The budget is saved up for this long, so that a rare short wait changes nothing. */
 const SAVED_MS = 1_000;
+/**
+ * Each read that finds its bytes in the page cache earns this much waiting. Its trip through the pool would cost the event loop several
+ * times as much, so a few cold pages must not send all reads of a warm store there.
+ */
+const EARNED = { ms: 0.01, msMax: 25 };
+/** Asking the system for its count takes time, so one fetch in this many stands for all. */
+const FETCHES_SAMPLED = 16;
 /** No wait uses up the budget for longer, because the process may have been paused in it. */
 const SPENT_MS_MAX = 20_000;
 /** A series has this many slow reads, with fewer than `gap` quick ones between them. */
@@ -17,6 +24,10 @@ export class WaitBudget {
   #quickReads = 0;
   #slowReads = 0;
   #spentUntilMs = Number.NEGATIVE_INFINITY;
+  #earnedMs = 0;
+  #fetches = 0;
+  /** Whether the system has ever counted a wait. If not, its count cannot show that a fetch was needless. */
+  #isCounted = false;
 
   constructor(countDeviceReads = () => process.resourceUsage().fsRead) {
     this.#countDeviceReads = countDeviceReads;
@@ -31,6 +42,7 @@ export class WaitBudget {
   add(startedAtMs: number, nowMs: number, bytes: number): void {
     const tookMs = nowMs - startedAtMs;
     if (tookMs < CACHED_MS + bytes / COPIED_BYTES_PER_MS) {
+      this.#earn(1, nowMs);
       if (++this.#quickReads % SERIES.gap > 0) return;
       this.#slowReads = 0;
       // The count includes what compactions read, so an old one would prove nothing.
@@ -40,11 +52,29 @@ export class WaitBudget {
     // A read is also slow if the thread has lost its processor. The system's count tells the two apart. But some file systems are not
     // counted, so a series is blamed on the disk too.
     const deviceReads = this.#countDeviceReads();
-    const wasDisk = ++this.#slowReads >= SERIES.length || deviceReads !== this.#deviceReads;
+    const isCounted = deviceReads !== this.#deviceReads;
+    const wasDisk = ++this.#slowReads >= SERIES.length || isCounted;
     this.#deviceReads = deviceReads;
     this.#quickReads = 0;
     if (!wasDisk) return;
+    this.#isCounted ||= isCounted;
+    const paidMs = Math.min(this.#earnedMs, tookMs);
+    this.#earnedMs -= paidMs;
     const fromMs = Math.max(this.#spentUntilMs, nowMs - SAVED_MS);
-    this.#spentUntilMs = Math.min(fromMs + tookMs / WAITING_SHARE, nowMs + SPENT_MS_MAX);
+    this.#spentUntilMs = Math.min(fromMs + (tookMs - paidMs) / WAITING_SHARE, nowMs + SPENT_MS_MAX);
+  }
+
+  /** Call it when the pool takes over a read, and call its result when that has ended. A fetch without the disk earns as a quick read does. */
+  onFetch(): ((nowMs: number) => void) | undefined {
+    if (!this.#isCounted || ++this.#fetches % FETCHES_SAMPLED > 0) return undefined;
+    const before = this.#countDeviceReads();
+    return (nowMs) => {
+      if (this.#countDeviceReads() === before) this.#earn(FETCHES_SAMPLED, nowMs);
+    };
+  }
+
+  #earn(reads: number, nowMs: number): void {
+    if (this.isSpentAt(nowMs)) this.#spentUntilMs -= (reads * EARNED.ms) / WAITING_SHARE;
+    else this.#earnedMs = Math.min(this.#earnedMs + reads * EARNED.ms, EARNED.msMax);
   }
 }
