@@ -11,7 +11,8 @@ export interface Range {
   readonly gte: string;
   readonly lt: string;
   readonly reverse?: boolean;
-  readonly values?: boolean;
+  /** Makes the values strings, which cost less than buffers. Read them with `String`. */
+  readonly valueEncoding?: 'utf8';
 }
 
 /** Reads a range as it was when the cursor was opened. It holds up no write, but keeps replaced tables on the disk until it is closed. */

@@ -148,13 +148,18 @@ export interface IndexEntry {
   readonly bytes: number;
 }
 
+/** Where the key begins in the value of an index entry. The length of the record and a space come before it. */
+export function keyStartIn(text: string): number {
+  return text.indexOf(' ') + 1;
+}
+
 export function indexEntryOf([place, value]: readonly [string, Buffer]): IndexEntry {
   const text = value.toString('utf8');
-  const end = text.indexOf(' ');
+  const start = keyStartIn(text);
   return {
-    key: text.slice(end + 1) as RecordKey,
+    key: text.slice(start) as RecordKey,
     sequence: numberOf(place, 1) as Sequence,
-    bytes: Number(text.slice(0, end)),
+    bytes: Number(text.slice(0, start - 1)),
   };
 }
 

@@ -1,6 +1,6 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { tableName } from './table-file.ts';
 import { TableWatch } from './table-watch.ts';
@@ -38,4 +38,20 @@ it('expects a table in the page cache for a minute if the start has read it, and
   const freshAfter = (ms: number) => numbers.filter((number) => watch.isFresh(number, performance.now() + ms));
   expect([freshAfter(0), freshAfter(60_000)]).toEqual([[8], []]);
   expect(watch.isFresh(9, performance.now())).toBe(true);
+});
+
+it('verifies the tables that the start has left out, but not in the first minute', async () => {
+  const folder = temporaryFolder();
+  await writeFile(join(folder, tableName(7)), Buffer.alloc(100));
+  const now = vi.spyOn(performance, 'now').mockReturnValue(1_000);
+  const watch = new TableWatch(folder, { hasRoomFor: () => false }, { startBytes: 0, listEveryMs: 1 });
+  onTestFinished(() => watch.close(false).finally(() => now.mockRestore()));
+  const tables = vi.fn(() => new Map([[7, 100]]));
+  await watch.checkAtStart(tables(), () => false);
+  watch.start({ tables, onDamage: () => {}, onError: () => {} });
+  now.mockReturnValue(60_000);
+  await expect.poll(() => tables.mock.calls.length, { interval: 5 }).toBeGreaterThan(20);
+  expect(watch.found).toEqual([]);
+  now.mockReturnValue(61_000);
+  await expect.poll(() => watch.found, { interval: 5 }).toEqual([{ name: tableName(7) }]);
 });

@@ -22,6 +22,8 @@ export interface HeldTables {
 export interface WatchLimits {
   /** How many bytes of SSTables are verified before a store opens, newest first. For the others, the start checks only the length. */
   readonly startBytes: number;
+  /** For so long after the start, the others are left alone, because a node needs the processor most while V8 compiles its code. */
+  readonly firstAfterMs: number;
   /** The rate of background verification. The default takes a few percent of one core. */
   readonly bytesPerSecond: number;
   /** The minimum time between two background verifications of the same file. */
@@ -32,6 +34,7 @@ export interface WatchLimits {
 
 const WATCH_LIMITS: WatchLimits = {
   startBytes: 1024 * 1024 * 1024,
+  firstAfterMs: 60_000,
   bytesPerSecond: 8 * 1024 * 1024,
   againAfterMs: 5_000,
   listEveryMs: 500,
@@ -58,6 +61,8 @@ const HELD_SHARE_MAX = 1 / 3;
  * deleted it, so on a nearly full disk LevelDB would run out of room.
  */
 const HELD_ROOM_BYTES = 1024 * 1024 * 1024;
+
+const NEVER = Number.NEGATIVE_INFINITY;
 
 interface Table {
   readonly number: number;
@@ -92,6 +97,7 @@ export class TableWatch implements HeldTables {
   readonly #updates = new SerialQueue();
   readonly #stopped = new AbortController();
   #database: WatchedDatabase | undefined;
+  #startedAtMs = 0;
   #held = 0;
   #heldMax = HELD_MAX;
   #loops: Promise<unknown> | undefined;
@@ -151,6 +157,7 @@ export class TableWatch implements HeldTables {
 
   start(database: WatchedDatabase): void {
     this.#database = database;
+    this.#startedAtMs = performance.now();
     this.#loops = Promise.all([this.#repeat(() => this.checkReplaced()), this.#repeat(() => this.#checkDue())]);
   }
 
@@ -219,7 +226,7 @@ export class TableWatch implements HeldTables {
     for (const [number, bytes] of added) {
       // A file that LevelDB has just written counts as just verified. Otherwise, under heavy writes, the scrubber would be busy with new
       // files and never reach the older ones.
-      const checkedAtMs = this.#database ? performance.now() : Number.NEGATIVE_INFINITY;
+      const checkedAtMs = this.#database ? performance.now() : NEVER;
       this.#tables.set(number, { number, bytes, held: undefined, checkedAtMs });
     }
   }
@@ -235,12 +242,15 @@ export class TableWatch implements HeldTables {
   }
 
   async #checkDue(): Promise<void> {
-    const { againAfterMs, bytesPerSecond } = this.#limits;
+    const { firstAfterMs, againAfterMs, bytesPerSecond } = this.#limits;
     let bytesInAll = 0;
     for (const { bytes } of this.#tables.values()) bytesInAll += bytes;
     const passMs = Math.min(PASS_MS_MAX, (1_000 * (bytesInAll - SMALL_BYTES)) / AVERAGE_BYTES_PER_SECOND);
     const dueAtMs = performance.now() - Math.max(againAfterMs, passMs);
-    const due = [...this.#tables.values()].filter(({ checkedAtMs }) => checkedAtMs <= dueAtMs);
+    const isEarly = performance.now() - this.#startedAtMs < firstAfterMs;
+    const due = [...this.#tables.values()].filter(({ checkedAtMs }) =>
+      checkedAtMs === NEVER ? !isEarly : checkedAtMs <= dueAtMs,
+    );
     const afterRead = (bytes: number) => this.#rest((1_000 * bytes) / bytesPerSecond);
     for (const table of due) if (this.#tables.has(table.number)) await this.#checkWhole(table, afterRead);
   }
