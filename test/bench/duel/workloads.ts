@@ -211,7 +211,7 @@ const SATURATED = {
 /** The same requests one by one, at a rate that leaves the node idle in between. Each pays for a turn of the event loop, and for a commit. */
 function paced(workload: Workload, wavesPerSecond: number): Workload {
   const rehearsal = { ...workload, connections: 4, waves: 4 * wavesPerSecond };
-  return { ...workload, rehearsal, connections: 1, wavesPerSecond, waves: wavesPerSecond / 20 };
+  return { ...workload, rehearsal, connections: 1, wavesPerSecond, waves: wavesPerSecond / 10 };
 }
 
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
