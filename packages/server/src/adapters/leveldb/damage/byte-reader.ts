@@ -36,8 +36,13 @@ export class ByteReader {
 
   /** Reads `length` bytes. By default, it first reads the length as a varint. */
   bytes(length = this.varint()): Buffer {
+    return this.#bytes.subarray(this.skip(length), this.#at);
+  }
+
+  /** Passes over `length` bytes, and returns where they begin. */
+  skip(length: number): number {
     this.#at += length;
     if (this.#at > this.#bytes.length) throw new RangeError('the bytes end too early');
-    return this.#bytes.subarray(this.#at - length, this.#at);
+    return this.#at - length;
   }
 }
