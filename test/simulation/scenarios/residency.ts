@@ -35,9 +35,13 @@ async function order(cluster: TestCluster, nodes: readonly string[], stock: stri
 async function expectOrdersStayInside(cluster: TestCluster): Promise<void> {
   const broken: Error[] = [];
   checkResidency(cluster.simulated, [{ name: 'bank', placement: PLACEMENT }], (error) => broken.push(error));
-  await order(cluster, [...INSIDE, OUTSIDE], 'chairs');
-  await order(cluster, INSIDE, 'desks');
-  ifError(broken[0]);
+  try {
+    await order(cluster, [...INSIDE, OUTSIDE], 'chairs');
+    await order(cluster, INSIDE, 'desks');
+  } finally {
+    // Orders that go astray may also fail, but that is only the consequence.
+    ifError(broken[0]);
+  }
 }
 
 export function clientOutsideTakesPartInBusyKey(): Promise<void> {
