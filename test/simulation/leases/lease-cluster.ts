@@ -43,6 +43,7 @@ export interface LeaseRun {
 export class LeaseCluster extends TestCluster {
   readonly result: LeaseRun = { failure: undefined, byLease: 0, written: 0 };
   readonly nodes = this.simulated.members.map(({ name }): string => name);
+  lostDisks = 0;
   firstSetting: LocalReads | undefined;
   #troubles: readonly Trouble[] = [];
   /** The kinds of the answers to calls, by caller and id. */

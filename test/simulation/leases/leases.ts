@@ -1,6 +1,7 @@
 import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
+import { acceptLoss } from '../scenarios/losses.testing.ts';
 import { DRIFT, type Kind, LeaseCluster, type LeaseRun, type Trouble, WRITE_MS } from './lease-cluster.ts';
 
 export const SHARING_SEEDS = 1_000;
@@ -51,9 +52,17 @@ export function runWith(seed: number, { localReads, write, prepare, moreFaults =
     if (result.failure !== undefined) return;
     for (const node of nodes) cluster.member(node).disk.slowness = 1;
     await time.sleep(2 * WRITE_MS);
+    await acceptLossOfTwoDisks(cluster);
     cluster.trouble({ from: 'us-1', to: 'ap-1', kind: 'accepts' });
     if (!(await cluster.write('us-1'))) result.failure ??= 'a write waits for ever for a reader that renews its lease';
   });
+}
+
+/** A new disk can find out just after its bootstrap that it still lacks writes. If a second one is lost then, an operator is needed. */
+async function acceptLossOfTwoDisks(cluster: LeaseCluster): Promise<void> {
+  if (cluster.lostDisks < 2 || cluster.node('us-1').metrics().openLosses === 0) return;
+  await acceptLoss(cluster, 'us-1');
+  await cluster.time.sleep(WRITE_MS);
 }
 
 function forSomeTime(cluster: LeaseCluster, random: SeededRandom, troubles: readonly Trouble[]): void {
@@ -106,5 +115,6 @@ const loseDisk: Action = async (cluster, random) => {
   const node = random.pick(cluster.nodes);
   if (cluster.member(node).process?.store.shared) return;
   cluster.wipe(node);
+  cluster.lostDisks += 1;
   await cluster.start(node);
 };
