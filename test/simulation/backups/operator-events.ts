@@ -195,8 +195,9 @@ async function pruning(operator: Operator): Promise<void> {
   const fromMs = operator.random.pick([...operator.moments, operator.nowMs]);
   await pruneBackup(operator.cluster.backups, fromMs, async () => {}, SILENT);
   operator.moments = operator.moments.filter((atMs) => atMs >= fromMs);
+  // A moment shortly before `fromMs` may still restore, and it lacks the pruned copies of lost disks too.
   for (const write of operator.application.writes())
-    if (write.isLost && write.askedAtMs < fromMs) write.givenUpAtMs = Math.min(write.givenUpAtMs, fromMs);
+    if (write.isLost && write.askedAtMs < fromMs) write.givenUpAtMs = Number.NEGATIVE_INFINITY;
   await operator.check(false, fromMs);
 }
 

@@ -4,8 +4,10 @@ import type { Outcome } from '../kinds.ts';
 import { playSilentChanges } from './nothing-in-silence.ts';
 import { Operator } from './operator.ts';
 import { ALL_EVENTS, EVERYDAY_EVENTS, olderDisks } from './operator-events.ts';
-import { restoreSimulated } from './simulated-restore.ts';
+import { isExcused } from './restore-judge.ts';
+import { restoreAt } from './simulated-restore.ts';
 import { slowBucket } from './slow-bucket.ts';
+import type { Write } from './write-history.ts';
 
 const EVENTS = 3;
 const EARLIER_MOMENTS = 3;
@@ -68,7 +70,7 @@ async function restoreAndRead(operator: Operator): Promise<void> {
   const { name } = random.pick(application.namespaces);
   if (!(await judge.check({ kind: 'namespace', namespace: name }, false))) return;
   const beganAtMs = operator.nowMs;
-  await restoreSimulated(cluster, requests, [name]);
+  const { warnings } = await restoreAt(cluster.members[0]!, cluster, requests, { kind: 'namespace', namespace: name });
   await operator.wait(1_000);
   for (const history of application.keys.values()) {
     if (history.namespace.name !== name) continue;
@@ -76,7 +78,8 @@ async function restoreAndRead(operator: Operator): Promise<void> {
       service.keyValues.get(name, history.key, requests.options('quorum')),
     );
     const shown = values.map(({ body }) => Buffer.from(body).toString());
-    history.check(shown, operator.nowMs, beganAtMs, ({ copiedAtMs }) => copiedAtMs <= beganAtMs);
+    const isDue = (write: Write): boolean => write.copiedAtMs <= beganAtMs && !isExcused(write, name, warnings);
+    history.check(shown, operator.nowMs, beganAtMs, isDue);
   }
 }
 

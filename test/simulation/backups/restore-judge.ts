@@ -3,6 +3,7 @@ import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { RestorePlan, Wanted } from '@meridian/server/restore/plan-restore';
+import type { Warning } from '@meridian/server/restore/surroundings';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -14,6 +15,11 @@ import type { KeyHistory, Write } from './write-history.ts';
 
 /** The operator remembers the times of so many backups. */
 const KNOWN_TIMES = 3;
+
+/** A restore may lack a write that the cluster has lost, if it says so. */
+export function isExcused({ isLost }: Write, namespace: string, told: readonly Warning[]): boolean {
+  return isLost && told.some((one) => one.kind === 'left-out' && one.namespace === namespace);
+}
 
 /** Notes what the stores held when they were copied, and holds restores against that. It looks at disks, and never into the backup. */
 export class RestoreJudge {
@@ -118,10 +124,8 @@ export class RestoreJudge {
       // Transactions are restored from a cut, and the plan says how old that may be.
       const isPromised = ({ acknowledgedAtMs, isLost }: Write): boolean =>
         namespace === BANK && !isLost && acknowledgedAtMs < promisedMs;
-      // A restore may lack writes that the cluster has lost, if it says so.
-      const isTold = rows.caveats.some((one) => one.kind === 'left-out' && one.namespace === namespace.name);
       const isDue = (write: Write): boolean =>
-        (write.copiedAtMs <= atMs && !(write.isLost && isTold)) || isPromised(write);
+        (write.copiedAtMs <= atMs && !isExcused(write, namespace.name, rows.caveats)) || isPromised(write);
       history.check(valuesOf(history), atMs, rows.atMs, isDue);
       // The cluster itself may have half of a transaction after it has lost a majority, and the restore has to say so.
       const isLost = history.writes.some((write) => write.isLost && !write.undone);
