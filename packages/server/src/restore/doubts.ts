@@ -2,6 +2,8 @@ import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
 import type { StoreCopy } from './store-copy.ts';
 
 const EXAMPLES_MAX = 3;
+/** Several losses can concern the same key. A doubt remembers this many keys to count them once. Further ones may count again. */
+const REMEMBERED_MAX = 10_000;
 
 export type DoubtReason =
   /** Only older copies have the keys. The later ones may have deleted them, or never got them. */
@@ -46,6 +48,7 @@ export interface Doubt {
 /** The doubts about each namespace of a backup. */
 export class Doubts {
   readonly #byNamespace = new Map<NamespaceId, Doubt[]>();
+  readonly #counted = new Map<Doubt, Set<string>>();
 
   about(id: NamespaceId): readonly Doubt[] {
     return this.#byNamespace.get(id) ?? [];
@@ -61,7 +64,14 @@ export class Doubts {
       doubt.stores.add(point.id);
       doubt.copiedAtMs = Math.max(doubt.copiedAtMs, point.atMs);
     }
-    if (key !== undefined && ++doubt.keys <= EXAMPLES_MAX) doubt.examples.push(key);
+    if (key !== undefined) this.#count(doubt, key);
+  }
+
+  #count(doubt: Doubt, key: string): void {
+    const counted = this.#counted.get(doubt) ?? new Set();
+    if (counted.has(key)) return;
+    if (counted.size < REMEMBERED_MAX) this.#counted.set(doubt, counted.add(key));
+    if (++doubt.keys <= EXAMPLES_MAX) doubt.examples.push(key);
   }
 
   noteCut(id: NamespaceId, reason: DoubtReason, atMs: number): void {
@@ -80,5 +90,6 @@ export class Doubts {
   takeOver(other: Doubts, id: NamespaceId, reason?: DoubtReason): void {
     const taken = other.about(id).filter((doubt) => !reason || doubt.reason === reason);
     this.#byNamespace.set(id, [...this.about(id), ...taken]);
+    for (const doubt of taken) this.#counted.set(doubt, other.#counted.get(doubt) ?? new Set());
   }
 }
