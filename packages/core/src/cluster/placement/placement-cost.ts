@@ -80,7 +80,7 @@ function rankOf({ costs }: PlacementCost): Readonly<Record<'unknown' | 'totalMs'
   return { unknown: costs.length - known.length, totalMs: sum(known), worstMs: Math.max(0, ...known) };
 }
 
-/** The number of replicas in each region that has any. */
+/** The number of replicas by region. A region without a replica is left out. */
 type Copies = ReadonlyMap<string, number>;
 
 function copiesOf(placement: Placement, regions: readonly Region[]): Copies {
