@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { WELL } from './node-status.testing.ts';
 import { type NodeFacts, type NodeStatus, reasonFor, statusOf } from './node-status.ts';
 
-type Flag = Exclude<keyof NodeFacts, 'store'>;
-const FLAGS = Object.keys(WELL).filter((name) => name !== 'store') as Flag[];
+type Flag = Exclude<keyof NodeFacts, 'store' | 'lastWrite'>;
+const FLAGS = (Object.keys(WELL) as Flag[]).filter((name) => typeof WELL[name] === 'boolean');
 
 const isInside = (is: NodeFacts): boolean =>
   !(is.hasLeft || is.isShutOut || is.isFileDisputed || is.isRefusedWhileEmpty || (is.isStranger && !is.isBootstrapped));
 const isInTransit = (is: NodeFacts): boolean =>
-  is.isStarting || is.isStopping || is.isRefused || is.isCutOff || is.isCatchingUp;
+  is.isStarting || is.isDraining || is.isRefused || is.isCutOff || is.isCatchingUp;
 
 const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
   'only a member answers clients, and it does so even if it is cut off': ({ mayRead, refusal }, is) =>
@@ -29,9 +29,15 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
     isStoreReadable === (is.isBootstrapped && is.store !== 'unreachable'),
   'a stalled store that nobody can replace still gets work': ({ isStoreOffered }, is) =>
     isStoreOffered === (is.store === 'stalled' ? !is.hasStandIn : is.store !== 'unreachable'),
+  'a store is unfit if it stalls or fails, and works if it is fit and can be reached': (status, is) =>
+    status.isStoreReachable === (is.store !== 'unreachable') &&
+    status.isStoreFit === (is.store !== 'stalled' && is.lastWrite === 'stored') &&
+    status.isStoreWorking === (status.isStoreFit && status.isStoreReachable),
+  'a failed write counts even if the store also stalls or does not answer': (status, is) =>
+    status.isStoreWritable === (is.lastWrite === 'stored') && status.isStoreFull === (is.lastWrite === 'no-room'),
   'a node is serving just if all is well, and its state explains a refusal': (status, is) => {
     const { state, refusal } = status;
-    const isWell = status.isReady && status.mayVote && is.store === 'working' && !status.isDamaged && !is.hasOpenLoss;
+    const isWell = status.isReady && status.mayVote && status.isStoreWorking && !status.isDamaged && !is.hasOpenLoss;
     return state === 'serving' ? isWell : !isWell && (refusal === undefined || refusal === reasonFor(state));
   },
 });
@@ -51,10 +57,11 @@ function checkAll(differencesMax: number): number {
       facts[flag] = WELL[flag];
     }
   };
-  for (const store of ['working', 'unreachable', 'stalled', 'full', 'failing'] as const) {
-    facts.store = store;
-    vary(0, differencesMax);
-  }
+  for (const store of ['answering', 'unreachable', 'stalled'] as const)
+    for (const lastWrite of ['stored', 'no-room', 'failed'] as const) {
+      Object.assign(facts, { store, lastWrite });
+      vary(0, differencesMax);
+    }
   return count;
 }
 
@@ -64,14 +71,16 @@ describe('the status of a node', () => {
   });
 
   it('keeps its laws for every combination of facts', { tags: 'ci' }, () => {
-    expect(checkAll(FLAGS.length)).toBe(5 * 2 ** FLAGS.length);
+    expect(checkAll(FLAGS.length)).toBe(9 * 2 ** FLAGS.length);
   });
 
   it.each<[Partial<NodeFacts>, string[]]>([
-    [{ store: 'full', isCutOff: true, isCatchingUp: true }, ['cut-off', 'disk-full']],
+    [{ store: 'stalled', lastWrite: 'no-room' }, ['stalled']],
+    [{ store: 'unreachable', lastWrite: 'failed' }, ['no-database']],
+    [{ lastWrite: 'no-room', isCutOff: true, isCatchingUp: true }, ['cut-off', 'disk-full']],
     [{ isBootstrapped: false, isBootstrapLate: true, isVerified: false }, ['verifying']],
     [{ isShutOut: true, hasOpenLoss: true, isCutOff: true }, ['shut-out']],
-    [{ hasDamagedFiles: true, store: 'failing', hasOpenLoss: true }, ['damaged', 'majority-lost']],
+    [{ hasDamagedFiles: true, lastWrite: 'failed', hasOpenLoss: true }, ['damaged', 'majority-lost']],
   ])('tells causes before their effects: %o', (facts, troubles) => {
     expect(statusOf({ ...WELL, ...facts }).troubles).toEqual(troubles);
   });

@@ -3,7 +3,7 @@ import { type NodeFacts, type NodeStatus, statusOf } from './node-status.ts';
 /** The facts of a node with which nothing is the matter. */
 export const WELL: NodeFacts = {
   isStarting: false,
-  isStopping: false,
+  isDraining: false,
   hasMetPeer: true,
   hasLeft: false,
   isShutOut: false,
@@ -21,7 +21,8 @@ export const WELL: NodeFacts = {
   hasDamagedFiles: false,
   hasLostKeys: false,
   hasOpenLoss: false,
-  store: 'working',
+  store: 'answering',
+  lastWrite: 'stored',
 };
 
 /** The status of a node that is well but for these facts. They are asked anew each time. */

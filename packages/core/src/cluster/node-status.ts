@@ -5,7 +5,8 @@
 export interface NodeFacts {
   /** It has not loaded its state yet, or still waits for the first handshakes of its peers. */
   readonly isStarting: boolean;
-  readonly isStopping: boolean;
+  /** It is about to stop, or is stopping, and load balancers are to send it no more requests. */
+  readonly isDraining: boolean;
   /** It has had a handshake with a peer since its start. */
   readonly hasMetPeer: boolean;
   /** The layout does not have this node any more. */
@@ -30,7 +31,10 @@ export interface NodeFacts {
   readonly isBootstrapped: boolean;
   /** The bootstrap of a new cluster would be over by now. */
   readonly isBootstrapLate: boolean;
-  readonly store: 'working' | 'unreachable' | 'stalled' | 'full' | 'failing';
+  /** Only the database of a shared store can be `unreachable`, and only the disk of an embedded one `stalled`. */
+  readonly store: 'answering' | 'unreachable' | 'stalled';
+  /** How the last write to its store ended. */
+  readonly lastWrite: 'stored' | 'no-room' | 'failed';
   /** Others can do the work of its store: another node of the same database, or else a majority of the stores. */
   readonly hasStandIn: boolean;
   readonly hasDamagedFiles: boolean;
@@ -92,7 +96,7 @@ const RULES = {
     reason: 'it has no data yet, and another node refuses it',
   },
   stopping: {
-    when: (facts) => facts.isStopping,
+    when: (facts) => facts.isDraining,
     forbids: [],
     isReady: false,
     subject: 'node',
@@ -122,14 +126,14 @@ const RULES = {
     reason: 'its disk takes seconds for each sync',
   },
   'disk-full': {
-    when: (facts) => facts.store === 'full',
+    when: (facts) => facts.lastWrite === 'no-room',
     forbids: [],
     isReady: true,
     subject: 'store',
     reason: 'its disk is full, so it takes no writes',
   },
   'store-failing': {
-    when: (facts) => facts.store === 'failing',
+    when: (facts) => facts.lastWrite === 'failed',
     forbids: [],
     isReady: true,
     subject: 'store',
@@ -272,9 +276,14 @@ class NodeStatus {
     return this.mayVote && this.#facts.hasMetPeer;
   }
 
+  /** Whether its store can be asked at all. Only a database can fail to answer, so an embedded store always can. */
+  get isStoreReachable(): boolean {
+    return this.#facts.store !== 'unreachable';
+  }
+
   /** Whether its store has its data, and can be reached. The node plans with that whom to ask. It does not make an answer count. */
   get isStoreReadable(): boolean {
-    return this.#facts.isBootstrapped && this.#facts.store !== 'unreachable';
+    return this.#facts.isBootstrapped && this.isStoreReachable;
   }
 
   /** Whether other nodes should send it work for its store. */
@@ -285,7 +294,25 @@ class NodeStatus {
 
   /** Whether its store takes writes without delay. */
   get isStoreWorking(): boolean {
-    return this.#facts.store === 'working';
+    return this.#facts.store === 'answering' && this.isStoreWritable;
+  }
+
+  /**
+   * Whether the node should choose its own store for work that another can do, such as deciding a key or holding a lease. Unlike
+   * `isStoreWorking`, this stays true while a database does not answer, until a write to it fails.
+   */
+  get isStoreFit(): boolean {
+    return this.#facts.store !== 'stalled' && this.isStoreWritable;
+  }
+
+  /** Whether its store is expected to take a write, however slowly. After a failure it is not, until a write succeeds. */
+  get isStoreWritable(): boolean {
+    return this.#facts.lastWrite === 'stored';
+  }
+
+  /** Whether its store needs room before it takes writes again. */
+  get isStoreFull(): boolean {
+    return this.#facts.lastWrite === 'no-room';
   }
 
   /** Whether damaged files make it refuse requests, in a way that other replicas cannot repair. */

@@ -111,7 +111,7 @@ describe('a request to a closed cluster', () => {
 
   it('learns from OPTIONS that the node is not ready, and nothing at other paths', async () => {
     const options = (path: string) => new RawClient(port).send(`OPTIONS ${path} HTTP/1.0\r\n\r\n`);
-    await closed.node.onCluster((cluster) => cluster.node('us-east-1').leave());
+    await closed.node.onCluster((cluster) => cluster.node('us-east-1').drain());
     for (const path of ['/', '/health/', '/health/ready']) await options(path).until(/^HTTP\/1.1 503 /);
     await options('/health/live').until(/^HTTP\/1.1 200 /);
     await options('/kv/a').until(problem(401, 'UNAUTHENTICATED'));

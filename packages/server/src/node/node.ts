@@ -86,13 +86,13 @@ export class MeridianNode {
   }
 
   /** Makes the node report that it is not ready. It serves until `stop`. */
-  leave(): void {
-    this.#parts.context.lifecycle.isLeaving = true;
+  drain(): void {
+    this.#parts.context.lifecycle.isDraining = true;
   }
 
   /** Sends the last durable writes to the peers, then closes the connections and the store. */
   async stop(): Promise<void> {
-    this.leave();
+    this.drain();
     const { context, identity, heartbeat } = this.#parts;
     context.lifecycle.isStopping = true;
     // Refuse blocked writes, and tell peers to send new requests elsewhere. Requests in flight are still answered.

@@ -288,7 +288,7 @@ function runningNode(
     log,
     reloadCertificates: () => tls?.files.reload(),
     leave: async (hurry) => {
-      meridian.leave();
+      meridian.drain();
       await http.letClientsLeave(settings.stopDelayMs, hurry);
     },
     stop: async () => {

@@ -41,7 +41,7 @@ describe('/health', () => {
     });
     const degraded = await get('/health/');
     expect([degraded.statusCode, degraded.json().status]).toEqual([200, 'degraded']);
-    await opened.node.onCluster((cluster) => cluster.node('us-east-1').leave());
+    await opened.node.onCluster((cluster) => cluster.node('us-east-1').drain());
     const stopping = await get('/health/');
     expect([stopping.statusCode, stopping.json().status]).toEqual([503, 'stopping']);
   });

@@ -167,7 +167,7 @@ describe('regions', () => {
       cluster.crash('ap-1');
       for (const peer of ['us-1', 'eu-1']) cluster.split('ap-1', peer);
       await cluster.start('ap-1');
-      cluster.node('eu-1').leave();
+      cluster.node('eu-1').drain();
       expect(await statesAt('us-1')).toEqual(['serving', 'stopping', null]);
       expect(await statesAt('eu-1')).toEqual(['serving', 'stopping', null]);
       const { status } = cluster.node('ap-1').service;

@@ -134,7 +134,7 @@ export class Status implements StatusService {
   }
 
   async health(): Promise<Health> {
-    const { isLeaving } = this.#context.lifecycle;
+    const { isDraining } = this.#context.lifecycle;
     const { self, store, bootstrap, clock, upgrade } = this.#context;
     const { isFinished, waitingFor } = upgrade.status();
     const figures = await this.storeMetrics();
@@ -142,7 +142,7 @@ export class Status implements StatusService {
     const { state, isStoreWorking } = this.#context.status;
     const isWell = figures && state === 'serving' && peers.every(({ reachable }) => reachable);
     return {
-      status: isLeaving ? 'stopping' : isWell ? 'ok' : 'degraded',
+      status: isDraining ? 'stopping' : isWell ? 'ok' : 'degraded',
       state,
       node: self.node,
       region: self.region,

@@ -1,4 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { READ_STEP } from '@meridian/core/protocol/calls';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
@@ -18,7 +19,7 @@ function besideDecider() {
     stub({
       clock,
       calls: { call },
-      store: {},
+      status: statusWith(),
       self: { store: 'us', region: 'us' },
       catalog: { replicas: () => [{ store: 'eu', region: 'eu' }], isReplicaHere: () => false },
       peers: {

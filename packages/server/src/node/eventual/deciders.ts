@@ -12,7 +12,7 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
  * can both decide while one of them comes or goes (`handover.ts`).
  */
 
-export type DeciderContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'hashes' | 'localStore' | 'placement'>;
+export type DeciderContext = ClusterView & Pick<NodeContext, 'bootstrap' | 'hashes' | 'placement' | 'status'>;
 
 /** Whom to ask, each one if those before it have done nothing. */
 export interface Route {
@@ -64,7 +64,7 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
       .filter(({ store }) => lists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance })),
   );
-  const ownGrade = context.store.shared?.isAnswering === false ? AWAY : peers.own.grade;
+  const ownGrade = context.status.isStoreReachable ? peers.own.grade : AWAY;
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
     .map(({ store, distance }) => {
@@ -81,9 +81,9 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
   return { peers: (here < 0 ? ranked : ranked.slice(0, here)) as Peer[], endsHere: here >= 0 };
 }
 
-/** Unlike `status.isStoreWorking`, this leaves out a database that does not answer, because `routeOf` counts that in the grade. */
-function isFitHere({ bootstrap, localStore }: DeciderContext): boolean {
-  return bootstrap.isBootstrapped() && localStore.failure === undefined && !localStore.isStalled;
+/** A database that does not answer is left out here, because `routeOf` counts that in the grade. */
+function isFitHere({ bootstrap, status }: DeciderContext): boolean {
+  return bootstrap.isBootstrapped() && status.isStoreFit;
 }
 
 function regionsOf({ catalog, peers, self }: DeciderContext, key: RecordKey): readonly RegionName[] {

@@ -18,7 +18,8 @@ import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/next
 import { type DeciderContext, decidersIn, neighboursOf } from './deciders.ts';
 import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet, withoutLate } from './neighbours.ts';
 
-type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle' | 'sleeps'>;
+type Dependencies = DeciderContext &
+  Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle' | 'localStore' | 'sleeps'>;
 
 /** An update between its announcement and its commit. */
 interface Announced {

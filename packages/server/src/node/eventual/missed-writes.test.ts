@@ -1,3 +1,4 @@
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it } from 'vitest';
 import { storedKey, stub } from '../store/context.testing.ts';
 import { mayHaveMissed } from './missed-writes.ts';
@@ -27,7 +28,7 @@ it.each([
   const context = stub<Parameters<typeof mayHaveMissed>[0]>({
     self,
     absence: { isBehind, awaits: () => isAwaited },
-    localStore: { isStalled },
+    status: statusWith(() => (isStalled ? { store: 'stalled' } : {})),
     catalog: {
       byId: () => ({ mode }),
       isReplicaHere: () => isReplica,

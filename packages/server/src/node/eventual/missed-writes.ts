@@ -7,16 +7,17 @@ import { isDoneWithin } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { fetchFrom, mergeFetched } from './neighbours.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'absence' | 'calls' | 'clock' | 'lifecycle' | 'localStore'>;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'absence' | 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'status'>;
 type Request = Pick<RunningRequest, 'requestId' | 'deadline'>;
 
 /** Whether this region's clients may have written a key of an eventual namespace while this node was away, and this store lacks that. */
 export function mayHaveMissed(context: Dependencies, key: RecordKey): boolean {
   if (!context.absence.isBehind) return false;
-  const { catalog, localStore } = context;
+  const { catalog, status } = context;
   const namespace = catalog.byId(namespaceIdOf(key));
   if (namespace === 'dropped' || namespace?.mode !== 'eventual' || !catalog.isReplicaHere(key)) return false;
-  if (localStore.failure !== undefined || localStore.isStalled) return false;
+  if (!status.isStoreFit) return false;
   return sourcesOf(context, catalog.replicas(key)).stores.length > 0;
 }
 

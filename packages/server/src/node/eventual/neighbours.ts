@@ -13,7 +13,7 @@ import type { NodeContext } from '../store/context.ts';
 import { storeWithin } from '../store/readiness.ts';
 import { type DeciderContext, decidersIn, hasChoiceOfDecider, neighboursOf } from './deciders.ts';
 
-type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'sleeps'>;
+type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'sleeps'>;
 
 /**
  * A decider's neighbours are the other replicas of a key in its region. A majority of the region has every acknowledged write, but a store

@@ -1,3 +1,4 @@
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
@@ -21,13 +22,14 @@ function scene() {
     note: (name: string) => notes.get(name),
     setNote: async (name: string, text: string) => void notes.set(name, text),
   };
-  const [localStore, catalog] = [{ isFull: false }, { held: () => [namespace], byId: () => namespace }];
+  const [disk, catalog] = [{ isFull: false }, { held: () => [namespace], byId: () => namespace }];
+  const status = statusWith(() => (disk.isFull ? { lastWrite: 'no-room' } : {}));
   const start = () => {
-    const kept = new KeptRows(stub({ clock, clusterClock: clock, store, localStore, catalog, log: SILENT_LOG }), 0);
+    const kept = new KeptRows(stub({ clock, clusterClock: clock, store, status, catalog, log: SILENT_LOG }), 0);
     kept.sample();
     return kept;
   };
-  return { clock, store, localStore, start, kept: start() };
+  return { clock, store, disk, start, kept: start() };
 }
 
 describe('a dead row that is kept for watchers', () => {
@@ -45,8 +47,8 @@ describe('a dead row that is kept for watchers', () => {
   });
 
   it('goes at once if the disk is full', () => {
-    const { kept, localStore } = scene();
-    localStore.isFull = true;
+    const { kept, disk } = scene();
+    disk.isFull = true;
     expect(kept.has(rowOf(1))).toBe(false);
   });
 

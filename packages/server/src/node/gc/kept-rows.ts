@@ -6,7 +6,7 @@ import type { StoredRow } from '../../ports/store.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'localStore' | 'log' | 'store'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'status' | 'store'>;
 
 /** The store had reached this sequence by this time of the cluster's clock. */
 type Sample = readonly [atMs: number, sequence: Sequence];
@@ -81,7 +81,7 @@ export class KeptRows {
     const keepMs = this.#keepMsOf(id);
     if (keepMs === 0) return false;
     // Erasing and space matter more than a reset of watchers.
-    if (this.isWaived || this.#context.localStore.isFull) return false;
+    if (this.isWaived || this.#context.status.isStoreFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
     if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[1] ?? NO_SEQUENCE)) return true;
     return expiredAtMs > sinceMs;

@@ -32,7 +32,7 @@ import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
 import { type MergedChanges, mergeChanges } from './merge-changes.ts';
 
-type Dependencies = Pick<NodeContext, 'log' | 'metrics' | 'valueCompressor' | 'placement' | 'store'> &
+type Dependencies = Pick<NodeContext, 'log' | 'metrics' | 'valueCompressor' | 'placement' | 'status' | 'store'> &
   ExpandDependencies;
 
 /** Another store from which this node replicates, and the state of the stream from one of its nodes. */
@@ -329,9 +329,9 @@ export class StreamReceiver {
         origin.inbox = [];
         origin.inboxBytes = 0;
         // No retry is needed here: `onTick` requests the stream again, and by then the disk may have room or the peer may answer.
-        const { log, localStore } = this.#context;
+        const { log, status } = this.#context;
         // While the store refuses all writes, every batch fails. That failure has been logged once already, so do not repeat it.
-        if (localStore.failure === undefined)
+        if (status.isStoreWritable)
           log.warn({ peer: origin.node, reason: (error as Error).message }, 'merging changes of a peer failed');
       },
     );

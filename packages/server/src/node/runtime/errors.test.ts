@@ -1,3 +1,4 @@
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
 import { requiredBeyond, whyMissing } from './errors.ts';
@@ -12,5 +13,6 @@ it.each([
   [true, false, /^The database of this node does not answer. Nothing/],
 ])('says if its own store is the missing one (bootstrapped: %s, answering: %s)', (isDone, isAnswering, text) => {
   const bootstrap = { isBootstrapped: () => isDone };
-  expect(whyMissing({ bootstrap, store: stub({ shared: { isAnswering } }) }, 'Nothing was read.')).toMatch(text);
+  const status = statusWith(() => (isAnswering ? {} : { store: 'unreachable' }));
+  expect(whyMissing({ bootstrap, status }, 'Nothing was read.')).toMatch(text);
 });

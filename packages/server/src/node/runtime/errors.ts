@@ -2,7 +2,6 @@ import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import type { Quorum } from '@meridian/core/cluster/placement/quorum';
-import type { Store } from '../../ports/store.ts';
 
 /** Errors that several parts of a node throw. */
 
@@ -27,12 +26,12 @@ export function quorumUnavailable(
  * node's own store is unavailable, a sentence that says so comes first, so that operators do not look for a network fault.
  */
 export function whyMissing(
-  { bootstrap, store }: { readonly bootstrap: { isBootstrapped(): boolean }; readonly store: Store },
+  { bootstrap, status }: { readonly bootstrap: { isBootstrapped(): boolean }; readonly status: NodeStatus },
   outcome: string,
 ): string {
   if (!bootstrap.isBootstrapped())
     return `The store of this node does not count until it has received what the others hold. ${outcome}`;
-  return store.shared?.isAnswering === false ? `The database of this node does not answer. ${outcome}` : outcome;
+  return status.isStoreReachable ? outcome : `The database of this node does not answer. ${outcome}`;
 }
 
 /**

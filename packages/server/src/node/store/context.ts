@@ -43,7 +43,7 @@ export interface Lifecycle {
   /** Set once the node has loaded its state and listens for peers. */
   isStarted: boolean;
   /** The node is about to stop. It still serves, but reports that it is not ready. */
-  isLeaving: boolean;
+  isDraining: boolean;
   /** When the node began to connect to the others, on the monotonic clock. */
   startedAtMs?: number;
   /** Set once shutdown has begun. The node then starts no new work. */

@@ -5,13 +5,17 @@ import { LiveFacts } from './live-facts.ts';
 const factsOf = (parts: object) => new LiveFacts(stub({ clock: manualClock(), store: {}, ...parts }));
 
 it.each([
-  ['working', {}],
-  ['stalled', { isStalled: true }],
-  ['full', { failure: 'no room', isFull: true }],
-  ['failing', { failure: 'no answer' }],
-])('knows that its store is %s', (state, localStore) => {
-  expect(factsOf({ localStore }).store).toBe(state);
-  expect(factsOf({ localStore, store: { shared: { isAnswering: false } } }).store).toBe('unreachable');
+  ['answering', 'stored', {}],
+  ['stalled', 'stored', { isStalled: true }],
+  ['stalled', 'no-room', { isStalled: true, failure: 'no room', isFull: true }],
+  ['answering', 'failed', { failure: 'no answer' }],
+])('knows that its store is %s, and how its last write ended: %s', (store, lastWrite, localStore) => {
+  const [embedded, away] = [
+    factsOf({ localStore }),
+    factsOf({ localStore, store: { shared: { isAnswering: false } } }),
+  ];
+  expect([embedded.store, embedded.lastWrite]).toEqual([store, lastWrite]);
+  expect([away.store, away.lastWrite]).toEqual(['unreachable', lastWrite]);
 });
 
 it('has a stand-in if most stores serve, or a live node of its own database', () => {

@@ -38,8 +38,8 @@ export class LiveFacts implements NodeFacts {
     return !this.#from.lifecycle.isStarted || !this.#from.hasMetOthers();
   }
 
-  get isStopping(): boolean {
-    return this.#from.lifecycle.isLeaving;
+  get isDraining(): boolean {
+    return this.#from.lifecycle.isDraining;
   }
 
   get hasMetPeer(): boolean {
@@ -102,9 +102,13 @@ export class LiveFacts implements NodeFacts {
   get store(): NodeFacts['store'] {
     const { store, localStore } = this.#from;
     if (store.shared?.isAnswering === false) return 'unreachable';
-    if (localStore.isStalled) return 'stalled';
-    if (localStore.failure === undefined) return 'working';
-    return localStore.isFull ? 'full' : 'failing';
+    return localStore.isStalled ? 'stalled' : 'answering';
+  }
+
+  get lastWrite(): NodeFacts['lastWrite'] {
+    const { localStore } = this.#from;
+    if (localStore.failure === undefined) return 'stored';
+    return localStore.isFull ? 'no-room' : 'failed';
   }
 
   get hasStandIn(): boolean {

@@ -25,27 +25,25 @@ export class WriteProbe {
     });
   }
 
-  /** Whether the database of a shared store answers, which its adapter checks continuously. Always true for an embedded store. */
-  get #isAnswering(): boolean {
-    return this.#context.store.shared?.isAnswering !== false;
-  }
-
   #isDue(): boolean {
     // Other programs can fill the disk of an idle node. The test write decides, because the store may be able to make room.
     if (this.#context.store.isShortOfRoom?.()) return true;
-    const { own } = this.#context.peers;
-    return this.#isAnswering && (!this.#context.status.isStoreWorking || own.isCommitLate || own.disk.grade !== WELL);
+    const { peers, status } = this.#context;
+    // The adapter of a database checks by itself whether it answers again.
+    return (
+      status.isStoreReachable && (!status.isStoreWorking || peers.own.isCommitLate || peers.own.disk.grade !== WELL)
+    );
   }
 
   async #probe(): Promise<PassEnd> {
-    const { localStore } = this.#context;
+    const { localStore, status } = this.#context;
     await localStore.tryWriting();
-    return localStore.failure === undefined ? {} : { problem: 'the store takes no writes' };
+    return status.isStoreWritable ? {} : { problem: 'the store takes no writes' };
   }
 
   #report(nowMs: number): void {
-    const { log, localStore } = this.#context;
-    if (this.#context.status.isStoreWorking) {
+    const { log, localStore, status } = this.#context;
+    if (status.isStoreWorking) {
       if (this.#brokenAtMs === undefined) return;
       log.info({ afterMs: Math.round(nowMs - this.#brokenAtMs) }, 'the store takes writes again');
       this.#brokenAtMs = undefined;
@@ -54,7 +52,7 @@ export class WriteProbe {
     if (this.#brokenAtMs === undefined) {
       this.#brokenAtMs = nowMs;
       const reason =
-        localStore.failure ?? (localStore.isStalled ? 'the disk is stalled' : 'the database does not answer');
+        localStore.failure ?? (status.isStoreReachable ? 'the disk is stalled' : 'the database does not answer');
       log.warn({ reason }, 'the store takes no writes');
     }
   }

@@ -1,3 +1,4 @@
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { expect, it } from 'vitest';
 import { layoutOf } from '../cluster.testing.ts';
@@ -12,7 +13,7 @@ it.each([
 ])('%s', (_title, placement, { down, retired }: { down: string; retired?: string }, reach) => {
   const context = {
     self: { store: 'us-1' },
-    store: { shared: { isAnswering: down !== 'us' } },
+    status: statusWith(() => (down === 'us' ? { store: 'unreachable' } : {})),
     placement: { allStores: () => layoutOf({ us: 1, eu: 4, ap: 1 }).regions.flatMap(({ stores }) => stores) },
     catalog: { layout: { isWithout: (name: string) => name === retired } },
     peers: { isStoreServing: (name: string) => !name.startsWith(down) },

@@ -6,7 +6,11 @@ import { Views } from './views.ts';
 
 /** The views of a node in the region us. Each region has one store, and eu is nearer than ap. */
 function inThreeRegions() {
-  const [clock, status, down] = [manualClock(), { mayRead: true, mayVote: true }, new Set<string>()];
+  const [clock, status, down] = [
+    manualClock(),
+    { mayRead: true, mayVote: true, isStoreReachable: true },
+    new Set<string>(),
+  ];
   const stores = ['ap', 'eu', 'us'].map((name) => ({ name, store: name, region: name }));
   const views = new Views(
     stub({

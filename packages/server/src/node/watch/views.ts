@@ -119,10 +119,10 @@ export class Views {
   }
 
   #isUsable(name: StoreName): boolean {
-    const { self, store, status, peers, clock } = this.#context;
+    const { self, status, peers, clock } = this.#context;
     if ((this.#shunnedUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > clock.monotonicMs()) return false;
     if (name !== self.store) return peers.isStoreServing(name) && peers.ofStore(name)?.isBootstrapped === true;
-    return status.mayVote && store.shared?.isAnswering !== false;
+    return status.mayVote && status.isStoreReachable;
   }
 
   /** Finds the source of each partition. Among other regions than its own, a node stays with the one that it has, to avoid moves. */

@@ -94,7 +94,7 @@ export function buildContext(
   const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
   const parts: Omit<NodeContext, 'status'> = {
     self,
-    lifecycle: { isStarted: false, isLeaving: false, isStopping: false },
+    lifecycle: { isStarted: false, isDraining: false, isStopping: false },
     placement,
     layoutFingerprint: fileHash,
     store,

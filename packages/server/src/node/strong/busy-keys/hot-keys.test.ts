@@ -1,5 +1,6 @@
 import { type NamespaceId, type NodeName, type RegionName, recordKey } from '@meridian/core/base/ids';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it, vi } from 'vitest';
 import { AWAY, WELL } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
@@ -23,7 +24,7 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
   const context = {
     self: { node: 'us', region: 'us' },
     clock: { monotonicMs: () => now.ms },
-    localStore: { isStalled },
+    status: statusWith(() => (isStalled ? { store: 'stalled' } : {})),
     upgrade: { isOn: () => true },
     catalog: {
       isPlacedIn: (_id: string, region: string) => placedIn.includes(region),

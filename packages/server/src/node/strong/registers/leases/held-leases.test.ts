@@ -1,4 +1,5 @@
 import { type NamespaceId, recordKey } from '@meridian/core/base/ids';
+import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
 import { SLOW, WELL } from '../../../cluster/grade.ts';
@@ -12,13 +13,19 @@ const ANSWER_MS = 100;
 
 /** The store us-1, which eu-1 grants each lease that it asks for. The namespace has no replica in ap. */
 function readerOn({ clock, store, time }: StoreAlone) {
-  const facts = { view: 'first', number: 'a' as string | null, localReads: ['us'], isStalled: false, grade: WELL };
+  const facts = {
+    view: 'first',
+    number: 'a' as string | null,
+    localReads: ['us'],
+    store: 'answering' as const,
+    grade: WELL,
+  };
   const context = {
     clock,
     sleeps: new Sleeps(clock),
     store,
     self: { region: 'us' },
-    localStore: facts,
+    status: statusWith(() => facts),
     catalog: { all: () => [{ id: SHOP, placement: { us: 1, eu: 1 }, localReads: facts.localReads }] },
     peers: {
       own: { disk: facts },
@@ -59,8 +66,8 @@ it('tells a renewed lease from one that was granted after a gap', () =>
 it.each([
   ['the layout or a disk changes', { view: 'second', number: null }],
   ['its region is to read locally no longer', { localReads: ['eu'] }],
-  ['its disk fails', { failure: new Error('full') }],
-  ['its disk stalls', { isStalled: true }],
+  ['its disk fails', { lastWrite: 'failed' }],
+  ['its disk stalls', { store: 'stalled' }],
   ['its disk is slow', { grade: SLOW }],
 ])('gives up its leases when %s', (_when, changes) =>
   onStore(async (alone) => {
