@@ -329,3 +329,10 @@ export function expireValue(value: RegisterValue, proposer: ProposerId, wallMs: 
 function timeAfter(current: RegisterValue | null, wallMs: number): number {
   return Math.min(Math.max(0, Math.floor(wallMs), (current?.timeMs ?? -1) + 1), TIME_MS_MAX);
 }
+
+/** Lists the register versions that a condition refers to. */
+export function versionsIn(condition: Condition): readonly number[] {
+  if (condition.kind === 'versions') return condition.versions;
+  if (condition.kind === 'seen') return [condition.version];
+  return condition.kind === 'absent' && condition.seen !== undefined ? [condition.seen] : [];
+}

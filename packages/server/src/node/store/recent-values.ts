@@ -96,3 +96,10 @@ export class RecentValues {
 export function valueBytesOf(proposal: Proposal | undefined): ValueBytes | undefined {
   return proposal?.value ? { ballot: proposal.ballot, bytes: withBytes(proposal.value).bytes } : undefined;
 }
+
+const NO_BYTES = new Uint8Array(0);
+
+/** The encoded value of a proposal. */
+export function bytesOf({ value }: Pick<Proposal, 'value'>): Uint8Array {
+  return value ? withBytes(value).bytes : NO_BYTES;
+}

@@ -4,13 +4,18 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { bytes, whole } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
-import type { ChangeRequest, Condition, Verdict, VerdictKind } from '@meridian/core/consensus/paxos/change';
+import {
+  type ChangeRequest,
+  type Condition,
+  type Verdict,
+  type VerdictKind,
+  versionsIn,
+} from '@meridian/core/consensus/paxos/change';
 import { CHANGE, type ChangeCall, type EditedChangeResult } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { versionsIn } from './conditions.ts';
 import type { RegisterAnswer } from './registers.ts';
 
 /** How a request was decided. */

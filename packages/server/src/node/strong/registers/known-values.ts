@@ -3,18 +3,17 @@
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { decodeEncodedValue, decodeRegister, withBytes } from '@meridian/core/consensus/codec/register-codec';
+import { decodeEncodedValue, decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
-import type { Proposal } from '@meridian/core/consensus/paxos/register';
 import type { KnownValues } from '@meridian/core/protocol/extra-fields';
 import { applyDelta, deltaOf } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../../ports/transport.ts';
 import { LARGE_BYTES } from '../../runtime/limits.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
-import { type ValueBytes, valueBytesOf } from '../../store/recent-values.ts';
+import { bytesOf, type ValueBytes, valueBytesOf } from '../../store/recent-values.ts';
 
 type Dependencies = Pick<NodeContext, 'hashes' | 'links' | 'localStore'>;
 
@@ -112,11 +111,4 @@ export function leaveOutKnownValues(
     replies[at] = { ...reply, accepted: { ballot: reply.accepted.ballot, value: null } };
     return at;
   });
-}
-
-const NO_BYTES = new Uint8Array(0);
-
-/** The encoded value of a proposal. */
-export function bytesOf({ value }: Pick<Proposal, 'value'>): Uint8Array {
-  return value ? withBytes(value).bytes : NO_BYTES;
 }

@@ -17,8 +17,9 @@ import type { Peer } from '../../../cluster/peer.ts';
 import { CALLS_PENDING_MAX, LARGE_BYTES } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { storeWithin } from '../../../store/readiness.ts';
+import { bytesOf } from '../../../store/recent-values.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import { bytesOf, type Shortened, shortened, withKnownValue } from '../known-values.ts';
+import { type Shortened, shortened, withKnownValue } from '../known-values.ts';
 
 type Dependencies = Pick<
   NodeContext,

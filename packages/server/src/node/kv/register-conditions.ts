@@ -3,17 +3,17 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_KEY_LENGTH, REQUEST_ID_LENGTH_MAX } from '@meridian/core/consensus/paxos/applied-requests';
-import type { ChangeRequest, Condition } from '@meridian/core/consensus/paxos/change';
+import { type ChangeRequest, type Condition, versionsIn } from '@meridian/core/consensus/paxos/change';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { IdempotencyRecordPlace } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { type Edit, isReleasedEdit } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
-import type { Hashes } from '../../../ports/hash.ts';
-import type { Seal } from '../../../ports/seal.ts';
-import type { PutValue } from '../../service/key-values.ts';
-import type { WriteConditions } from '../../service/request.ts';
+import type { Hashes } from '../../ports/hash.ts';
+import type { Seal } from '../../ports/seal.ts';
+import type { PutValue } from '../service/key-values.ts';
+import type { WriteConditions } from '../service/request.ts';
 
 /** The maximum number of entity tags in one `If-Match` header. */
 const TAGS_MAX = 64;
@@ -247,11 +247,4 @@ function fieldsOf(hashes: Hashes, edit: Edit): readonly (number | string | null 
 function ttlIn({ ttlSeconds, expiresAtMs }: PutValue): number | string | null {
   if (expiresAtMs !== undefined) return `until ${expiresAtMs}`;
   return ttlSeconds === null ? 'for ever' : (ttlSeconds ?? null);
-}
-
-/** Lists the register versions that a condition refers to. */
-export function versionsIn(condition: Condition): readonly number[] {
-  if (condition.kind === 'versions') return condition.versions;
-  if (condition.kind === 'seen') return [condition.version];
-  return condition.kind === 'absent' && condition.seen !== undefined ? [condition.seen] : [];
 }

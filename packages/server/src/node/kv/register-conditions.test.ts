@@ -6,11 +6,11 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { keyedSeal } from '../../../adapters/system/keyed-seal.ts';
-import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
-import { codeOf } from '../../cluster.testing.ts';
-import type { PutValue } from '../../service/key-values.ts';
-import { type Asked, conditionOf, registerTag, requestIdOf } from './conditions.ts';
+import { keyedSeal } from '../../adapters/system/keyed-seal.ts';
+import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
+import { codeOf } from '../cluster.testing.ts';
+import type { PutValue } from '../service/key-values.ts';
+import { type Asked, conditionOf, registerTag, requestIdOf } from './register-conditions.ts';
 
 const { isDropped: _isDropped, ...settings } = DEFAULT_DEFINITION;
 const namespaceOf = (generation: number, name = 'shop'): Namespace => ({
