@@ -273,7 +273,11 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'lost-grants-count': {
     rule: 'what a lost disk has granted counts no more',
     edits: [
-      { file: 'packages/server/src/node/wiring/registers.ts', find: 'if (write) heldLeases.drop();', replacement: '' },
+      {
+        file: 'packages/server/src/node/strong/registers/leases/leases.ts',
+        find: 'if (write) heldLeases.drop();',
+        replacement: '',
+      },
       {
         file: 'packages/server/src/node/strong/registers/leases/held-leases.ts',
         find: 'if (view !== this.#term?.view) this.drop();',

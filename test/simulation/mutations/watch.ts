@@ -277,8 +277,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a key with an intent is not fresh',
     edits: [
       {
-        file: 'packages/server/src/node/watch/unshown-values.ts',
-        find: 'traceSweep.keysWithIntents(), ',
+        file: 'packages/server/src/node/strong/strong.ts',
+        find: 'yield* traceSweep.keysWithIntents();',
         replacement: '',
       },
     ],

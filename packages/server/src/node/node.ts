@@ -1,13 +1,13 @@
 import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
 import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { TokenEnd } from '../ports/machine.ts';
 import type { Commit } from '../ports/store.ts';
 import { VersionGate } from './cluster/version-gate.ts';
 import type { Demand } from './kv/demand.ts';
 import { backUpRepairedStore } from './repair/repaired-store.ts';
+import type { BackgroundTask } from './runtime/background-task.ts';
 import { Job } from './runtime/job.ts';
 import { PING_MS } from './runtime/limits.ts';
 import { inBackground } from './runtime/timing.ts';
@@ -18,7 +18,7 @@ import type { Service, ServiceAccess } from './service/service.ts';
 import { shareCommits } from './store/shared-store-nodes.ts';
 import { slowParts } from './store/slow-parts.ts';
 import { stalenessMs } from './store/staleness.ts';
-import { type BackgroundTask, backgroundTasks } from './wiring/background-tasks.ts';
+import { backgroundTasks } from './wiring/background-tasks.ts';
 import { connectParts, type NodeParts } from './wiring/connect-parts.ts';
 import type { NodeOptions } from './wiring/node-options.ts';
 
@@ -111,19 +111,11 @@ export class MeridianNode {
   }
 
   readonly #onCommit = (commit: Commit): void => {
-    const { context, sender, unfinished, chosenFlags } = this.#parts;
+    const { context, sender, strong } = this.#parts;
     const { rows } = commit;
     context.catalog.onRows(rows);
     context.localStore.replaced.onCommit(rows);
-    const hasRegisters = rows.some(({ record }) => isRegisterBytes(record));
-    if (hasRegisters) {
-      for (const row of rows) if (isRegisterBytes(row.record)) context.localStore.recent.onStored(row);
-      unfinished.onRows(rows);
-      this.#parts.traceSweep.onRows(rows);
-    }
-    // Skip nothing while the layout changes, because added replicas lack values that all former ones had accepted.
-    const maySkip = hasRegisters && !context.catalog.layout.isChanging;
-    sender.onCommit(maySkip ? { ...commit, rows: chosenFlags.newToSome(rows) } : commit);
+    sender.onCommit(strong.onCommit(commit));
     context.coverage.onProgress();
     this.#parts.watches.onCommit(commit);
   };
@@ -193,8 +185,8 @@ export class MeridianNode {
       // Report no peers while this node is outside the layout. They refuse its connections, and would wrongly appear to be down.
       peers: isMember ? service.status.peersHealth() : [],
       sequence: this.#options.store.sequence,
-      unsettled: this.#parts.unfinished.count,
-      traced: this.#parts.traceSweep.count,
+      unsettled: this.#parts.strong.unfinished.count,
+      traced: this.#parts.strong.traceSweep.count,
       jobs: this.#jobs,
       removal: this.#parts.removal.metrics(),
       watch: this.#parts.watches.metrics(),
@@ -211,7 +203,7 @@ export class MeridianNode {
       leases: context.catalog
         .all()
         .flatMap(({ id, name, localReads }) =>
-          localReads ? { name, held: this.#parts.heldLeases.in(id).length } : [],
+          localReads ? { name, held: this.#parts.strong.heldLeases.in(id).length } : [],
         ),
       isWritable: context.status.isStoreWorking,
       slow: slowParts(context),

@@ -27,8 +27,7 @@ import { inParallel } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { countedRemoval, floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
 import { removedOf } from '../store/removed-notes.ts';
-import type { ChosenFlags } from '../strong/registers/chosen/chosen-flags.ts';
-import type { Registers } from '../strong/registers/registers.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { WaitingRow } from './dead-rows.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import type { TombstoneQuestions } from './tombstone-questions.ts';
@@ -86,8 +85,8 @@ interface Outcome {
 
 interface RegisterGcParts {
   readonly brake: WriterBrake;
-  readonly registers: Registers;
-  readonly chosenFlags: ChosenFlags;
+  readonly registers: Strong['proposer'];
+  readonly chosenFlags: Strong['chosenFlags'];
   readonly questions: TombstoneQuestions;
   readonly removedKeys: RemovedKeys;
   readonly keptMs: number;

@@ -13,7 +13,7 @@ import { chosenRow } from '../namespaces/chosen-rows.ts';
 import type { NodeContext } from '../store/context.ts';
 import { countedRemoval, floorOf, raisedFloor } from '../store/register-floors.ts';
 import { sendRows } from '../store/send-rows.ts';
-import type { KnownStores } from '../strong/registers/known-stores.ts';
+import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'localStore' | 'peers' | 'self' | 'status' | 'store'>;
 
@@ -38,9 +38,9 @@ type Agreement = number | undefined;
  */
 export class TombstoneQuestions {
   readonly #context: Dependencies;
-  readonly #knownStores: KnownStores;
+  readonly #knownStores: Strong['knownStores'];
 
-  constructor(context: Dependencies, knownStores: KnownStores) {
+  constructor(context: Dependencies, knownStores: Strong['knownStores']) {
     this.#context = context;
     this.#knownStores = knownStores;
   }

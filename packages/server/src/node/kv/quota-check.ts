@@ -14,7 +14,7 @@ import { NO_TOKEN, type RecordReads } from '../eventual/record-reads.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { RelaxedReads } from '../strong/registers/relaxed-reads.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { PreparedOperation } from './commit.ts';
 import { showingOf, type ValueReader } from './seen-values.ts';
 
@@ -42,9 +42,9 @@ type HeldValue = Pick<Sibling, 'body' | 'contentType' | 'expiresAtMs'>;
 export class QuotaCheck {
   readonly #context: Dependencies;
   readonly #reads: RecordReads;
-  readonly #relaxedReads: RelaxedReads;
+  readonly #relaxedReads: Strong['relaxedReads'];
 
-  constructor(context: Dependencies, reads: RecordReads, relaxedReads: RelaxedReads) {
+  constructor(context: Dependencies, reads: RecordReads, relaxedReads: Strong['relaxedReads']) {
     this.#context = context;
     this.#reads = reads;
     this.#relaxedReads = relaxedReads;

@@ -4,7 +4,7 @@ import { type LayoutDefinition, withRetired } from '@meridian/core/cluster/defin
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { namespacesLostWith } from '../store/only-replicas.ts';
-import type { KnownStores } from '../strong/registers/known-stores.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'coverage' | 'peers' | 'placement' | 'self'>;
@@ -20,7 +20,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'coverage' | 
 export async function retireStore(
   context: Dependencies,
   agreement: LayoutAgreement,
-  knownStores: KnownStores,
+  knownStores: Strong['knownStores'],
   wanted: string,
   options: RequestOptions,
 ): Promise<LayoutDefinition> {
@@ -76,7 +76,11 @@ function refuseOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
 }
 
 /** All ids that the store is known to have had. */
-function idsOf({ peers, coverage }: Dependencies, knownStores: KnownStores, store: StoreName): ReadonlySet<StoreId> {
+function idsOf(
+  { peers, coverage }: Dependencies,
+  knownStores: Strong['knownStores'],
+  store: StoreName,
+): ReadonlySet<StoreId> {
   const known = knownStores.idOf(store);
   const ids = new Set<StoreId>(known === undefined ? [] : [known]);
   for (const claims of [coverage.claims(), ...[...peers.all()].map(({ applied }) => applied)])

@@ -8,7 +8,7 @@ import { begin } from '../runtime/deadline.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { definitionBody, definitionIn } from '../store/stored-definition.ts';
-import type { Registers } from '../strong/registers/registers.ts';
+import type { Strong } from '../strong/strong.ts';
 import { broadcastDefinition } from './broadcast-definition.ts';
 import { chosenRow } from './chosen-rows.ts';
 
@@ -26,9 +26,9 @@ interface ChosenDefinition<Stored> {
  */
 export class DefinitionRegisters<Stored extends object = Definition> {
   readonly #context: Dependencies;
-  readonly #registers: Registers;
+  readonly #registers: Strong['proposer'];
 
-  constructor(context: Dependencies, registers: Registers) {
+  constructor(context: Dependencies, registers: Strong['proposer']) {
     this.#context = context;
     this.#registers = registers;
   }

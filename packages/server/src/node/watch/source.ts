@@ -15,7 +15,7 @@ import type { Clocks, NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/removed-notes.ts';
 import { stalenessMs } from '../store/staleness.ts';
 import { asMeridianError } from '../store/store-errors.ts';
-import type { PromptFlags } from '../strong/registers/chosen/prompt-flags.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { Cuts } from './cuts.ts';
 import type { Page, PageRequest, PageRow } from './page.ts';
 import { PartialExpiries } from './partial-expiries.ts';
@@ -39,14 +39,20 @@ interface Waiter {
 export class WatchSource {
   readonly #context: Dependencies;
   readonly #cuts: Cuts;
-  readonly #flags: PromptFlags;
+  readonly #flags: Strong['promptFlags'];
   readonly #limits: WatchLimits;
   readonly #unshown: UnshownValues;
   readonly #partial: PartialExpiries;
   readonly #rows: SourceRows;
   readonly #waiters = new Set<Waiter>();
 
-  constructor(context: Dependencies, cuts: Cuts, flags: PromptFlags, unshown: UnshownValues, limits: WatchLimits) {
+  constructor(
+    context: Dependencies,
+    cuts: Cuts,
+    flags: Strong['promptFlags'],
+    unshown: UnshownValues,
+    limits: WatchLimits,
+  ) {
     this.#context = context;
     this.#cuts = cuts;
     this.#flags = flags;

@@ -12,8 +12,7 @@ it('a key with an open proposal is only as fresh as the last version that its ro
   onStore(async ({ store, time }) => {
     const [clock, key] = [manualClock(), storedKey('busy')];
     const open = new Set<RecordKey>();
-    const unfinished = { knowsAll: true, keys: vi.fn().mockReturnValue(open) };
-    const none = vi.fn().mockReturnValue([]);
+    const knowsAllPending = vi.fn().mockReturnValue(true);
     const values = new UnshownValues(
       stub({
         clock,
@@ -24,9 +23,7 @@ it('a key with an open proposal is only as fresh as the last version that its ro
         catalog: { byId: () => undefined, layout: {} },
       }),
       stub({
-        unfinished,
-        traceSweep: { knowsAll: true, keysWithIntents: none },
-        chosenFlags: { keys: none, of: () => undefined },
+        strong: { knowsAllPending, pendingKeys: vi.fn().mockReturnValue(open), chosenFlags: { of: () => undefined } },
       }),
     );
     const ageOf = (name: string) =>
@@ -45,7 +42,7 @@ it('a key with an open proposal is only as fresh as the last version that its ro
     expect(await aSecondLater(3, 1)).toBe(3_000);
     expect(await aSecondLater(3, 2)).toBe(2_000);
     expect(await aSecondLater(3, 3)).toBe(0);
-    unfinished.knowsAll = false;
+    knowsAllPending.mockReturnValue(false);
     clock.nowMs += 1_000;
     expect(ageOf('other')).toBeNull();
   }));

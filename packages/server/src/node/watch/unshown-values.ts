@@ -5,9 +5,7 @@ import type { RegisterState } from '@meridian/core/consensus/paxos/register';
 import type { StoreComparison } from '../repair/compare-stores.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { stalenessMs } from '../store/staleness.ts';
-import type { ChosenFlags } from '../strong/registers/chosen/chosen-flags.ts';
-import type { UnfinishedProposals } from '../strong/registers/chosen/unfinished-proposals.ts';
-import type { TraceSweep } from '../strong/transactions/trace-sweep.ts';
+import type { Strong } from '../strong/strong.ts';
 import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 import type { PageRequest } from './page.ts';
 import { isWanted } from './source-rows.ts';
@@ -20,9 +18,7 @@ const READS_MAX = 256;
 const UNKNOWN = Number.NEGATIVE_INFINITY;
 
 export interface UnshownParts {
-  readonly chosenFlags: ChosenFlags;
-  readonly unfinished: UnfinishedProposals;
-  readonly traceSweep: TraceSweep;
+  readonly strong: Pick<Strong, 'chosenFlags' | 'knowsAllPending' | 'pendingKeys'>;
   readonly storeComparison: StoreComparison;
 }
 
@@ -70,20 +66,19 @@ export class UnshownValues {
   }
 
   #look(id: NamespaceId, last: Look | undefined, nowMs: number): Look {
-    const { chosenFlags, unfinished, traceSweep } = this.#parts;
+    const { strong } = this.#parts;
     const behindMs = stalenessMs(this.#context, id);
     const heldAtMs = Math.max(behindMs === null ? UNKNOWN : nowMs - behindMs, this.#majority.freshAtMs(id));
-    const freshAtMs = unfinished.knowsAll && traceSweep.knowsAll ? heldAtMs : UNKNOWN;
+    const freshAtMs = strong.knowsAllPending() ? heldAtMs : UNKNOWN;
     const doubted = new Map<RecordKey, Doubted>();
-    for (const keys of [unfinished.keys(), traceSweep.keysWithIntents(), chosenFlags.keys()])
-      for (const key of keys) {
-        if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
-        const before = last?.doubted.get(key);
-        doubted.set(key, before ?? { freshAtMs: last?.freshAtMs ?? UNKNOWN });
-        // Most doubts are over by the next look. A busy key is always in doubt, and only its row shows that it gets on.
-        if (before && this.#reads < READS_MAX)
-          inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, before, freshAtMs));
-      }
+    for (const key of strong.pendingKeys()) {
+      if (namespaceIdOf(key) !== id || doubted.has(key)) continue;
+      const before = last?.doubted.get(key);
+      doubted.set(key, before ?? { freshAtMs: last?.freshAtMs ?? UNKNOWN });
+      // Most doubts are over by the next look. A busy key is always in doubt, and only its row shows that it gets on.
+      if (before && this.#reads < READS_MAX)
+        inBackground(this.#context.log, 'reading a row for watchers', this.#update(key, before, freshAtMs));
+    }
     for (const [other, { atMs }] of this.#looks) {
       if (atMs >= nowMs - KEPT_MS) continue;
       this.#looks.delete(other);
@@ -95,7 +90,7 @@ export class UnshownValues {
   }
 
   async #update(key: RecordKey, doubted: Doubted, freshAtMs: number): Promise<void> {
-    const flag = this.#parts.chosenFlags.of(key);
+    const flag = this.#parts.strong.chosenFlags.of(key);
     this.#reads += 1;
     const state = await this.#stateOf(key).finally(() => this.#reads--);
     if (!state) return;

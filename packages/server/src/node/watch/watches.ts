@@ -12,8 +12,7 @@ import { inBackground, yieldToOthers } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { PromptFlags } from '../strong/registers/chosen/prompt-flags.ts';
-import type { RegisterRequests } from '../strong/registers/register-requests.ts';
+import type { Strong } from '../strong/strong.ts';
 import { CatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
 import { Cuts } from './cuts.ts';
@@ -47,10 +46,9 @@ type Dependencies = ViewDependencies &
 
 interface WatchParts extends UnshownParts {
   readonly namespaces: Namespaces;
-  readonly registerRequests: RegisterRequests;
+  readonly strong: UnshownParts['strong'] & Pick<Strong, 'promptFlags' | 'requests'>;
   readonly decidedReads: DecidedReads;
   readonly keyValues: KeyValues;
-  readonly promptFlags: PromptFlags;
   readonly tokens: Tokens;
 }
 
@@ -80,7 +78,13 @@ export class Watches implements WatchService {
     this.#limits = limits;
     this.#seats = new Seats(limits.watchersMax);
     this.#cuts = new Cuts(context);
-    this.#source = new WatchSource(context, this.#cuts, parts.promptFlags, new UnshownValues(context, parts), limits);
+    this.#source = new WatchSource(
+      context,
+      this.#cuts,
+      parts.strong.promptFlags,
+      new UnshownValues(context, parts),
+      limits,
+    );
     const views = new Views(context);
     const pages = new Pages(context, this.#source, views, parts.tokens);
     const catchUp = new CatchUp({
@@ -156,7 +160,7 @@ export class Watches implements WatchService {
     if (known?.mode !== 'strong') return this.#readWhenChanged(namespace, key, waiting, options);
     const deadline = new Deadline(clock, waiting.waitMs);
     const inLine = (ms: number) =>
-      this.#parts.registerRequests.waitInLine(recordKey(known.id, key), ms, { requestId: options.requestId, turn });
+      this.#parts.strong.requests.waitInLine(recordKey(known.id, key), ms, { requestId: options.requestId, turn });
     this.#ensureRunning();
     const seat = this.#seats.addPolling(namespace);
     const hasWaited = await Promise.race([inLine(waiting.waitMs), waiting.ended]).finally(() => seat.close());

@@ -1,6 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { PauseWatch } from '../cluster/pause-watch.ts';
 import { FLOW } from '../links/traffic.ts';
+import type { BackgroundTask } from '../runtime/background-task.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -9,14 +10,6 @@ import type { NodeParts } from './connect-parts.ts';
 
 /** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
 const FLUSH_MS = 1_000;
-
-/** The lifecycle hooks of a part (a component of the node) that works in the background. */
-export interface BackgroundTask {
-  start?(): void;
-  /** Called every `PING_MS`. */
-  onTick?(): void;
-  stop?(): void | Promise<void>;
-}
 
 /**
  * All that a node does in the background, in the order in which it starts and ticks. It stops in the opposite order.
@@ -49,7 +42,7 @@ export interface BackgroundTask {
  * - `admission/` notices pauses of the process, and `http/` and `redis/` watch their connections.
  */
 export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
-  const { context, purge, identity, backups } = parts;
+  const { context, strong, purge, identity, backups } = parts;
   const { catalog, bootstrap, upgrade, requestLimits } = context;
   const purgeDropped = (): void => {
     for (const id of catalog.dropped()) purge.add(id);
@@ -98,23 +91,23 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     context.coverage, // At the stop, ends the waits for the writes of a session.
 
     // Strong namespaces.
-    parts.chosenFlags.job, // Writes to the disk which values are chosen.
-    parts.notices, // Tells the other replicas which values are chosen.
-    parts.unfinished.job, // Finishes the proposals of proposers that have died.
-    parts.unfinished.scanJob, // Searches the store for such proposals.
-    parts.traceSweep.job, // Cleans up after transactions whose coordinator has died.
+    strong.tasks.chosenFlags, // Writes to the disk which values are chosen.
+    strong.tasks.notices, // Tells the other replicas which values are chosen.
+    strong.tasks.proposals, // Finishes the proposals of proposers that have died.
+    strong.tasks.proposalSearch, // Searches the store for such proposals.
+    strong.tasks.traceSweep, // Cleans up after transactions whose coordinator has died.
     parts.access, // At the stop, ends the fetching of issuers' keys, and flushes the log of refusals.
-    parts.grants, // Ends the read leases that this store has granted.
+    strong.tasks.grants, // Ends the read leases that this store has granted.
 
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
     // above stop after it, because they send the last writes and replies.
     { stop: () => flush(parts) },
 
     // Clients.
-    parts.localRequests, // At the stop, ends the waits for locks and for turns on busy keys.
+    strong.tasks.waits, // At the stop, ends the waits for locks and for turns on busy keys.
     parts.watches, // Feeds watchers, tells them of progress, and compares watched strong namespaces with a majority.
     parts.channels, // Ends subscriptions that this node can no longer serve.
-    parts.heldLeases, // Renews this node's read leases.
+    strong.tasks.heldLeases, // Renews this node's read leases.
 
     // Upkeep of the store.
     parts.pendingComparisons.job, // Repairs: compares this store with the others.
@@ -137,7 +130,7 @@ function onWake({ context, closedAccess }: NodeParts, sleptMs: number): void {
   closedAccess?.onWake();
 }
 
-async function flush({ context, sender, chosenFlags, heartbeat }: NodeParts): Promise<void> {
+async function flush({ context, sender, strong: { chosenFlags }, heartbeat }: NodeParts): Promise<void> {
   const { clock, calls, links, peers } = context;
   const deadline = new Deadline(clock, FLUSH_MS);
   chosenFlags.hurry();

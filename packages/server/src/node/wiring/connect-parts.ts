@@ -1,19 +1,21 @@
 import { Calls } from '../cluster/calls.ts';
 import { ClockWatch } from '../cluster/clock-watch.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
+import { AbsentRecords } from '../eventual/absent-records.ts';
 import { CurrentPlacement } from '../layout/current-placement.ts';
+import { definesStranded } from '../layout/stranded-namespaces.ts';
 import { Links } from '../links/links.ts';
 import { noteLostMajority } from '../repair/lost-majority.ts';
 import { LINK_LIMITS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import type { JobStatus } from '../service/jobs.ts';
 import { WriteGate } from '../store/write-gate.ts';
+import { buildStrong } from '../strong/strong.ts';
 import { buildContext } from './context.ts';
 import { connectLayout } from './layout.ts';
 import type { NodeOptions } from './node-options.ts';
 import { PeerCalls } from './peer-calls.ts';
 import { PeerMessages } from './peer-messages.ts';
-import { connectRegisters } from './registers.ts';
 import { connectService } from './service.ts';
 import { connectStreams } from './streams.ts';
 import { connectUpkeep } from './upkeep.ts';
@@ -45,7 +47,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   );
   const adapterProblems = () => [...(options.adapterProblems?.() ?? []), ...upkeep.backups.checks.problems()];
   const context = buildContext({ ...options, placement, adapterProblems }, { links, calls, sleeps }, gate, {
-    addChosen: (key, state) => registers.chosenFlags.withChosen(key, state),
+    addChosen: (key, state) => strong.chosenFlags.withChosen(key, state),
     onOwnWriteMissing: (sequence) => streams.identity.takeNewIdIfBehind(sequence),
     onDamaged: (key) => upkeep.damagedRecords.onDamaged(key),
     hasMetOthers: (): boolean => streams.identity.hasMetOthers,
@@ -53,20 +55,27 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     hasPendingComparisons: () => upkeep.pendingComparisons.hasAny,
     unstreamed: (): Unstreamed => ({
       records: upkeep.pendingComparisons.hasAny || answering.recordImport.isSpreading,
-      registers: registers.chosenFlags.isOverdue || registers.unfinished.isOverdue,
+      registers: strong.learner.isOverdue,
     }),
     inheritedClaims: () => streams.receiver.inheritedClaims(),
     noteLosses: (): Promise<void> => noteLostMajority(context),
     removeAbsent: (heldData, mayLack) => upkeep.removeAbsent(heldData, mayLack),
   });
-  const registers = connectRegisters(context, options);
-  const streams = connectStreams(context, options, gate, registers.knownStores, (...replaced) =>
+  const strong = buildStrong(context, {
+    random,
+    mayAccept: (key, value) => {
+      const { isChanging, latest } = context.catalog.layout;
+      return !isChanging || !latest?.running || !definesStranded(key, value, latest.running);
+    },
+  });
+  const absentRecords = new AbsentRecords(context);
+  const streams = connectStreams(context, options, gate, strong.knownStores, (...replaced) =>
     upkeep.pendingComparisons.onStoreReplaced(...replaced),
   );
-  const layout = connectLayout(context, options, streams, registers);
-  const upkeep = connectUpkeep(context, options, streams, registers, layout);
-  const answering = connectService(context, options, streams, registers, layout, upkeep, jobs);
-  const parts = { ...streams, ...registers, ...layout, ...upkeep, ...answering };
+  const layout = connectLayout(context, options, streams, strong, absentRecords);
+  const upkeep = connectUpkeep(context, options, streams, strong, absentRecords, layout);
+  const answering = connectService(context, options, streams, strong, absentRecords, layout, upkeep, jobs);
+  const parts = { ...streams, strong, absentRecords, ...layout, ...upkeep, ...answering };
   const peerCalls = new PeerCalls(context, { ...parts, status: answering.service.status });
   const peerMessages = new PeerMessages(context, parts);
   context.catalog.onLayoutChange = (running) => {
@@ -75,7 +84,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     catalog.placeBy(placement.change);
     bootstrap.followRunning();
     storeChunks.onLayoutChange();
-    parts.registers.onLayoutChange();
+    strong.proposer.onLayoutChange();
     if (context.lifecycle.isStarted)
       parts.sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.ofStore(name) ? [] : name)));
     const nodes = placement.layout.regions.flatMap((region) => region.nodes);

@@ -1,5 +1,6 @@
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { AbsentRecords } from '../eventual/absent-records.ts';
 import { LayoutAgreement } from '../layout/layout-agreement.ts';
 import { Arrivals } from '../layout/rebalance/arrivals.ts';
 import { CaughtUp } from '../layout/rebalance/caught-up.ts';
@@ -18,8 +19,8 @@ import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { Namespaces } from '../namespaces/namespaces.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { NodeOptions } from './node-options.ts';
-import type { RegisterParts } from './registers.ts';
 import type { Streams } from './streams.ts';
 
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
@@ -31,7 +32,8 @@ export function connectLayout(
   context: NodeContext,
   { transport, keepsOldDefaults }: NodeOptions,
   { identity, receiver, linkOwner }: Streams,
-  { registers, acceptor, chosenFlags, absentRecords, grants, knownStores, unfinished }: RegisterParts,
+  { proposer: registers, learner, grants, knownStores, unfinished }: Strong,
+  absentRecords: AbsentRecords,
 ) {
   const { bootstrap, log } = context;
   const definitions = new DefinitionRegisters(context, registers);
@@ -76,8 +78,8 @@ export function connectLayout(
     saveChosen: () => {
       // Record on disk at once that consensus has chosen this layout. The flag that says so would otherwise stay in memory for some
       // seconds, and delay every phase of the layout change by that long.
-      const flag = chosenFlags.of(LAYOUT_KEY);
-      if (flag) inBackground(log, 'saving the layout', acceptor.flagAsChosen(new Map([[LAYOUT_KEY, flag.ballot]])));
+      const saving = learner.saveNow(LAYOUT_KEY);
+      if (saving) inBackground(log, 'saving the layout', saving);
     },
   });
   return {

@@ -49,7 +49,7 @@ function outcomeOf(call: readonly unknown[], changes: Partial<typeof USUAL> = {}
     catalog: { layout: facts, knows: () => true, learnRows() {}, isHeldHere: () => facts.isHeld },
     localStore: { merge: async () => ({ changed: [] }), readAllBytes: async () => [] },
   };
-  const part = new Proxy({}, { get: () => async () => {} });
+  const part: object = new Proxy({}, { get: (_own, name) => (name === 'calls' ? part : async () => {}) });
   const calls = new PeerCalls(context as never, new Proxy({}, { get: () => part }) as never);
   return codeOf(calls.onCall('eu-1' as NodeName, [REQUEST, 1, 'test', 1_000, call] as never));
 }

@@ -3,22 +3,14 @@ import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/bas
 import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as asked from '@meridian/core/protocol/calls';
-import {
-  changedKeys,
-  EXTRA,
-  extraOf,
-  heldRows,
-  knownValues,
-  leaseScope,
-  requestEpoch,
-  sentPermit,
-} from '@meridian/core/protocol/extra-fields';
+import { changedKeys, EXTRA, extraOf, heldRows, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type * as wire from '@meridian/core/protocol/messages';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { Status } from '../admin/status.ts';
 import type { Backups } from '../backup/backups.ts';
 import { isForwardedWrite } from '../cluster/calls.ts';
+import type { CallHandler } from '../cluster/handlers.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { RecordReads } from '../eventual/record-reads.ts';
@@ -37,12 +29,7 @@ import { givenUp } from '../runtime/errors.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { answerLatest } from '../store/shared-store-nodes.ts';
-import type { DurableAcceptor } from '../strong/registers/durable-acceptor.ts';
-import type { TracedReads } from '../strong/registers/intents/traced-reads.ts';
-import type { Grantor } from '../strong/registers/leases/grantor.ts';
-import type { RegisterRequests } from '../strong/registers/register-requests.ts';
-import type { IntentResolver } from '../strong/transactions/intent-resolver.ts';
-import type { TransactionRouting } from '../strong/transactions/transaction-routing.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { Watches } from '../watch/watches.ts';
 
 export interface CallTargets {
@@ -52,19 +39,14 @@ export interface CallTargets {
   readonly sender: StreamSender;
   readonly listing: Listing;
   readonly status: Status;
-  readonly acceptor: DurableAcceptor;
-  readonly registerRequests: RegisterRequests;
   readonly namespaces: Namespaces;
   readonly absentRecords: AbsentRecords;
   readonly layoutNews: LayoutNews;
   readonly tombstoneQuestions: TombstoneQuestions;
   readonly backups: Backups;
-  readonly grants: Grantor;
   readonly watches: Watches;
   readonly channels: Channels;
-  readonly tracedReads: TracedReads;
-  readonly intentResolver: IntentResolver;
-  readonly transactionRouting: TransactionRouting;
+  readonly strong: Strong;
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
@@ -216,7 +198,7 @@ export class PeerCalls {
 
   #answer(from: NodeName, request: wire.Request, deadline: Deadline): Promise<unknown> {
     const [, , requestId, , call] = request;
-    const { recordReads, recordWrites, listing, status, acceptor, registerRequests, absentRecords } = this.#targets;
+    const { recordReads, recordWrites, listing, status, strong, absentRecords } = this.#targets;
     switch (call[0]) {
       case asked.READ:
         return recordReads.onCall(call, deadline);
@@ -246,11 +228,14 @@ export class PeerCalls {
           ? recordWrites.handover.onAnnounced(from, call[1]).then(() => this.#onFetch(from, request, call[1]))
           : this.#onFetch(from, request, call[1]);
       case asked.REGISTER:
-        return acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues));
       case asked.CHANGE:
-        return registerRequests.onChange(from, request, call, deadline);
       case asked.CONSULT:
-        return registerRequests.onConsult(from, request, call, deadline);
+      case asked.LEASE:
+      case asked.END_LEASE:
+      case asked.TRANSACT:
+      case asked.INSPECT:
+      case asked.RESOLVE:
+        return (strong.calls[call[0]] as CallHandler)(call, from, request, deadline);
       case asked.LATEST:
         return answerLatest(this.#context);
       case asked.ABSENT:
@@ -265,18 +250,6 @@ export class PeerCalls {
         return Promise.resolve(this.#targets.backups.onCall(call));
       case asked.CUT:
         return this.#targets.backups.cuts.onCall(from, call);
-      case asked.LEASE:
-        return Promise.resolve(
-          this.#targets.grants.onLease(from, call, extraOf(request, EXTRA.scope, leaseScope) ?? 'all'),
-        );
-      case asked.END_LEASE:
-        return this.#targets.grants.onEnd(call);
-      case asked.TRANSACT:
-        return this.#targets.transactionRouting.onCall(from, request, call, deadline);
-      case asked.INSPECT:
-        return this.#targets.tracedReads.onInspect(call, requestId, deadline);
-      case asked.RESOLVE:
-        return this.#targets.intentResolver.onResolve(call, requestId, deadline);
       case asked.WATCH:
         return this.#targets.watches.onCall(call);
       case asked.SUBSCRIBERS:

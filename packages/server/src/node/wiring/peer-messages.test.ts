@@ -10,7 +10,7 @@ function handledWith(changes: Partial<typeof USUAL>): readonly string[] {
   const facts = { ...USUAL, ...changes };
   const handled: string[] = [];
   const part = new Proxy(
-    { fitOf: () => facts.fit, onReturn() {} },
+    { fitOf: () => facts.fit, notices: { onReturn() {} } },
     { get: (own, name: string) => Reflect.get(own, name) ?? (async () => handled.push(name)) },
   );
   const context = { log: part, peers: { onMessage: () => facts.isInLayout && facts } };

@@ -13,8 +13,7 @@ import type { StreamSender } from '../replication/sender.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { onCommitted } from '../store/shared-store-nodes.ts';
-import type { ChosenNotices } from '../strong/registers/chosen/chosen-notices.ts';
-import type { StatusNotices } from '../strong/transactions/status-notices.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { Heartbeat } from './heartbeat.ts';
 
 const LEARN_MS = 2_000;
@@ -23,8 +22,7 @@ export interface MessageTargets {
   readonly heartbeat: Heartbeat;
   readonly sender: StreamSender;
   readonly receiver: StreamReceiver;
-  readonly notices: ChosenNotices;
-  readonly statusNotices: StatusNotices;
+  readonly strong: Strong;
   readonly channels: Channels;
   readonly catalogWatch: CatalogWatch;
   readonly layoutNews: LayoutNews;
@@ -54,7 +52,7 @@ export class PeerMessages implements TransportHandler {
       return;
     }
     this.#context.refusals.forget(peer);
-    this.#targets.notices.onReturn();
+    this.#targets.strong.notices.onReturn();
     this.#targets.heartbeat.onUp(peer, protocol);
   }
 
@@ -119,7 +117,7 @@ export class PeerMessages implements TransportHandler {
 
   #dispatch(from: NodeName, message: wire.Message): void {
     const { peers, calls, store } = this.#context;
-    const { heartbeat, sender, receiver, notices, catalogWatch } = this.#targets;
+    const { heartbeat, sender, receiver, strong, catalogWatch } = this.#targets;
     const peer = peers.onMessage(from);
     if (!peer) {
       // From a node outside the layout, accept only answers to calls. A node that was removed from the layout sends such an answer to
@@ -134,7 +132,7 @@ export class PeerMessages implements TransportHandler {
         heartbeat.onGreeting(peer, message);
         break;
       case wire.FOLLOW:
-        notices.onReturn();
+        strong.notices.onReturn();
         if (this.#mayFollow(from, message) && !peer.placesOtherwise) sender.onFollow(from, peer.storeName, message);
         break;
       case wire.UNFOLLOW:
@@ -165,10 +163,10 @@ export class PeerMessages implements TransportHandler {
         calls.onCancel(from, message[1]);
         break;
       case wire.CHOSEN:
-        notices.onChosen(peer, message);
+        strong.messages[wire.CHOSEN](message, peer);
         break;
       case wire.DECIDED:
-        this.#targets.statusNotices.onDecided(from, message);
+        strong.messages[wire.DECIDED](message, peer);
         break;
       case wire.PUBLISHED:
         this.#targets.channels.onPublished(from, message);

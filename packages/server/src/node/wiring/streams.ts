@@ -9,7 +9,7 @@ import { STREAM_LIMITS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 import { StoreIdentity } from '../store/identity.ts';
 import type { WriteGate } from '../store/write-gate.ts';
-import type { KnownStores } from '../strong/registers/known-stores.ts';
+import type { Strong } from '../strong/strong.ts';
 import { Heartbeat } from './heartbeat.ts';
 import type { NodeOptions } from './node-options.ts';
 
@@ -18,7 +18,7 @@ export function connectStreams(
   context: NodeContext,
   { random, streamLimits: limits = STREAM_LIMITS }: NodeOptions,
   gate: WriteGate,
-  knownStores: KnownStores,
+  knownStores: Strong['knownStores'],
   onStoreReplaced: (peer: Peer, formerId: StoreId) => void,
 ) {
   const { store, status } = context;

@@ -1,5 +1,6 @@
 import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
 import { Backups } from '../backup/backups.ts';
+import type { AbsentRecords } from '../eventual/absent-records.ts';
 import { ClaimReports } from '../gc/claim-reports.ts';
 import { Erasure } from '../gc/erasure.ts';
 import { ExpiryPromises } from '../gc/expiry-promises.ts';
@@ -20,9 +21,9 @@ import { RegularComparisons } from '../repair/regular-comparisons.ts';
 import { COMPARE_EVERY_MS, REMOVE_EVERY_MS, TOMBSTONES_KEPT_MS } from '../runtime/limits.ts';
 import type { RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
 import type { NodeContext } from '../store/context.ts';
+import type { Strong } from '../strong/strong.ts';
 import type { LayoutParts } from './layout.ts';
 import type { NodeOptions } from './node-options.ts';
-import type { RegisterParts } from './registers.ts';
 import type { Streams } from './streams.ts';
 
 /** Builds the parts for background maintenance: anti-entropy repair, scrubbing, backups, and the removal of deleted and expired records. */
@@ -30,7 +31,8 @@ export function connectUpkeep(
   context: NodeContext,
   options: NodeOptions,
   { brake, linkOwner }: Streams,
-  { registers, chosenFlags, absentRecords, knownStores, traceSweep }: RegisterParts,
+  { proposer: registers, chosenFlags, knownStores, traceSweep }: Strong,
+  absentRecords: AbsentRecords,
   { namespaces, leftoverBytes }: LayoutParts,
 ) {
   const { clock, peers, catalog } = context;

@@ -36,7 +36,7 @@ import type { RequestOptions } from '../../service/request.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
 import { fingerprintOf } from '../../store/fingerprint.ts';
 import { ensureMayRead } from '../../store/readiness.ts';
-import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
+import type { Strong } from '../../strong/strong.ts';
 import type { KeyValues } from '../key-values.ts';
 import { codeOf, type OperationRecords } from '../operation-records.ts';
 import { levelIn } from '../strong-key-values.ts';
@@ -88,7 +88,7 @@ const EMBEDDED_ROWS_MAX = 256;
 interface Parts {
   readonly namespaces: Namespaces;
   readonly keyValues: KeyValues;
-  readonly view: VisibleRegister;
+  readonly view: Strong['view'];
   readonly tokens: Tokens;
   readonly operations: OperationRecords;
 }

@@ -22,7 +22,7 @@ import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { untilReady } from '../../store/readiness.ts';
 import { stalenessMs } from '../../store/staleness.ts';
-import type { VisibleRegister } from '../../strong/registers/chosen/visible-register.ts';
+import type { Strong } from '../../strong/strong.ts';
 import { edgeBeyond } from './direction.ts';
 import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
 
@@ -73,9 +73,9 @@ const CALL_ROWS_MAX = 10_000;
 /** Reads pages of this node's store, for listings of this node and of its peers. */
 export class LocalPages {
   readonly #context: Dependencies;
-  readonly #view: VisibleRegister;
+  readonly #view: Strong['view'];
 
-  constructor(context: Dependencies, view: VisibleRegister) {
+  constructor(context: Dependencies, view: Strong['view']) {
     this.#context = context;
     this.#view = view;
   }

@@ -17,7 +17,7 @@ import type {
 } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
-import type { KnownStores } from '../../strong/registers/known-stores.ts';
+import type { Strong } from '../../strong/strong.ts';
 import { acceptLoss } from '../accept-loss.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { evenedLayout, planChange } from '../layout-planning.ts';
@@ -38,14 +38,14 @@ export class LayoutRequests implements LayoutService {
   readonly #context: Dependencies;
   readonly #agreement: LayoutAgreement;
   readonly #changes: LayoutChanges;
-  readonly #knownStores: KnownStores;
+  readonly #knownStores: Strong['knownStores'];
   readonly #definitions: DefinitionRegisters;
 
   constructor(
     context: Dependencies,
     agreement: LayoutAgreement,
     changes: LayoutChanges,
-    knownStores: KnownStores,
+    knownStores: Strong['knownStores'],
     definitions: DefinitionRegisters,
   ) {
     this.#context = context;

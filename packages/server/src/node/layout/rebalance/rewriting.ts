@@ -5,7 +5,7 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { Deadline } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { pagesOf } from '../../store/pages.ts';
-import type { Registers } from '../../strong/registers/registers.ts';
+import type { Strong } from '../../strong/strong.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store'>;
 
@@ -20,7 +20,7 @@ const REWRITE_TIMEOUT_MS = 5_000;
  * register delay each other, so each store starts with the registers for which it is the first live replica.
  * @throws QUORUM_UNAVAILABLE; the caller must then retry
  */
-export async function rewriteMoved(context: Dependencies, registers: Registers): Promise<void> {
+export async function rewriteMoved(context: Dependencies, registers: Strong['proposer']): Promise<void> {
   const { catalog, store, clock } = context;
   const strong = catalog.held().filter(({ mode }) => mode === 'strong');
   const ids = [CATALOG_NAMESPACE, ...strong.map(({ id }) => id)];

@@ -24,15 +24,15 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
       all: () => ['eu', 'us'].map((region, node) => ({ region, node, isUp: true, told: {} })),
       get: () => ({ region: 'eu' }),
     },
-    links: { send: (node: number, notice: Decided): void => others[node]?.notices.onDecided(SENDER, notice) },
+    links: { send: (node: number, notice: Decided): void => others[node]?.receive(notice) },
   };
   const start = () => {
     const [statusCache, hot] = [new StatusCache(), [] as RecordKey[]];
     const intentProposer = { replicasOf: () => ({ roundMs: 10, farthestMs: () => 20 }) };
     const notices = new StatusNotices(context as never, { statusCache, intentProposer } as never);
-    notices.onHot = (key) => hot.push(key);
-    notices.onUsed = (key) => hot.push(key);
-    return { notices, statusCache, hot };
+    const onTold = (key: RecordKey) => hot.push(key);
+    const receive = (notice: Decided) => notices.onDecided(SENDER, notice, { onTold, onToldUsed: onTold });
+    return { notices, statusCache, hot, receive };
   };
   const others = [start(), start()] as const;
   tell(start().notices);

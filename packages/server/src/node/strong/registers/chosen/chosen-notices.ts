@@ -12,6 +12,11 @@ type Dependencies = Pick<NodeContext, 'links' | 'catalog' | 'clock' | 'peers' | 
 const TELL_MS = 5;
 const ENTRIES_MAX = 2_048;
 
+interface ChosenListener {
+  /** Called for each ballot that another node reports as chosen, with the round trip to that node. */
+  onChosenElsewhere(key: RecordKey, ballot: Ballot, rttMs: number): void;
+}
+
 /** The chosen ballots of one proposer, for one message. */
 interface Entries {
   readonly keys: RecordKey[];
@@ -32,8 +37,6 @@ export class ChosenNotices {
       for (const [node, byProposer] of byNode) this.#send(node, byProposer);
     },
   });
-  /** Called for each ballot that other nodes report as chosen. */
-  onOthers: (key: RecordKey, ballot: Ballot, rttMs: number) => void = () => {};
 
   constructor(context: Dependencies, flags: ChosenFlags) {
     this.#context = context;
@@ -74,13 +77,13 @@ export class ChosenNotices {
     this.#send(node, byProposer);
   }
 
-  onChosen(peer: Peer, [, proposer, keys, rounds]: ChosenBallots): void {
+  onChosen(peer: Peer, [, proposer, keys, rounds]: ChosenBallots, listener: ChosenListener): void {
     const isOfProposer = proposerStoreOf(proposer) === peer.storeId;
     keys.forEach((key, at) => {
       const round = rounds[at];
       if (round === undefined || !this.#context.catalog.isHeldHere(key)) return;
       const ballot = { round, proposer };
-      this.onOthers(key, ballot, peer.nearestRttMs ?? 0);
+      listener.onChosenElsewhere(key, ballot, peer.nearestRttMs ?? 0);
       this.#flags.add(key, ballot, isOfProposer);
     });
   }

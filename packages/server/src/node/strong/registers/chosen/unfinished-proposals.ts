@@ -36,6 +36,17 @@ const TIMEOUT_MS = { small: 5_000, large: 320_000 };
 /** How long a large or missed value is left alone while large calls cross this node's links. One of them probably carries it. */
 const ARRIVAL_MS_MAX = 60_000;
 
+/** What it takes to find and finish proposals. */
+export interface Finishing {
+  readonly random: Random;
+  /** The proposer reports to the learner, and so is built after it. */
+  readonly proposer: () => Pick<Registers, 'handOver' | 'isProposerOf' | 'settle'>;
+  /** See `HotKeys.isLeftToOthers`. */
+  readonly isLeftToOthers: (key: RecordKey) => boolean;
+  /** Called with each page of a scan, so that others need no scan of their own. */
+  readonly onScanned: (rows: readonly StoredRow[]) => void;
+}
+
 interface Unsettled {
   readonly ballot: Ballot;
   /**
@@ -57,8 +68,8 @@ export class UnfinishedProposals {
   readonly job: Job;
   readonly scanJob: Job;
   readonly #context: Dependencies;
-  readonly #registers: Registers;
-  readonly #flags: () => ChosenFlags;
+  readonly #flags: ChosenFlags;
+  readonly #finishing: Finishing;
   /** The unfinished proposal of each key, oldest first. */
   readonly #unsettled = new Map<RecordKey, Unsettled>();
   readonly #unreplicated: UnreplicatedValues;
@@ -67,21 +78,17 @@ export class UnfinishedProposals {
   readonly #running = new Map<RecordKey, Unsettled>();
   /** When an attempt to finish a proposal last failed, or ended late. */
   #lateAtMs = Number.NEGATIVE_INFINITY;
-  /** Called with each page of a scan, so that others need no scan of their own. */
-  onScanned: (rows: readonly StoredRow[]) => void = () => {};
-  /** See `HotKeys.isLeftToOthers`. */
-  isLeftToOthers: (key: RecordKey) => boolean = () => false;
 
-  constructor(context: Dependencies, registers: Registers, random: Random, flags: () => ChosenFlags) {
+  constructor(context: Dependencies, flags: ChosenFlags, finishing: Finishing) {
     this.#flags = flags;
     this.#context = context;
-    this.#registers = registers;
+    this.#finishing = finishing;
     this.#unreplicated = new UnreplicatedValues(context);
     this.scanJob = new Job(context, { name: 'proposal-search', patienceMs: WHOLE_STORE_MS });
     this.job = new Job(context, {
       name: 'proposals',
       // The pause is random, so that one replica usually checks first and finishes the proposals for all.
-      everyMs: () => LOOK_MS + (random.uint32() % LOOK_MS),
+      everyMs: () => LOOK_MS + (finishing.random.uint32() % LOOK_MS),
       onTurn: () => this.#look(),
       isDue: () => this.#hasOld(),
       backlog: () => this.count + this.#running.size,
@@ -171,12 +178,12 @@ export class UnfinishedProposals {
       if (!isRegisterBytes(record)) continue;
       const { accepted, committed, missed } = decodeBallots(record);
       if (missed) this.note(key, missed, true);
-      else if (accepted && accepted !== committed && !this.#flags().has(key, accepted))
+      else if (accepted && accepted !== committed && !this.#flags.has(key, accepted))
         this.#note(key, accepted, false, !this.#running.has(key));
       else if (!sameBallot(this.#unsettled.get(key)?.ballot, accepted)) this.#unsettled.delete(key);
       // A node that may have missed a definition asks for it by itself.
       if (committed && this.#isOthersAndTracked(key, committed) && !isInCatalog(key)) this.#unreplicated.add(key);
-      this.#flags().onRow(key, accepted, committed);
+      this.#flags.onRow(key, accepted, committed);
     }
   }
 
@@ -220,7 +227,7 @@ export class UnfinishedProposals {
     if (!store.shared || !isNew || proposerStoreOf(ballot.proposer) !== store.id) return false;
     const siblings = peers.sharingStore();
     const haveStayed = siblings.length > 0 && siblings.every((peer) => peers.isLive(peer) && peer.upAtMs <= seenAtMs);
-    return haveStayed && !this.#registers.isProposerOf(ballot);
+    return haveStayed && !this.#finishing.proposer().isProposerOf(ballot);
   }
 
   /** The same for another store of this region, whose value arrives here long before it has crossed to the other regions. */
@@ -246,7 +253,7 @@ export class UnfinishedProposals {
       if (isMissed && catalog.isHeldHere(key)) this.note(key, ballot, true);
       return;
     }
-    if (!isHandedOver && !isMissed && this.isLeftToOthers(key)) {
+    if (!isHandedOver && !isMissed && this.#finishing.isLeftToOthers(key)) {
       // This counts as a failed attempt, because watchers and reads with a bound on staleness rely on `isOverdue`.
       this.note(key, ballot);
       this.#lateAtMs = clock.monotonicMs();
@@ -254,9 +261,10 @@ export class UnfinishedProposals {
     }
     this.#running.set(key, unsettled);
     const deadline = new Deadline(clock, this.#mayBeLarge(key, unsettled) ? TIMEOUT_MS.large : TIMEOUT_MS.small);
+    const proposer = this.#finishing.proposer();
     const finishing = isHandedOver
-      ? this.#registers.handOver(key, 'settle', deadline).then(() => true)
-      : this.#registers.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
+      ? proposer.handOver(key, 'settle', deadline).then(() => true)
+      : proposer.settle(key, ballot, 'settle', deadline).then(({ missed, accepted, committed }) => {
           if (missed) this.note(key, missed, true);
           // The row may have a later proposal, whose entry was replaced when an attempt for this one failed.
           else if (accepted && accepted !== committed && !this.#unsettled.has(key)) this.note(key, accepted.ballot);
@@ -293,7 +301,7 @@ export class UnfinishedProposals {
     for (const id of [CATALOG_NAMESPACE, ...strong.map((namespace) => namespace.id)])
       for await (const rows of pagesOf(store, id, PAGE)) {
         for (const { key, record } of rows) if (isRegisterBytes(record)) this.#noteUnsettled(key, record);
-        this.onScanned(rows);
+        this.#finishing.onScanned(rows);
         // Yield after each page, so that client requests can run.
         await yieldToOthers(clock);
         if (this.job.isStopped) return;

@@ -1,0 +1,56 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import type { NodeContext } from '../../../store/context.ts';
+import { floorOf } from '../../../store/register-floors.ts';
+import type { DurableAcceptor } from '../durable-acceptor.ts';
+import { ChosenFlags } from './chosen-flags.ts';
+import { ChosenNotices } from './chosen-notices.ts';
+import { PromptFlags } from './prompt-flags.ts';
+import { type Finishing, UnfinishedProposals } from './unfinished-proposals.ts';
+import { VisibleRegister } from './visible-register.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'bootstrap' | 'catalog' | 'clock' | 'links' | 'localStore' | 'log' | 'peers' | 'placement' | 'self' | 'store'
+>;
+
+/**
+ * The Paxos learner of this node: it finds out which accepted values are chosen. A proposal is `unfinished` from the moment that this store
+ * accepts it. Once this node's proposer or one of the `notices` says that it is chosen, it is among the `flags`, until its row says so too.
+ * A flag whose value this store lacks is unfinished again.
+ */
+export class Learner {
+  readonly flags: ChosenFlags;
+  readonly promptFlags: PromptFlags;
+  readonly notices: ChosenNotices;
+  readonly unfinished: UnfinishedProposals;
+  readonly view: VisibleRegister;
+  readonly #acceptor: DurableAcceptor;
+
+  constructor(context: Dependencies, acceptor: DurableAcceptor, finishing: Finishing) {
+    const { clock, log, store } = context;
+    this.#acceptor = acceptor;
+    this.flags = new ChosenFlags(
+      acceptor,
+      clock,
+      log,
+      (key, ballot) => this.unfinished.forget(key, ballot),
+      (key, ballot) => this.unfinished.note(key, ballot, true),
+      (key) => this.promptFlags.onUnwritten(key),
+    );
+    this.promptFlags = new PromptFlags(this.flags, acceptor, clock);
+    this.notices = new ChosenNotices(context, this.flags);
+    this.unfinished = new UnfinishedProposals(context, this.flags, finishing);
+    this.view = new VisibleRegister(this.flags, (key) => floorOf(store, key).round);
+  }
+
+  /** Whether a value may have been chosen long ago, although no store replicates it yet. */
+  get isOverdue(): boolean {
+    return this.flags.isOverdue || this.unfinished.isOverdue;
+  }
+
+  /** Writes the key's flag to its row without the usual delay. Returns `undefined` if it has none in memory. */
+  saveNow(key: RecordKey): Promise<unknown> | undefined {
+    const flag = this.flags.of(key);
+    return flag && this.#acceptor.flagAsChosen(new Map([[key, flag.ballot]]));
+  }
+}

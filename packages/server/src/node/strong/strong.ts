@@ -1,0 +1,229 @@
+// The entry of strong/: consensus for the keys of strong namespaces, and for the cluster's definitions. Other folders import only this file.
+
+import type { RecordKey } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
+import { CHANGE, CONSULT, END_LEASE, INSPECT, LEASE, REGISTER, RESOLVE, TRANSACT } from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf, knownValues, leaseScope } from '@meridian/core/protocol/extra-fields';
+import { CHOSEN, DECIDED } from '@meridian/core/protocol/messages';
+import type { Random } from '../../ports/random.ts';
+import type { Commit } from '../../ports/store.ts';
+import type { CallHandlers, MessageHandlers } from '../cluster/handlers.ts';
+import type { BackgroundTask } from '../runtime/background-task.ts';
+import type { LeaseHolders } from '../service/status.ts';
+import type { NodeContext } from '../store/context.ts';
+import { HotKeys } from './busy-keys/hot-keys.ts';
+import { Turns } from './busy-keys/turns.ts';
+import type { ChosenFlags } from './registers/chosen/chosen-flags.ts';
+import type { ChosenNotices } from './registers/chosen/chosen-notices.ts';
+import { Learner } from './registers/chosen/learner.ts';
+import type { PromptFlags } from './registers/chosen/prompt-flags.ts';
+import type { UnfinishedProposals } from './registers/chosen/unfinished-proposals.ts';
+import type { VisibleRegister } from './registers/chosen/visible-register.ts';
+import { DurableAcceptor } from './registers/durable-acceptor.ts';
+import { Guesses } from './registers/guesses.ts';
+import { TracedReads } from './registers/intents/traced-reads.ts';
+import type { KnownStores } from './registers/known-stores.ts';
+import { type Grantor, readersOf } from './registers/leases/grantor.ts';
+import type { HeldLeases } from './registers/leases/held-leases.ts';
+import { leaseHolders } from './registers/leases/lease-holders.ts';
+import { LeasedReads } from './registers/leases/leased-reads.ts';
+import { buildLeases } from './registers/leases/leases.ts';
+import { LocalRequests } from './registers/local-requests.ts';
+import { RegisterRequests } from './registers/register-requests.ts';
+import { Registers } from './registers/registers.ts';
+import { RelaxedReads } from './registers/relaxed-reads.ts';
+import { Coordinator } from './transactions/coordinator.ts';
+import { IntentResolver } from './transactions/intent-resolver.ts';
+import { OverflowingChanges } from './transactions/overflowing-changes.ts';
+import { Snapshots } from './transactions/snapshots.ts';
+import { StatusNotices } from './transactions/status-notices.ts';
+import { TraceSweep } from './transactions/trace-sweep.ts';
+import { TransactionRouting } from './transactions/transaction-routing.ts';
+
+export type { RelaxedAnswer } from './registers/relaxed-reads.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  // The store, and whether it may vote.
+  | ('store' | 'localStore' | 'valueCompressor' | 'askToWrite' | 'bootstrap' | 'losses' | 'lostKeys' | 'status')
+  // The other replicas, and the ways to them.
+  | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'links' | 'calls' | 'sharedCalls')
+  // The process.
+  | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'hashes' | 'log' | 'metrics')
+>;
+
+interface Needs {
+  readonly random: Random;
+  /** Whether this store's acceptor may accept the value. A running change of the layout rules out some definitions. */
+  readonly mayAccept: (key: RecordKey, value: RegisterValue | null) => boolean;
+}
+
+export interface Strong {
+  // The requests of clients. Each finds the node that should run it, which may be this one.
+
+  /** Linearizable reads of one key, and turns on a busy one. */
+  readonly requests: Pick<RegisterRequests, 'read' | 'waitInLine'>;
+  /** Changes of one key. */
+  readonly changes: Pick<OverflowingChanges, 'change'>;
+  readonly transactions: Pick<TransactionRouting, 'run'>;
+  /** Reads that ask no majority. */
+  readonly relaxedReads: Pick<RelaxedReads, 'read' | 'readFresh'>;
+  /** Reads for an update, whose commit checks them. */
+  readonly guesses: Pick<Guesses, 'ofAll'>;
+  /** What a row of this store shows to listings and to eventual reads. */
+  readonly view: Pick<VisibleRegister, 'ofBytes' | 'isDeleted'>;
+
+  // For the other subsystems.
+
+  /** Runs Paxos from this node, without routing. */
+  readonly proposer: Pick<Registers, 'read' | 'change' | 'spread' | 'onLayoutChange'>;
+  readonly learner: Pick<Learner, 'isOverdue' | 'saveNow'>;
+  /** The values that are known to be chosen, although their rows do not say so yet. */
+  readonly chosenFlags: Pick<ChosenFlags, 'of' | 'withChosen' | 'onRow' | 'watchPresent' | 'hurry' | 'count'>;
+  readonly promptFlags: Pick<PromptFlags, 'watch'>;
+  readonly notices: Pick<ChosenNotices, 'onReturn'>;
+  /** The values that this store has accepted, and that are not known to be chosen. */
+  readonly unfinished: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
+  /** The rows in which transactions have left traces. */
+  readonly traceSweep: Pick<TraceSweep, 'watchPresent' | 'count'>;
+  /** The keys whose rows may not show an acknowledged write yet. A key can come twice. */
+  pendingKeys(): Iterable<RecordKey>;
+  /** Whether `pendingKeys` is complete. It is not until the store has been scanned. */
+  knowsAllPending(): boolean;
+  readonly knownStores: Pick<KnownStores, 'idOf' | 'learn'>;
+  readonly grants: Pick<Grantor, 'isOverIn'>;
+  readonly heldLeases: Pick<HeldLeases, 'in'>;
+  leaseHolders(): readonly LeaseHolders[];
+
+  // What the node passes in.
+
+  /** Takes each commit of the store, and returns it without the rows that replication need not send. */
+  onCommit(commit: Commit): Commit;
+  readonly calls: CallHandlers<
+    | (typeof REGISTER | typeof CHANGE | typeof CONSULT)
+    | (typeof LEASE | typeof END_LEASE)
+    | (typeof TRANSACT | typeof INSPECT | typeof RESOLVE)
+  >;
+  readonly messages: MessageHandlers<typeof CHOSEN | typeof DECIDED>;
+  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  readonly tasks: Readonly<
+    Record<
+      'chosenFlags' | 'notices' | 'proposals' | 'proposalSearch' | 'traceSweep' | 'grants' | 'heldLeases' | 'waits',
+      BackgroundTask
+    >
+  >;
+}
+
+export function buildStrong(context: Dependencies, { random, mayAccept }: Needs): Strong {
+  const { catalog, clock, localStore } = context;
+
+  // The three roles of Paxos. They form a ring: the acceptor stores what the learner knows, the learner has the proposer finish what others
+  // have left undone, and the proposer asks the acceptor and tells the learner.
+  const { knownStores, grants, heldLeases, confirmed, leaseEnds } = buildLeases(context, random);
+  const acceptor = new DurableAcceptor(
+    context,
+    knownStores,
+    (key, register) => chosenFlags.withChosen(key, register),
+    mayAccept,
+    (key) => readersOf(grants, catalog, key),
+  );
+  const learner: Learner = new Learner(context, acceptor, {
+    random,
+    proposer: () => proposer,
+    isLeftToOthers: (key) => hotKeys.isLeftToOthers(key),
+    onScanned: (rows) => traceSweep.onRows(rows),
+  });
+  const { flags: chosenFlags, promptFlags, notices, unfinished, view } = learner;
+  const proposer: Registers = new Registers(context, {
+    acceptor,
+    knownStores,
+    notices,
+    leaseEnds,
+    confirmed,
+    random,
+    onConflict: (key) => hotKeys.onLost(key, true),
+  });
+
+  // Reads, which may meet the intents of transactions.
+  const { intentProposer, decisions, statusCache } = proposer;
+  const reads = new LeasedReads(context, { registers: proposer, acceptor, held: heldLeases, confirmed });
+  const tracedReads = new TracedReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
+  const intents = { intentProposer, decisions, statusCache, tracedReads, acceptor };
+
+  // Busy keys, and transactions.
+  const statusNotices = new StatusNotices(context, intents);
+  const turns = new Turns(clock);
+  const hotKeys = new HotKeys(context, statusNotices, turns);
+  const intentResolver = new IntentResolver(context, intents, statusNotices, hotKeys);
+  const traceSweep = new TraceSweep(context, intents, intentResolver, () => unfinished.scanAgain());
+  const snapshots = new Snapshots(intents);
+  const coordinator = new Coordinator(context, { ...intents, snapshots, intentResolver, hotKeys, random });
+  const transactions = new TransactionRouting(context, coordinator, hotKeys, turns, intentResolver.window);
+
+  // Requests for one key.
+  const local = new LocalRequests(context, { registers: proposer, reads, tracedReads, acceptor, hotKeys, turns });
+  const guesses = new Guesses(context, { localRequests: local, hotKeys, turns });
+  const requests = new RegisterRequests(context, local, hotKeys, guesses);
+
+  return {
+    requests,
+    changes: new OverflowingChanges(context, requests, transactions),
+    transactions,
+    relaxedReads: new RelaxedReads(context, chosenFlags, view, unfinished),
+    guesses,
+    view,
+    proposer,
+    learner,
+    chosenFlags,
+    promptFlags,
+    notices,
+    unfinished,
+    traceSweep,
+    *pendingKeys() {
+      yield* unfinished.keys();
+      yield* traceSweep.keysWithIntents();
+      yield* chosenFlags.keys();
+    },
+    knowsAllPending: () => unfinished.knowsAll && traceSweep.knowsAll,
+    knownStores,
+    grants,
+    heldLeases,
+    leaseHolders: () => leaseHolders(context, grants, heldLeases),
+    onCommit(commit) {
+      const { rows } = commit;
+      if (!rows.some(({ record }) => isRegisterBytes(record))) return commit;
+      for (const row of rows) if (isRegisterBytes(row.record)) localStore.recent.onStored(row);
+      unfinished.onRows(rows);
+      traceSweep.onRows(rows);
+      // Skip nothing while the layout changes, because added replicas lack values that all former ones had accepted.
+      return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.newToSome(rows) };
+    },
+    calls: {
+      [REGISTER]: (call, from, request, deadline) =>
+        acceptor.onCall(from, call, deadline.leftMs, extraOf(request, EXTRA.known, knownValues)),
+      [CHANGE]: (call, from, request, deadline) => requests.onChange(from, request, call, deadline),
+      [CONSULT]: (call, from, request, deadline) => requests.onConsult(from, request, call, deadline),
+      [LEASE]: (call, from, request) =>
+        Promise.resolve(grants.onLease(from, call, extraOf(request, EXTRA.scope, leaseScope) ?? 'all')),
+      [END_LEASE]: (call) => grants.onEnd(call),
+      [TRANSACT]: (call, from, request, deadline) => transactions.onCall(from, request, call, deadline),
+      [INSPECT]: (call, _from, request, deadline) => tracedReads.onInspect(call, request[2], deadline),
+      [RESOLVE]: (call, _from, request, deadline) => intentResolver.onResolve(call, request[2], deadline),
+    },
+    messages: {
+      [CHOSEN]: (message, peer) => notices.onChosen(peer, message, proposer),
+      [DECIDED]: (message, peer) => statusNotices.onDecided(peer.node, message, hotKeys),
+    },
+    tasks: {
+      chosenFlags: chosenFlags.job,
+      notices,
+      proposals: unfinished.job,
+      proposalSearch: unfinished.scanJob,
+      traceSweep: traceSweep.job,
+      grants,
+      heldLeases,
+      waits: local,
+    },
+  };
+}
