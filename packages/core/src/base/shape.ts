@@ -36,19 +36,42 @@ export function list<Value>(of: Shape<Value>, lengthMax: number): Shape<readonly
   });
 }
 
-type TupleOf<Fields extends readonly Shape<unknown>[]> = { readonly [At in keyof Fields]: ValueOf<Fields[At]> };
+/** One field of a tuple: its name, and its shape. */
+type Field = Readonly<Record<string, Shape<unknown>>>;
 
-export interface TupleShape<Value> extends Shape<Value> {
+type TupleOf<Fields extends readonly Field[]> = {
+  readonly [At in keyof Fields]: ValueOf<Fields[At][keyof Fields[At]]>;
+};
+
+type IndexesOf<Fields extends readonly Field[]> = {
+  readonly [At in keyof Fields & `${number}` as keyof Fields[At]]: At extends `${infer Index extends number}`
+    ? Index
+    : never;
+};
+
+export interface TupleShape<Value, Indexes = unknown> extends Shape<Value> {
   readonly length: number;
+  /** The index of each field, by its name. `value[shape.field.key]` has the type of that field. */
+  readonly field: Indexes;
 }
 
-export function tuple<const Fields extends readonly Shape<unknown>[]>(...fields: Fields): TupleShape<TupleOf<Fields>> {
-  const { name, check } = shape<TupleOf<Fields>>(`(${fields.map((field) => field.name).join(', ')})`, (value) => {
+/**
+ * An array with fixed fields, such as `tuple({ key: text(64) }, { isLive: flag })`. The names are not sent. Each field is an object of its
+ * own, because the compiler does not know the order of an object's members.
+ */
+export function tuple<const Fields extends readonly Field[]>(
+  ...named: Fields
+): TupleShape<TupleOf<Fields>, IndexesOf<Fields>> {
+  const fields = named.flatMap((one) => Object.values(one));
+  const field = Object.fromEntries(named.map((one, at) => [Object.keys(one)[0], at]));
+  if (fields.length !== named.length || Object.keys(field).length !== named.length)
+    throw new TypeError('Each field of a tuple needs one name of its own.');
+  const { name, check } = shape<TupleOf<Fields>>(`(${fields.map((one) => one.name).join(', ')})`, (value) => {
     if (!Array.isArray(value) || value.length !== fields.length) return false;
     for (let at = 0; at < fields.length; at++) if (!(fields[at] as Shape<unknown>).check(value[at])) return false;
     return true;
   });
-  return { name, check, length: fields.length };
+  return { name, check, length: fields.length, field };
 }
 
 /** A tuple that may have further fields at its end, as many of `more` as it needs. */

@@ -30,7 +30,7 @@ import {
 
 /**
  * The remote calls that one node makes to another in a REQUEST message, and their results. Each call is an array whose first
- * field is one of these numbers. The comments list the other fields in order.
+ * field is one of these numbers.
  */
 
 export const READ = 0;
@@ -62,214 +62,226 @@ export const SUBSCRIBERS = 25;
 export const READ_STEP = 26;
 export const WRITE_STEP = 27;
 
-/**
- * Reads one key from a replica. Fields: the record key, and a session token whose writes the store must have before it answers. Result: the
- * record, the store's id, whether the store may count in a quorum, and how stale the store may be.
- */
-const read = tuple(only(READ), recordKey, nullable(vector));
-/**
- * Has a replica merge rows durably. Result: the store's id, how many rows changed something, and how many of those now have
- * conflicts.
- */
-const merge = tuple(only(MERGE), rows);
-/**
- * Forwards a write of an eventual key to a replica. Fields: record key, body (null deletes), content type, time to live in ms
- * (null: for ever), context, session token, consistency level, and conditions (1: only if the key has no value).
- */
+/** Reads one key from a replica, once its store has the writes of the session token. Result: `readResult`. */
+const read = tuple({ kind: only(READ) }, { key: recordKey }, { session: nullable(vector) });
+/** Has a replica merge rows durably. Result: `mergeResult`. */
+const merge = tuple({ kind: only(MERGE) }, { rows });
+/** Forwards a write of an eventual key to a replica. Result: `editedWriteResult`. */
 const write = tuple(
-  only(WRITE),
-  recordKey,
-  nullable(bytes),
-  text(255),
-  nullable(whole),
-  nullable(context),
-  vector,
-  text(16),
-  whole,
+  { kind: only(WRITE) },
+  { key: recordKey },
+  // `null` deletes.
+  { body: nullable(bytes) },
+  { contentType: text(255) },
+  // `null` is for ever.
+  { ttlMs: nullable(whole) },
+  { context: nullable(context) },
+  { session: vector },
+  { level: text(16) },
+  // 1: only if the key has no value.
+  { conditions: whole },
 );
-/**
- * Reads a page of a range of keys. Fields: first key, end of the range, maximum rows, maximum bytes, a session token whose writes the store
- * must have before it answers, and whether to send hashes of the records instead of the records (for repair).
- */
-const scan = tuple(only(SCAN), recordKey, recordKey, whole, whole, nullable(vector), flag);
-const status = tuple(only(STATUS));
+/** Reads a page of a range of keys, once the store has the writes of the session token. Result: `scanResult`. */
+const scan = tuple(
+  { kind: only(SCAN) },
+  { from: recordKey },
+  { to: recordKey },
+  { rowsMax: whole },
+  { bytesMax: whole },
+  { session: nullable(vector) },
+  // Asks for hashes of the records instead of the records, for repair.
+  { isFingerprints: flag },
+);
+const status = tuple({ kind: only(STATUS) });
 /** Fetches the stored rows of a list of keys. */
-const fetch = tuple(only(FETCH), list(recordKey, 10_000));
+const fetch = tuple({ kind: only(FETCH) }, { keys: list(recordKey, 10_000) });
 
 /** How many registers one call may ask about. */
 export const REGISTERS_MAX = 1024;
-/**
- * Carries a batch of Paxos messages to an acceptor. Fields: the record keys, and one question for each, encoded by
- * register-question-codec.ts. Result: `registerResult`.
- */
-const register = tuple(only(REGISTER), list(recordKey, REGISTERS_MAX), bytes);
-/**
- * Forwards a write of a register. Fields: record key, id of the client's request (null without an idempotency key), body (null
- * deletes), content type, time to live in ms, session token, kind of condition, and the versions in the condition.
- */
+/** Carries a batch of Paxos messages to an acceptor. Result: `registerResult`. */
+const register = tuple(
+  { kind: only(REGISTER) },
+  { keys: list(recordKey, REGISTERS_MAX) },
+  // One for each key, encoded by register-question-codec.ts.
+  { questions: bytes },
+);
+/** Forwards a write of a register. Result: `editedChangeResult`. */
 const change = tuple(
-  only(CHANGE),
-  recordKey,
-  nullable(text(32)),
-  nullable(bytes),
-  text(255),
-  nullable(whole),
-  vector,
-  text(16),
-  list(whole, 64),
+  { kind: only(CHANGE) },
+  { key: recordKey },
+  // `null` without an idempotency key.
+  { idempotencyId: nullable(text(32)) },
+  // `null` deletes.
+  { body: nullable(bytes) },
+  { contentType: text(255) },
+  { ttlMs: nullable(whole) },
+  { session: vector },
+  { conditionKind: text(16) },
+  { conditionVersions: list(whole, 64) },
 );
-/** Forwards a linearizable read of the register with this record key. */
-const consult = tuple(only(CONSULT), recordKey);
+/** Forwards a linearizable read of a register. Result: `consultResult`. */
+const consult = tuple({ kind: only(CONSULT) }, { key: recordKey });
 
-/**
- * Asks a node that shares this node's store for the latest transaction that it knows of. Result: the store's id, and the
- * transaction's version and name.
- */
-const latest = tuple(only(LATEST));
+/** Asks a node that shares this node's store for the latest transaction that it knows of. Result: `latestResult`. */
+const latest = tuple({ kind: only(LATEST) });
 
-/**
- * Asks which of these keys the store has deleted and garbage-collected. A missing record proves a deletion only if the store had merged the
- * write, so the result includes its claims. Result:
- * - the store's id;
- * - its claims from before it looked the keys up, or none if it cannot vouch for its data;
- * - for each key, whether the store is a replica of the key but has no record of it.
- */
-const absent = tuple(only(ABSENT), list(recordKey, 10_000));
+/** Asks which of these keys the store has deleted and garbage-collected. Result: `absentResult`. */
+const absent = tuple({ kind: only(ABSENT) }, { keys: list(recordKey, 10_000) });
 
-/**
- * Asks for the digests of a range of keys, to compare two stores. Fields: the key before the range, its last key, and about how
- * many keys each digest should cover. Result: the store's id, the last key covered, and the digests (replication/digests/range-digests.ts).
- */
-const digests = tuple(only(DIGESTS), recordKey, recordKey, whole);
+/** Asks for the digests of a range of keys, to compare two stores. Result: `digestsResult`. */
+const digests = tuple({ kind: only(DIGESTS) }, { after: recordKey }, { upTo: recordKey }, { keysPerDigest: whole });
 
-/**
- * Asks a replica to agree to the removal of deleted registers of one namespace. Fields:
- * - the names and ids of all replicas of the keys;
- * - the floor that the store must remember from then on: an upper bound on the ballot rounds and versions of removed registers;
- * - each key, with the ballot (round and proposer) of its tombstone.
- *
- * Result: the store's id, for each key whether the store agrees, and the highest round that it has promised for those keys.
- */
+/** Asks a replica to agree to the removal of deleted registers of one namespace. Result: `agreementResult`. */
 const tombstones = tuple(
-  only(TOMBSTONES),
-  list(tuple(storeName, storeId), 4096),
-  floor,
-  list(tuple(recordKey, whole, text<ProposerId>(260)), 10_000),
+  { kind: only(TOMBSTONES) },
+  // All replicas of the keys.
+  { members: list(tuple({ storeName }, { storeId }), 4096) },
+  // The store must remember it from then on.
+  { floor },
+  // Each key, with the ballot of its tombstone.
+  { tombstones: list(tuple({ key: recordKey }, { round: whole }, { proposer: text<ProposerId>(260) }), 10_000) },
 );
 
-/**
- * Asks for a summary of what the store has garbage-collected in these namespaces. Result: the store's id, and for each namespace:
- * - an upper bound on the ballot rounds and versions of the removed registers;
- * - a version vector that covers all removed records.
- */
-const removed = tuple(only(REMOVED), list(text<NamespaceId>(200), 100_000));
+/** Asks for a summary of what the store has garbage-collected in these namespaces. Result: `removedResult`. */
+const removed = tuple({ kind: only(REMOVED) }, { namespaces: list(text<NamespaceId>(200), 100_000) });
 
 /**
- * Has a node back up its store. Fields: the target, and the public key to encrypt for. If both are `null`, the node only reports on its
- * last backups.
- *
- * The result has an entry for each target: the backup's state, the target, the start time, the time up to which the target has all changes,
- * the numbers of records and bytes, the progress in thousandths, and any problem.
+ * Has a node back up its store, encrypted for the public key. If both fields are `null`, the node only reports on its last backups.
+ * Result: `backupResult`.
  */
-const backup = tuple(only(BACKUP), nullable(text(2048)), nullable(text(4096)));
+const backup = tuple({ kind: only(BACKUP) }, { target: nullable(text(2048)) }, { publicKey: nullable(text(4096)) });
 
-/**
- * Reads a page from the end of a range, in reverse order. Fields: first key, end of the range, maximum rows, maximum bytes, a session token
- * whose writes the store must have before it answers, and whether to leave out deleted keys. Result: `listedResult`.
- */
-const scanBack = tuple(only(SCAN_BACK), recordKey, recordKey, whole, whole, nullable(vector), flag);
+/** Like SCAN, but reads a page from the end of the range, in reverse order. Result: `listedResult`. */
+const scanBack = tuple(
+  { kind: only(SCAN_BACK) },
+  { from: recordKey },
+  { to: recordKey },
+  { rowsMax: whole },
+  { bytesMax: whole },
+  { session: nullable(vector) },
+  { isWithoutDeleted: flag },
+);
 
-/**
- * Asks a replica for read leases on namespaces. An empty list of namespaces gives up the leases. Fields: the asking store's id, an id of
- * this run of its process, a fingerprint of its view of the stores and the layout, and the namespaces. Result: `leaseResult`.
- */
-const lease = tuple(only(LEASE), storeId, text(64), text(64), list(text<NamespaceId>(200), 100_000));
+/** Asks a replica for read leases on namespaces. Result: `leaseResult`. */
+const lease = tuple(
+  { kind: only(LEASE) },
+  { reader: storeId },
+  // An id of this run of the reader's process.
+  { run: text(64) },
+  // A fingerprint of its view of the stores and the layout.
+  { view: text(64) },
+  // An empty list gives up the leases.
+  { namespaces: list(text<NamespaceId>(200), 100_000) },
+);
 
-/**
- * Asks a replica to let a reader's read lease in a namespace expire. Fields: the reader's store id, and the namespace. The replica answers,
- * with its own store id, only once the lease has expired.
- */
-const endLease = tuple(only(END_LEASE), storeId, text<NamespaceId>(200));
+/** Asks a replica to let a reader's read lease expire. The replica answers, with its own store id, only once the lease has expired. */
+const endLease = tuple({ kind: only(END_LEASE) }, { reader: storeId }, { namespace: text<NamespaceId>(200) });
 
 /** How many reads or writes one call may carry. */
 export const SHARED_MAX = 256;
 /** Several READ calls without session tokens. Result: `readManyResult`. */
-const readMany = tuple(only(READ_MANY), list(recordKey, SHARED_MAX));
-/** Several WRITE calls, each with its extra fields. Result: `writeManyResult`. */
-const writeMany = tuple(only(WRITE_MANY), list(tuple(write, extraFields), SHARED_MAX));
+const readMany = tuple({ kind: only(READ_MANY) }, { keys: list(recordKey, SHARED_MAX) });
+/** Several WRITE calls. Result: `writeManyResult`. */
+const writeMany = tuple(
+  { kind: only(WRITE_MANY) },
+  { writes: list(tuple({ call: write }, { extraFields }), SHARED_MAX) },
+);
 
 /** The most keys and prefixes that one WATCH call names. */
 export const WATCH_SCOPES_MAX = 64;
-/** The fields of a watcher's `Place`, in their order. */
-const watchPlace = tuple(sequence, whole, sequence, nullable(whole), nullable(text(1025)));
-/**
- * Reads a page for watchers. Fields: the namespace, the id that the store must have, the keys (a text, and whether it is a prefix), the
- * place to read from (null asks for the present place), and how long to wait for a change. Result: `watchResult`.
- */
+/** A watcher's `Place`. */
+const watchPlace = tuple(
+  { sequence },
+  { timeMs: whole },
+  { expiredUpTo: sequence },
+  { untraced: nullable(whole) },
+  { walkFrom: nullable(text(1025)) },
+);
+/** Reads a page for watchers. Result: `watchResult`. */
 const watch = tuple(
-  only(WATCH),
-  text<NamespaceId>(200),
-  storeId,
-  list(tuple(text(1024), flag), WATCH_SCOPES_MAX),
-  nullable(watchPlace),
-  whole,
+  { kind: only(WATCH) },
+  { namespace: text<NamespaceId>(200) },
+  // The id that the store must have.
+  { storeId },
+  { scopes: list(tuple({ text: text(1024) }, { isPrefix: flag }), WATCH_SCOPES_MAX) },
+  // `null` asks for the present place.
+  { from: nullable(watchPlace) },
+  // How long to wait for a change.
+  { waitMs: whole },
 );
 
-/** What a step of a transaction writes: a value (body, content type, time to live, expiry), an edit, or with neither a delete. */
-const stepChange = tuple(nullable(tuple(bytes, text(255), nullable(whole), nullable(whole))), nullable(detailedEdit));
-/** Fields: key, whether it is a `get`, the change (null for a `get` or `check`), and the condition as in a CHANGE call. */
-const transactionStep = tuple(text(1024), flag, nullable(stepChange), text(16), list(whole, 64));
-/**
- * Forwards a transaction. Fields: namespace, steps, session token, the idempotency record (key and id), whether it is a read for update,
- * whether it may only be a repeat, and the keys on which the caller has met contention. Result: `transactResult`.
- */
+const stepValue = tuple(
+  { body: bytes },
+  { contentType: text(255) },
+  { ttlMs: nullable(whole) },
+  { expiresAtMs: nullable(whole) },
+);
+/** What a step of a transaction writes: a value, an edit, or with neither a delete. */
+const stepChange = tuple({ value: nullable(stepValue) }, { edit: nullable(detailedEdit) });
+export type StepChange = ValueOf<typeof stepChange>;
+const transactionStep = tuple(
+  { key: text(1024) },
+  { isGet: flag },
+  // `null` for a `get` or `check`.
+  { change: nullable(stepChange) },
+  { conditionKind: text(16) },
+  { conditionVersions: list(whole, 64) },
+);
+export const sentIdempotencyRecord = tuple({ key: text(1024) }, { id: text(32) });
+/** Forwards a transaction. Result: `transactResult`. */
 const transact = tuple(
-  only(TRANSACT),
-  text<NamespaceId>(200),
-  list(transactionStep, 1_000),
-  vector,
-  nullable(tuple(text(1024), text(32))),
-  flag,
-  flag,
-  list(text(1024), 100),
+  { kind: only(TRANSACT) },
+  { namespace: text<NamespaceId>(200) },
+  { steps: list(transactionStep, 1_000) },
+  { session: vector },
+  { idempotencyRecord: nullable(sentIdempotencyRecord) },
+  { isForUpdate: flag },
+  { isOnlyRepeat: flag },
+  // The keys on which the caller has met contention.
+  { hotKeys: list(text(1024), 100) },
 );
 /**
- * Asks a replica for a register's value with its traces. Fields: record key, and whether the read must be linearizable. Otherwise the
- * replica answers what it knows to be chosen. Result: `inspectResult`.
+ * Asks a replica for a register's value with its traces. Unless the read must be linearizable, the replica answers what it knows to be
+ * chosen. Result: `inspectResult`.
  */
-const inspect = tuple(only(INSPECT), recordKey, flag);
-/** Has a replica propose a register without the traces that can go. Fields: record key, the id of an attempt, and its status or `last`. */
-const resolveTraces = tuple(only(RESOLVE), recordKey, text(32), text(16));
-/** A step of a cut, which ends the backups of all stores together. Fields: the step, the target, and the cut's id. Result: `cutResult`. */
-const cut = tuple(
-  only(CUT),
-  text<'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored'>(16),
-  text(2048),
-  text(32),
+const inspect = tuple({ kind: only(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
+/** Has a replica propose a register without the traces that can go. */
+const resolveTraces = tuple(
+  { kind: only(RESOLVE) },
+  { key: recordKey },
+  { attemptId: text(32) },
+  // The status of the attempt, or `last`.
+  { status: text(16) },
 );
-/**
- * Asks a node how many subscriptions it has. Fields: the namespace, the kind of subscription, the names (null asks for all), and what the
- * names begin with. Result: `subscribersResult`.
- */
+export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
+/** A step of a cut, which ends the backups of all stores together. Result: `cutResult`. */
+const cut = tuple({ kind: only(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
+/** Asks a node how many subscriptions it has. Result: `subscribersResult`. */
 const subscribers = tuple(
-  only(SUBSCRIBERS),
-  text<NamespaceId>(200),
-  text<'channel' | 'shard' | 'pattern'>(16),
-  nullable(list(text(1024), 10_000)),
-  text(1024),
+  { kind: only(SUBSCRIBERS) },
+  { namespace: text<NamespaceId>(200) },
+  { subscriptionKind: text<'channel' | 'shard' | 'pattern'>(16) },
+  // `null` asks for all.
+  { names: nullable(list(text(1024), 10_000)) },
+  { prefix: text(1024) },
 );
 
 const STEP_KEYS_MAX = 10_000;
+/** Reads keys at their decider, as they were at one moment. Result: `readStepResult`. */
+const readStep = tuple(
+  { kind: only(READ_STEP) },
+  { keys: list(recordKey, STEP_KEYS_MAX) },
+  // The name of a turn to take on the keys first. Without keys, the call ends that turn.
+  { turn: nullable(text(64)) },
+);
 /**
- * Reads keys at their decider, as they were at one moment. Fields: the keys, and the name of a turn to take on them first. Without keys, it
- * ends that turn. Result: `readStepResult`.
+ * Writes and reads keys in one transaction of their decider. For a key that is only read, the change in the WRITE call is a placeholder.
+ * Result: `writeStepResult`.
  */
-const readStep = tuple(only(READ_STEP), list(recordKey, STEP_KEYS_MAX), nullable(text(64)));
-/**
- * Writes and reads keys in one transaction of their decider. Each key has a WRITE call, its extra fields, and a flag that says whether the
- * key is written. Otherwise the call's change is a placeholder. Result: `writeStepResult`.
- */
-const writeStep = tuple(only(WRITE_STEP), list(tuple(write, extraFields, flag), STEP_KEYS_MAX));
+const writeStep = tuple(
+  { kind: only(WRITE_STEP) },
+  { accesses: list(tuple({ call: write }, { extraFields }, { isWritten: flag }), STEP_KEYS_MAX) },
+);
 
 export const allCalls = [
   read,
@@ -303,112 +315,148 @@ export const allCalls = [
 ] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
 
-export const readResult = tuple(nullable(bytes), storeId, flag, nullable(whole));
-export const mergeResult = tuple(storeId, whole, whole);
-/**
- * The result of a WRITE call. Fields:
- * - the store's id, and the sequence of the write (0 if nothing was written);
- * - the client's new context, the time of the write, and its expiry;
- * - whether the key had a value before;
- * - how many replicas were asked, how many answered, and how many rounds of messages it took;
- * - if the write was refused, the writes that the client learns of from the refusal. They are added to its session token.
- */
-export const writeResult = tuple(storeId, sequence, context, whole, nullable(whole), flag, whole, whole, whole, vector);
-/**
- * The result of a SCAN call. Fields: store id, rows, whether these are the last rows of the range, whether the store may count in a quorum,
- * and how stale the store may be.
- */
-export const scanResult = tuple(storeId, rows, flag, flag, nullable(whole));
-/** The result of a REGISTER call: the store's id, and its replies in the order of the questions, encoded by register-reply-codec.ts. */
-export const registerResult = tuple(storeId, bytes);
-/**
- * Appended to the result of a REGISTER call: which stores hold read leases on the registers. Each pair has the index of a reply in that
- * result, and the ids of the lease holders for that reply's register.
- */
-const namedReaders = list(tuple(whole, list(storeId, 4096)), REGISTERS_MAX);
+export const readResult = tuple(
+  { record: nullable(bytes) },
+  { storeId },
+  // Whether the store may count in a quorum.
+  { isCounted: flag },
+  { stalenessMs: nullable(whole) },
+);
+/** Counts the rows that changed something, and those of them that now have conflicts. */
+export const mergeResult = tuple({ storeId }, { changed: whole }, { conflicts: whole });
+export const writeResult = tuple(
+  { storeId },
+  // 0 if nothing was written.
+  { sequence },
+  // The client's new context.
+  { context },
+  { timeMs: whole },
+  { expiresAtMs: nullable(whole) },
+  // Whether the key had a value before.
+  { existed: flag },
+  { replicasAsked: whole },
+  { replicasAnswered: whole },
+  { rounds: whole },
+  // The writes that the client learns of if its write is refused. They are added to its session token.
+  { seen: vector },
+);
+export const scanResult = tuple(
+  { storeId },
+  { rows },
+  // Whether these are the last rows of the range.
+  { isComplete: flag },
+  // Whether the store may count in a quorum.
+  { isCounted: flag },
+  { stalenessMs: nullable(whole) },
+);
+/** The replies are in the order of the questions, and encoded by register-reply-codec.ts. */
+export const registerResult = tuple({ storeId }, { replies: bytes });
+/** Appended to the result of a REGISTER call: which stores hold read leases on the register of a reply. */
+const namedReaders = list(tuple({ replyIndex: whole }, { readers: list(storeId, 4096) }), REGISTERS_MAX);
 export const fencedRegisterResult = extended(registerResult, namedReaders) as Shape<
   readonly [...RegisterResult, ValueOf<typeof namedReaders>?]
 >;
 export type FencedRegisterResult = ValueOf<typeof fencedRegisterResult>;
-/** The result of a REGISTER call that names known values. It ends with the indexes of the replies that leave such a value out. */
-export const shortRegisterResult = tuple(storeId, bytes, namedReaders, list(whole, REGISTERS_MAX));
+/** The result of a REGISTER call that names known values. */
+export const shortRegisterResult = tuple(
+  { storeId },
+  { replies: bytes },
+  { namedReaders },
+  // The indexes of the replies that leave such a value out.
+  { leftOut: list(whole, REGISTERS_MAX) },
+);
 export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
 /** The result of a LEASE call: for each namespace the number of the lease, or null if none is granted. */
 export const leaseResult = list(nullable(text(64)), 100_000);
 export const endLeaseResult = storeId;
-/**
- * The result of a CHANGE call, which forwards a write of a register. Fields:
- * - the store's id, and the verdict;
- * - the version, its time, and its expiry;
- * - whether the key had a value before, and which store wrote the version;
- * - how many rounds of messages it took, how many replicas were asked, and how many answered;
- * - if nothing was written, the session token that is stored with the existing value.
- */
 export const changeResult = tuple(
-  storeId,
-  text(32),
-  whole,
-  whole,
-  nullable(whole),
-  flag,
-  nullable(storeId),
-  whole,
-  whole,
-  whole,
-  vector,
+  { storeId },
+  { verdict: text(32) },
+  { version: whole },
+  { timeMs: whole },
+  { expiresAtMs: nullable(whole) },
+  // Whether the key had a value before.
+  { existed: flag },
+  { writer: nullable(storeId) },
+  { rounds: whole },
+  { replicasAsked: whole },
+  { replicasAnswered: whole },
+  // If nothing was written, the session token that is stored with the existing value.
+  { seen: vector },
 );
-/** The result of a CONSULT call. Fields: store id, the encoded register value, rounds, replicas asked, and replicas that answered. */
-export const consultResult = tuple(storeId, bytes, whole, whole, whole);
-/** The result of a STATUS call: the store's number of records, the bytes that it uses, and its latest sequence. */
-export const statusResult = tuple(whole, whole, sequence);
+export const consultResult = tuple(
+  { storeId },
+  { value: bytes },
+  { rounds: whole },
+  { replicasAsked: whole },
+  { replicasAnswered: whole },
+);
+export const statusResult = tuple({ records: whole }, { usedBytes: whole }, { sequence });
 export const fetchResult = rows;
-export const latestResult = tuple(storeId, whole, transactionName);
-export const absentResult = tuple(storeId, vector, list(flag, 10_000));
-export const digestsResult = tuple(storeId, recordKey, bytes);
-export const agreementResult = tuple(storeId, list(flag, 10_000), whole);
+export const latestResult = tuple({ storeId }, { version: whole }, { transactionName });
+export const absentResult = tuple(
+  { storeId },
+  // A missing record proves a deletion only if the store had merged the write. These are its claims from before it looked the keys up, or
+  // none if it cannot vouch for its data.
+  { claims: vector },
+  // For each key, whether the store is a replica of the key but has no record of it.
+  { areAbsent: list(flag, 10_000) },
+);
+/** The digests are those of replication/digests/range-digests.ts, and `upTo` is the last key that they cover. */
+export const digestsResult = tuple({ storeId }, { upTo: recordKey }, { digests: bytes });
+/** Says for each key whether the store agrees, and the highest round that it has promised for those keys. */
+export const agreementResult = tuple({ storeId }, { agreed: list(flag, 10_000) }, { promisedRound: whole });
 const storeBackup = tuple(
-  text<'none' | 'running' | 'done' | 'failed'>(16),
-  nullable(text(2048)),
-  nullable(whole),
-  nullable(whole),
-  whole,
-  whole,
-  whole,
-  nullable(text(1000)),
+  { state: text<'none' | 'running' | 'done' | 'failed'>(16) },
+  { target: nullable(text(2048)) },
+  { startedAtMs: nullable(whole) },
+  // The target has all changes up to this time.
+  { completeAtMs: nullable(whole) },
+  { records: whole },
+  { bytes: whole },
+  { progressThousandths: whole },
+  { problem: nullable(text(1000)) },
 );
 /** The result of a BACKUP call: the state of the store's backup to each target. */
 export const backupResult = list(storeBackup, 100);
-export const removedResult = tuple(storeId, list(tuple(floor, vector), 100_000));
+/** What a store has garbage-collected in one namespace: the floor covers all removed registers, and the vector all removed records. */
+export const removalSummary = tuple({ floor }, { vector });
+export const removedResult = tuple({ storeId }, { summaries: list(removalSummary, 100_000) });
 
-/**
- * Appended to a page of a key listing, because the page may cover more keys than it has rows. Fields:
- * - how far in the key range the store has scanned, or null if it scanned the whole range;
- * - the writes of the deleted keys that were left out of the page. The client's session token must cover them too.
- */
-const coverage = tuple(nullable(recordKey), vector);
+/** Appended to a page of a key listing, because the page may cover more keys than it has rows. */
+const coverage = tuple(
+  // `null` if the store has scanned the whole range.
+  { scannedUpTo: nullable(recordKey) },
+  // The writes of the deleted keys that were left out of the page. The client's session token must cover them too.
+  { seen: vector },
+);
 /** The result of a scan for a key listing. */
 export const listedResult = extended(scanResult, coverage) as Shape<
   readonly [...ValueOf<typeof scanResult>, ValueOf<typeof coverage>?]
 >;
 /** The numbers after an increment (`Edited.counter`). */
 const countedValue = nullable(text(1_000_000));
-/** The subtotals of a counter as a client saw them. Each entry has a store id, that store's sequence, and its subtotal at that write. */
-export const sentTotals = list(tuple(storeId, sequence, text(64)), 4096);
+/** The subtotals of a counter as a client saw them: that of each store, at one of its writes. */
+export const sentTotals = list(tuple({ storeId }, { sequence }, { total: text(64) }), 4096);
 export type SentTotals = ValueOf<typeof sentTotals>;
-const sentFieldTotals = list(tuple(whole, sentTotals), 4096);
-/** `Context.fieldTotals` and `Context.shownAs`. */
-export const sentFieldContext = tuple(nullable(sentFieldTotals), nullable(whole));
+const sentFieldTotals = list(tuple({ path: whole }, { totals: sentTotals }), 4096);
+/** What a `Context` says about changes of fields. */
+export const sentFieldContext = tuple({ fieldTotals: nullable(sentFieldTotals) }, { shownAs: nullable(whole) });
 export type SentFieldContext = ValueOf<typeof sentFieldContext>;
 /**
  * Appended to the result of an edit: the counter's new value, and each store's share of the counter, for the writer's new context.
  * That of a put or delete also has the totals of fields.
  */
-export const ofCounter = tuple(countedValue, nullable(sentTotals));
+export const ofCounter = tuple({ value: countedValue }, { totals: nullable(sentTotals) });
 export const counted = extended(ofCounter, sentFieldTotals) as Shape<
   readonly [...ValueOf<typeof ofCounter>, ValueOf<typeof sentFieldTotals>?]
 >;
-/** When the incarnation of a key began, and one more than the time at which it ends, or 0 if it has no end. */
-export const sentIncarnation = tuple(whole, whole);
+/** The incarnation of a key. */
+export const sentIncarnation = tuple(
+  { firstMs: whole },
+  // One more than the time at which it ends, or 0 if it has no end.
+  { end: whole },
+);
 export type SentIncarnation = ValueOf<typeof sentIncarnation>;
 /** The incarnation of the key may follow. */
 export const editedWriteResult = extended(writeResult, counted, sentIncarnation) as Shape<
@@ -418,50 +466,56 @@ export type EditedWriteResult = ValueOf<typeof editedWriteResult>;
 /** The result of each call in a READ_MANY or WRITE_MANY. `null` says that nothing was done, and that this call must be sent alone. */
 export const readManyResult = list(nullable(readResult), SHARED_MAX);
 export const writeManyResult = list(nullable(editedWriteResult), SHARED_MAX);
-/** The store's id, how stale it may be, and the record of each key. `null` says that the records are too large together. */
-export const readStepResult = nullable(tuple(storeId, nullable(whole), list(nullable(bytes), STEP_KEYS_MAX)));
+/** `null` says that the records are too large together. */
+export const readStepResult = nullable(
+  tuple({ storeId }, { stalenessMs: nullable(whole) }, { records: list(nullable(bytes), STEP_KEYS_MAX) }),
+);
 export type ReadStepResult = ValueOf<typeof readStepResult>;
 /** The result for each key, with its record if it was read. `null` says that these are too large together, and nothing was written. */
-export const writeStepResult = nullable(list(tuple(editedWriteResult, nullable(bytes)), STEP_KEYS_MAX));
+export const writeStepResult = nullable(
+  list(tuple({ result: editedWriteResult }, { record: nullable(bytes) }), STEP_KEYS_MAX),
+);
 export type WriteStepResult = ValueOf<typeof writeStepResult>;
 export const editedChangeResult = extended(changeResult, countedValue) as Shape<
   readonly [...ChangeResult, ValueOf<typeof countedValue>?]
 >;
 export type EditedChangeResult = ValueOf<typeof editedChangeResult>;
 
-/**
- * The result of a WATCH call. Fields: the reason for a reset, the rows (list, key, sequence, time and record), the place after them, whether
- * that is the end, the store's clock, its cut, its epoch, how long it has waited, and how stale it was then.
- */
+const watchedRow = tuple({ list: whole }, { key: recordKey }, { sequence }, { timeMs: whole }, { record: bytes });
+/** A watcher's `Page`. */
 export const watchResult = tuple(
-  nullable(text<ResetReason>(16)),
-  list(tuple(whole, recordKey, sequence, whole, bytes), 100_000),
-  watchPlace,
-  flag,
-  whole,
-  vector,
-  whole,
-  whole,
-  nullable(whole),
+  { reset: nullable(text<ResetReason>(16)) },
+  { rows: list(watchedRow, 100_000) },
+  { to: watchPlace },
+  { isComplete: flag },
+  { clockMs: whole },
+  { cut: vector },
+  { epoch: whole },
+  { waitedMs: whole },
+  { stalenessMs: nullable(whole) },
 );
 
-/**
- * The result of a TRANSACT call. Fields: the kind of outcome, the encoded results, the index of a refused step and the reason, whether the
- * caller has a turn, and the keys that several nodes ask for.
- */
-export const transactResult = tuple(text(16), bytes, whole, text(32), flag, list(text(1024), 100));
-/** The result of an INSPECT call: the encoded value, and after a local read the promised round and the replica's mark of removals. */
-export const inspectResult = tuple(bytes, whole, nullable(text(300)));
+export const transactResult = tuple(
+  { outcome: text(16) },
+  { results: bytes },
+  // The index of the step that was refused, if any, and why.
+  { refusedAt: whole },
+  { reason: text(32) },
+  { hasTurn: flag },
+  // The keys that several nodes ask for.
+  { hotKeys: list(text(1024), 100) },
+);
+/** Only a local read tells the promised round and the replica's mark of removals. */
+export const inspectResult = tuple({ value: bytes }, { promisedRound: whole }, { removals: nullable(text(300)) });
 export const resolveResult = flag;
 /**
- * The result of a CUT call: whether the step was done, and a text. After `prepare`, that is the id of a cut since which the store has not
- * changed. After `lead` and `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces. A store that
- * is not prepared only because its part of the last cut waits for the target answers `busy`. `stored` says that the target has the caller's
- * part, and the flag of its result says the same of the receiver's.
+ * After `prepare`, the remark is the id of a cut since which the store has not changed. After `lead` and `lead-now`, it is `enough` if a
+ * restore can use the cut for all strong namespaces. A store that is not prepared only because its part of the last cut waits for the
+ * target answers `busy`. `stored` says that the target has the caller's part, and `isDone` then says the same of the receiver's.
  */
-export const cutResult = tuple(flag, nullable(text(32)));
-/** The result of a SUBSCRIBERS call: each name that has subscriptions, with their number. */
-export const subscribersResult = list(tuple(text(1024), whole), 10_000);
+export const cutResult = tuple({ isDone: flag }, { remark: nullable(text(32)) });
+/** Has only the names that have subscriptions. */
+export const subscribersResult = list(tuple({ name: text(1024) }, { count: whole }), 10_000);
 
 export type SubscribersCall = ValueOf<typeof subscribers>;
 export type SubscribersResult = ValueOf<typeof subscribersResult>;

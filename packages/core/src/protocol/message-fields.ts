@@ -3,25 +3,32 @@ import { anything, bytes, list, nullable, type Shape, text, tuple, type ValueOf,
 
 /** Fields that several messages and calls have. */
 
+/** The index of the kind in every message and call. */
+export const KIND = 0;
+
 export const sequence = whole as Shape<number> as Shape<Sequence>;
 export const storeId = text<StoreId>(220);
 export const storeName = text<StoreName>(64);
 /** A namespace id, NUL, and a key of up to 1,024 bytes. */
 export const recordKey = text<RecordKey>(1200);
-/** A version vector, as pairs of store id and sequence. The limit allows for more stores than a cluster will ever have had. */
-export const vector = list(tuple(storeId, sequence), 4096);
-/** Stored rows, as pairs of key and encoded bytes. The limit allows for more rows than any page has. */
-export const rows = list(tuple(recordKey, bytes), 100_000);
+export const dot = tuple({ storeId }, { sequence });
+/** A version vector. The limit allows for more stores than a cluster will ever have had. */
+export const vector = list(dot, 4096);
+const row = tuple({ key: recordKey }, { bytes });
+export const ROW_FIELD = row.field;
+/** Stored rows. The limit allows for more rows than any page has. */
+export const rows = list(row, 100_000);
 /** An upper bound on the ballot rounds and the versions of the deleted registers that a store has removed (consensus/paxos/floor.ts). */
-export const floor = tuple(whole, whole);
+export const floor = tuple({ round: whole }, { version: whole });
 export const requestId = text(128);
 export const transactionName = text(128);
-export const extraFields = list(tuple(whole, anything), 32);
+export const extraField = tuple({ tag: whole }, { value: anything });
+export const extraFields = list(extraField, 32);
 
 /** A version vector on the wire. */
 export type VectorEntries = ValueOf<typeof vector>;
 /** A client's causal context of a key: a version vector, and optionally the dot of one further write that the client has seen. */
-export const context = tuple(vector, nullable(tuple(storeId, sequence)));
+export const context = tuple({ vector }, { own: nullable(dot) });
 export type ContextEntries = ValueOf<typeof context>;
 export type RowEntries = ValueOf<typeof rows>;
 

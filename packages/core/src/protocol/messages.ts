@@ -19,6 +19,7 @@ import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { allCalls, type Call } from './calls.ts';
 import {
   extraFields,
+  KIND,
   type RowEntries,
   recordKey,
   requestId,
@@ -31,9 +32,9 @@ import {
 } from './message-fields.ts';
 
 /**
- * The kinds of message between nodes. Each message is an array whose first field is its kind. The comments list the other fields
- * in order. Records are sent as the bytes of `record-codec.ts`. The calls that a REQUEST can carry are in `calls.ts`, and the
- * optional fields that can end any message are in `extra-fields.ts`.
+ * The kinds of message between nodes. Each message is an array whose first field is its kind. Records are sent as the bytes of
+ * `record-codec.ts`. The calls that a REQUEST can carry are in `calls.ts`, and the optional fields that can end any message are in
+ * `extra-fields.ts`.
  */
 
 export const GREETING = 0;
@@ -57,114 +58,162 @@ export const CANCEL = 17;
 export const ECHO = 18;
 
 /**
- * The first message on a connection. Fields: the sender's store name, store id and sequence, whether that store is bootstrapped, and its claims.
+ * The first message on a connection, which describes the sender's store.
  *
  * The claims let the receiver detect that it runs on an old copy of its disk: the sender then claims more of the receiver's writes than the
  * receiver has. The receiver takes a new store id in that case.
  */
-const greeting = tuple(only(GREETING), storeName, storeId, sequence, flag, vector);
-/**
- * One store (the follower) asks another (the origin) to start streaming its changes. Fields:
- * - the ids of origin and follower;
- * - the origin's sequence at which the stream resumes;
- * - the follower's claim on the origin's writes;
- * - whether to send all records, to bootstrap the follower. Otherwise only records with writes of the origin are sent;
- * - the number that identifies this stream.
- */
-const follow = tuple(only(FOLLOW), storeId, storeId, sequence, sequence, flag, whole);
-/**
- * Asks a store to stop streaming its changes to this node, because another node on the same shared store now receives them. Fields: the ids
- * of the sending and the receiving store, and the number that identifies the stream.
- */
-const unfollow = tuple(only(UNFOLLOW), storeId, storeId, whole);
-/**
- * A batch of a change stream. Fields:
- * - the ids of the sending store (the origin) and the receiving store (the follower);
- * - the sequences `from` and `upTo` that the batch covers;
- * - whether the batch reaches the end of a consistent view of the origin's index, so that no write up to `upTo` is missing;
- * - the rows, and the number that identifies the stream.
- */
-const changes = tuple(only(REPLICATION_BATCH), storeId, storeId, sequence, sequence, flag, rows, whole);
-/**
- * The receiver of a change stream acknowledges that changes are on its disk. Fields: the ids of the sending and the receiving store, the
- * sequence up to which the stream was read (the cursor), and the sequence up to which all of the sender's writes are merged (the claim).
- */
-const applied = tuple(only(APPLIED), storeId, storeId, sequence, sequence);
-/**
- * The heartbeat. Fields:
- * - the sender's wall clock in milliseconds;
- * - its store's id and sequence, whether that store is bootstrapped, and its claims;
- * - a hash of the namespaces that the sender knows;
- * - whether its store is responding.
- */
-const ping = tuple(only(PING), whole, storeId, sequence, flag, vector, whole, flag);
+const greeting = tuple(
+  { kind: only(GREETING) },
+  { storeName },
+  { storeId },
+  { sequence },
+  { isBootstrapped: flag },
+  { claims: vector },
+);
+/** One store (the follower) asks another (the origin) to start streaming its changes. */
+const follow = tuple(
+  { kind: only(FOLLOW) },
+  { origin: storeId },
+  { follower: storeId },
+  // The origin's sequence at which the stream resumes.
+  { cursor: sequence },
+  // The follower's claim on the origin's writes.
+  { claim: sequence },
+  // Asks for all records. Otherwise only records with writes of the origin are sent.
+  { isBootstrap: flag },
+  // The number that identifies this stream.
+  { stream: whole },
+);
+/** Asks a store to stop streaming its changes to this node, because another node on the same shared store now receives them. */
+const unfollow = tuple({ kind: only(UNFOLLOW) }, { origin: storeId }, { follower: storeId }, { stream: whole });
+/** A batch of a change stream. */
+const changes = tuple(
+  { kind: only(REPLICATION_BATCH) },
+  { origin: storeId },
+  { follower: storeId },
+  { from: sequence },
+  { upTo: sequence },
+  // The batch reaches the end of a consistent view of the origin's index, so no write up to `upTo` is missing.
+  { isWhole: flag },
+  { rows },
+  { stream: whole },
+);
+/** The receiver of a change stream acknowledges that changes are on its disk. */
+const applied = tuple(
+  { kind: only(APPLIED) },
+  { origin: storeId },
+  { follower: storeId },
+  // The stream was read up to here.
+  { cursor: sequence },
+  // All of the origin's writes up to here are merged.
+  { claim: sequence },
+);
+/** The heartbeat, which describes the sender and its store. */
+const ping = tuple(
+  { kind: only(PING) },
+  { wallMs: whole },
+  { storeId },
+  { sequence },
+  { isBootstrapped: flag },
+  { claims: vector },
+  // A hash of the namespaces that the sender knows.
+  { catalogHash: whole },
+  // Whether its store is responding.
+  { isServing: flag },
+);
 /** The answer to a ping. It echoes the wall-clock time that the ping carried. */
-const pong = tuple(only(PONG), whole);
+const pong = tuple({ kind: only(PONG) }, { wallMs: whole });
 
-/** A remote call. Fields: an id that the answer repeats, the client's request id for the logs, the time left in ms, and the call. */
-const request = tuple(only(REQUEST), whole, requestId, whole, oneOfOrLater(allCalls) as Shape<Call>);
-/** The error in the answer to a failed call. Fields: the error code (errors.ts), the detail, and the figures as JSON. */
-const failure = tuple(text(64), text(1000), text(4000));
+/** A remote call. */
+const request = tuple(
+  { kind: only(REQUEST) },
+  // The answer repeats it.
+  { id: whole },
+  // The id of the client's request, for the logs.
+  { requestId },
+  // The time that is left.
+  { timeoutMs: whole },
+  { call: oneOfOrLater(allCalls) as Shape<Call> },
+);
+/** The error in the answer to a failed call (errors.ts). */
+const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson: text(4000) });
 export type Failure = ValueOf<typeof failure>;
 /** The result in the answer to a call. Any value passes here: results differ by call, so the caller checks them. */
 const result: Shape<unknown> = { name: 'result', check: (_value): _value is unknown => true };
-const answer = tuple(only(ANSWER), whole, nullable(failure), result);
+const answer = tuple({ kind: only(ANSWER) }, { id: whole }, { failure: nullable(failure) }, { result });
 
-/**
- * Tells replicas that proposals were chosen. Fields: the proposer, the record keys, and the round of each key's ballot. The
- * message has no answer, and may be lost.
- */
-const chosen = tuple(only(CHOSEN), text<ProposerId>(260), list(recordKey, 4096), list(whole, 4096));
+/** Tells replicas that proposals were chosen. The message has no answer, and may be lost. */
+const chosen = tuple(
+  { kind: only(CHOSEN) },
+  { proposer: text<ProposerId>(260) },
+  { keys: list(recordKey, 4096) },
+  // The round of each key's ballot.
+  { rounds: list(whole, 4096) },
+);
 
-/**
- * Tells the other nodes that share a store that a transaction was committed. Fields: store id, the sequences `from` and `upTo`,
- * the rows with their sequences (null if there are too many to send), whether anything besides rows has changed, the
- * transaction's version and name, and the name of the transaction before it.
- */
+/** Tells the other nodes that share a store that a transaction was committed. */
 const committed = tuple(
-  only(COMMITTED),
-  storeId,
-  sequence,
-  sequence,
-  nullable(list(tuple(recordKey, sequence, bytes), 4096)),
-  flag,
-  whole,
-  transactionName,
-  transactionName,
+  { kind: only(COMMITTED) },
+  { storeId },
+  { from: sequence },
+  { upTo: sequence },
+  // `null` if there are too many to send.
+  { rows: nullable(list(tuple({ key: recordKey }, { sequence }, { record: bytes }), 4096)) },
+  // Whether anything besides rows has changed.
+  { changesState: flag },
+  { version: whole },
+  { name: transactionName },
+  { nameBefore: transactionName },
 );
 
-/**
- * Tells other nodes of transactions, which saves them a round of reads. Fields: the ids of committed attempts, those of attempts whose notes
- * can go, and the sender's round trip to a majority in ms. The message has no answer, and may be lost.
- */
-const decided = tuple(only(DECIDED), list(text(32), 4096), list(text(32), 4096), whole);
+/** Tells other nodes of transactions, which saves them a round of reads. The message has no answer, and may be lost. */
+const decided = tuple(
+  { kind: only(DECIDED) },
+  // The ids of committed attempts.
+  { committed: list(text(32), 4096) },
+  // The ids of attempts whose notes can go.
+  { resolved: list(text(32), 4096) },
+  // The sender's round trip to a majority.
+  { majorityRttMs: whole },
+);
 
-/**
- * Messages for subscribers. Fields: an id of the sender's process, the number of this batch, and runs of messages. Each run has its
- * namespace, whether its channel is a shard channel, the channel with one character for each byte, and the bodies. It may be lost.
- */
+const publishedRun = tuple(
+  { namespace: text<NamespaceId>(200) },
+  { isShard: flag },
+  // It has one character for each byte.
+  { channel: text(1024) },
+  { bodies: list(bytes, 4096) },
+);
+export const RUN_FIELD = publishedRun.field;
+/** A batch of messages for subscribers. It may be lost. */
 const published = tuple(
-  only(PUBLISHED),
-  text(32),
-  whole,
-  list(tuple(text<NamespaceId>(200), flag, text(1024), list(bytes, 4096)), 4096),
+  { kind: only(PUBLISHED) },
+  { processId: text(32) },
+  { number: whole },
+  { runs: list(publishedRun, 4096) },
 );
 
-/**
- * A part of a large message in the bulk lane. Fields: the message's flow, its number, its length, where the part begins, and the part. A
- * length of 0 says that the rest will not come.
- */
-const fragment = tuple(only(FRAGMENT), whole, whole, whole, whole, bytes);
-/** Measures a lane. Fields: how many bytes of bulk data were sent in it before this message, and the time by the sender's clock. */
-const mark = tuple(only(MARK), whole, whole);
-/** The answer to a mark, with the same fields. */
-const markSeen = tuple(only(MARK_SEEN), whole, whole);
+/** A part of a large message in the bulk lane. */
+const fragment = tuple(
+  { kind: only(FRAGMENT) },
+  { flow: whole },
+  // The number and the length are those of the whole message. A length of 0 says that the rest will not come.
+  { number: whole },
+  { length: whole },
+  { from: whole },
+  { part: bytes },
+);
+/** Measures a lane: says how many bytes of bulk data were sent in it before this message, and the time by the sender's clock. */
+const mark = tuple({ kind: only(MARK) }, { sentBytes: whole }, { sentAtMs: whole });
+/** The answer to a mark, which repeats its fields. */
+const markSeen = tuple({ kind: only(MARK_SEEN) }, { sentBytes: whole }, { sentAtMs: whole });
 /** Names the flows of the bulk lane in which the sender has data that is late. */
-const backlog = tuple(only(BACKLOG), list(whole, 16));
+const backlog = tuple({ kind: only(BACKLOG) }, { flows: list(whole, 16) });
 /** Says that the sender no longer waits for the answer to the call with this id. */
-const cancel = tuple(only(CANCEL), whole);
-/** Tests a connection. The transport itself sends it back on the same one. Fields: whether it is on its way back, and any bytes. */
-const echo = tuple(only(ECHO), flag, bytes);
+const cancel = tuple({ kind: only(CANCEL) }, { id: whole });
+/** Tests a connection. The transport itself sends it back on the same one. */
+const echo = tuple({ kind: only(ECHO) }, { isReturning: flag }, { padding: bytes });
 
 const messages = [
   greeting,
@@ -197,7 +246,7 @@ export type Follow = ValueOf<typeof follow>;
 export type ReplicationBatch = ValueOf<typeof changes>;
 
 export function rowsOf(sent: ReplicationBatch): RowEntries {
-  return sent[6];
+  return sent[changes.field.rows];
 }
 
 export type Applied = ValueOf<typeof applied>;
@@ -222,6 +271,6 @@ export function checkMessage(value: unknown): Message {
 }
 
 export function hasExtras(sent: Message): boolean {
-  const known: { readonly length: number } | undefined = messages[sent[0]];
+  const known: { readonly length: number } | undefined = messages[sent[KIND]];
   return known !== undefined && sent.length > known.length;
 }

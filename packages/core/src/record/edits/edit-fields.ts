@@ -2,32 +2,30 @@ import { bytes, flag, list, nullable, text, tuple, type ValueOf, whole } from '.
 import type { ObjectType } from '../values/object-types.ts';
 import type { Edit } from './edit.ts';
 
-/**
- * An edit on the wire (`edit-entries.ts`). Fields: its kind, the amount to add, the lowest and the highest allowed result, the
- * TTL in ms (null: for ever), and the JSON merge patch. A merge has its `removeWith` in the place of the lowest result.
- */
+/** An edit on the wire (`edit-entries.ts`). */
 export const sentEdit = tuple(
-  text<Edit['kind']>(16),
-  text(64),
-  nullable(text(32)),
-  nullable(text(32)),
-  nullable(whole),
-  nullable(bytes),
+  { kind: text<Edit['kind']>(16) },
+  { by: text(64) },
+  // The lowest allowed result of an increment. A merge has its `removeWith` here.
+  { min: nullable(text(32)) },
+  { max: nullable(text(32)) },
+  // `null` is for ever.
+  { ttlMs: nullable(whole) },
+  // The patch of a merge, or the steps of an increment of fields.
+  { json: nullable(bytes) },
 );
 export type SentEdit = ValueOf<typeof sentEdit>;
 /** A TTL that may be left out: no entry, `null` for ever, or milliseconds. */
 const optionalTtl = list(nullable(whole), 1);
-/**
- * An edit with all its options. The fields are: the `sentEdit`, the edit's own TTL, the namespace's default TTL, the expiry
- * time that a touch sets, the type of the object, and a flag. For a merge, the flag says that it may create the key. For an increment, the
- * flag says that the number must be an integer.
- */
+/** An edit with all its options. */
 export const detailedEdit = tuple(
-  sentEdit,
-  optionalTtl,
-  optionalTtl,
-  nullable(whole),
-  nullable(text<ObjectType>(8)),
-  flag,
+  { edit: sentEdit },
+  { ttlMs: optionalTtl },
+  { defaultTtlMs: optionalTtl },
+  // Only a touch sets it.
+  { expiresAtMs: nullable(whole) },
+  { type: nullable(text<ObjectType>(8)) },
+  // A merge may create the key, or the number of an increment must be an integer.
+  { isFlagged: flag },
 );
 export type DetailedEdit = ValueOf<typeof detailedEdit>;
