@@ -81,6 +81,7 @@ const write = tuple(
   // 1: only if the key has no value.
   { conditions: whole },
 );
+export const WRITE_FIELD = write.field;
 /** Reads a page of a range of keys, once the store has the writes of the session token. Result: `scanResult`. */
 const scan = tuple(
   { kind: only(SCAN) },
@@ -119,6 +120,7 @@ const change = tuple(
   { conditionKind: text(16) },
   { conditionVersions: list(whole, 64) },
 );
+export const CHANGE_FIELD = change.field;
 /** Forwards a linearizable read of a register. Result: `consultResult`. */
 const consult = tuple({ kind: only(CONSULT) }, { key: recordKey });
 
@@ -227,7 +229,8 @@ const transactionStep = tuple(
   { conditionKind: text(16) },
   { conditionVersions: list(whole, 64) },
 );
-export const sentIdempotencyRecord = tuple({ key: text(1024) }, { id: text(32) });
+const sentIdempotencyRecord = tuple({ key: text(1024) }, { id: text(32) });
+export type SentIdempotencyRecord = ValueOf<typeof sentIdempotencyRecord>;
 /** Forwards a transaction. Result: `transactResult`. */
 const transact = tuple(
   { kind: only(TRANSACT) },
@@ -240,6 +243,7 @@ const transact = tuple(
   // The keys on which the caller has met contention.
   { hotKeys: list(text(1024), 100) },
 );
+export const TRANSACT_FIELD = transact.field;
 /**
  * Asks a replica for a register's value with its traces. Unless the read must be linearizable, the replica answers what it knows to be
  * chosen. Result: `inspectResult`.
@@ -537,6 +541,7 @@ export type WriteManyCall = ValueOf<typeof writeMany>;
 export type WriteCall = ValueOf<typeof write>;
 export type ScanCall = ValueOf<typeof scan>;
 export type ScanBackCall = ValueOf<typeof scanBack>;
+export type ListedResult = ValueOf<typeof listedResult>;
 export type WriteResult = ValueOf<typeof writeResult>;
 export type RegisterCall = ValueOf<typeof register>;
 export type RegisterResult = ValueOf<typeof registerResult>;
@@ -545,10 +550,14 @@ export type ChangeResult = ValueOf<typeof changeResult>;
 export type ConsultCall = ValueOf<typeof consult>;
 export type ConsultResult = ValueOf<typeof consultResult>;
 export type DigestsCall = ValueOf<typeof digests>;
+export type DigestsResult = ValueOf<typeof digestsResult>;
 export type LatestResult = ValueOf<typeof latestResult>;
 export type AbsentCall = ValueOf<typeof absent>;
+export type AbsentResult = ValueOf<typeof absentResult>;
 export type TombstonesCall = ValueOf<typeof tombstones>;
+export type AgreementResult = ValueOf<typeof agreementResult>;
 export type RemovedCall = ValueOf<typeof removed>;
+export type RemovedResult = ValueOf<typeof removedResult>;
 export type LeaseCall = ValueOf<typeof lease>;
 export type LeaseResult = ValueOf<typeof leaseResult>;
 export type EndLeaseCall = ValueOf<typeof endLease>;

@@ -99,6 +99,7 @@ const changes = tuple(
   { rows },
   { stream: whole },
 );
+export const REPLICATION_BATCH_FIELD = changes.field;
 /** The receiver of a change stream acknowledges that changes are on its disk. */
 const applied = tuple(
   { kind: only(APPLIED) },
@@ -122,6 +123,7 @@ const ping = tuple(
   // Whether its store is responding.
   { isServing: flag },
 );
+export const PING_FIELD = ping.field;
 /** The answer to a ping. It echoes the wall-clock time that the ping carried. */
 const pong = tuple({ kind: only(PONG) }, { wallMs: whole });
 
@@ -136,12 +138,14 @@ const request = tuple(
   { timeoutMs: whole },
   { call: oneOfOrLater(allCalls) as Shape<Call> },
 );
+export const REQUEST_FIELD = request.field;
 /** The error in the answer to a failed call (errors.ts). */
 const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson: text(4000) });
 export type Failure = ValueOf<typeof failure>;
 /** The result in the answer to a call. Any value passes here: results differ by call, so the caller checks them. */
 const result: Shape<unknown> = { name: 'result', check: (_value): _value is unknown => true };
 const answer = tuple({ kind: only(ANSWER) }, { id: whole }, { failure: nullable(failure) }, { result });
+export const ANSWER_FIELD = answer.field;
 
 /** Tells replicas that proposals were chosen. The message has no answer, and may be lost. */
 const chosen = tuple(
@@ -185,7 +189,6 @@ const publishedRun = tuple(
   { channel: text(1024) },
   { bodies: list(bytes, 4096) },
 );
-export const RUN_FIELD = publishedRun.field;
 /** A batch of messages for subscribers. It may be lost. */
 const published = tuple(
   { kind: only(PUBLISHED) },
@@ -193,6 +196,7 @@ const published = tuple(
   { number: whole },
   { runs: list(publishedRun, 4096) },
 );
+export const PUBLISHED_FIELD = published.field;
 
 /** A part of a large message in the bulk lane. */
 const fragment = tuple(
@@ -206,14 +210,17 @@ const fragment = tuple(
 );
 /** Measures a lane: says how many bytes of bulk data were sent in it before this message, and the time by the sender's clock. */
 const mark = tuple({ kind: only(MARK) }, { sentBytes: whole }, { sentAtMs: whole });
+export const MARK_FIELD = mark.field;
 /** The answer to a mark, which repeats its fields. */
 const markSeen = tuple({ kind: only(MARK_SEEN) }, { sentBytes: whole }, { sentAtMs: whole });
 /** Names the flows of the bulk lane in which the sender has data that is late. */
 const backlog = tuple({ kind: only(BACKLOG) }, { flows: list(whole, 16) });
+export const BACKLOG_FIELD = backlog.field;
 /** Says that the sender no longer waits for the answer to the call with this id. */
 const cancel = tuple({ kind: only(CANCEL) }, { id: whole });
 /** Tests a connection. The transport itself sends it back on the same one. */
 const echo = tuple({ kind: only(ECHO) }, { isReturning: flag }, { padding: bytes });
+export const ECHO_FIELD = echo.field;
 
 const messages = [
   greeting,
@@ -246,7 +253,7 @@ export type Follow = ValueOf<typeof follow>;
 export type ReplicationBatch = ValueOf<typeof changes>;
 
 export function rowsOf(sent: ReplicationBatch): RowEntries {
-  return sent[changes.field.rows];
+  return sent[REPLICATION_BATCH_FIELD.rows];
 }
 
 export type Applied = ValueOf<typeof applied>;

@@ -5,7 +5,7 @@ import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../record/causalit
 import { NEVER } from '../record/entries/crdt-entry.ts';
 import { amountOf, amountText } from '../record/values/amount.ts';
 import type { SentFieldContext, SentIncarnation, SentTotals } from './calls.ts';
-import type { ContextEntries, VectorEntries } from './message-fields.ts';
+import { type ContextEntries, dot, type VectorEntries } from './message-fields.ts';
 
 export function vectorEntries(vector: VersionVector): VectorEntries {
   return [...vector];
@@ -35,7 +35,8 @@ export function contextEntries({ vector, own }: Context): ContextEntries {
 }
 
 export function contextOf([vector, own]: ContextEntries): Context {
-  return own ? { vector: vectorOf(vector), own: { store: own[0], sequence: own[1] } } : { vector: vectorOf(vector) };
+  if (!own) return { vector: vectorOf(vector) };
+  return { vector: vectorOf(vector), own: { store: own[dot.field.storeId], sequence: own[dot.field.sequence] } };
 }
 
 export function totalsEntries(totals: Totals): SentTotals {

@@ -2,6 +2,7 @@ import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { mayRelay } from '@meridian/core/cluster/placement/relays';
 import { changedLinks, EXTRA, extraOf, withExtras } from '@meridian/core/protocol/extra-fields';
 import { messageBytes } from '@meridian/core/protocol/message-bytes';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, PONG, type Pong } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -92,7 +93,7 @@ export class WanTransport implements Transport {
         if (this.#canReceiveFrom(from)) handler.onPartialMessage?.(from);
       },
       onMessage: (from, message) => {
-        const links = message[0] === PONG ? extraOf(message, EXTRA.links, changedLinks) : undefined;
+        const links = message[KIND] === PONG ? extraOf(message, EXTRA.links, changedLinks) : undefined;
         if (links !== undefined) this.#change(JSON.parse(links));
         else if (this.#canReceiveFrom(from)) handler.onMessage(from, message);
       },

@@ -171,7 +171,9 @@ export class RecordImport implements ImportService {
     const told = await Promise.allSettled(
       nodes.map(({ node }) => calls.call(node, options.requestId, options.timeoutMs, [STATUS], statusResult)),
     );
-    const sequences = told.filter((answer) => answer.status === 'fulfilled').map(({ value }) => value[2]);
+    const sequences = told
+      .filter((answer) => answer.status === 'fulfilled')
+      .map(({ value }) => value[statusResult.field.sequence]);
     if (sequences.length === 0) throw cannotBeAsked;
     return Math.max(...sequences) as Sequence;
   }

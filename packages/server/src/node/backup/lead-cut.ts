@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { CutCall, CutResult } from '@meridian/core/protocol/calls';
+import { type CutResult, type CutStep, cutResult } from '@meridian/core/protocol/calls';
 
 /** How long the backup of a store may take to catch up before a cut. No writes are blocked during this step. */
 export const PREPARE_MS = 5_000;
@@ -17,7 +17,7 @@ const RELEASE_CALL_MS = 1_000;
 export const BUSY = 'busy';
 
 /** Asks a node to perform one step of the cut. Resolves with `undefined` after a timeout or an error. */
-export type CallStep = (node: NodeName, step: CutCall[1], timeoutMs: number) => Promise<CutResult | undefined>;
+export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Promise<CutResult | undefined>;
 
 /**
  * Makes one cut, and returns the nodes whose stores are in it. Each step begins only when the previous step has ended on all nodes. If a
@@ -30,9 +30,9 @@ export async function leadCut(
   nowMs: () => number,
   areEnough: (nodes: readonly NodeName[]) => boolean,
 ): Promise<readonly NodeName[]> {
-  const doneBy = async (asked: readonly NodeName[], step: CutCall[1], timeoutMs: number) => {
+  const doneBy = async (asked: readonly NodeName[], step: CutStep, timeoutMs: number) => {
     const answers = await Promise.all(asked.map((node) => call(node, step, timeoutMs)));
-    return asked.filter((_node, at) => answers[at]?.[0]);
+    return asked.filter((_node, at) => isDone(answers[at]));
   };
   const { ready, lastCuts } = await prepare(nodes, call, nowMs, areEnough, REPEATS_MAX);
   // All ready stores were in the same earlier cut, and none has changed since, so that cut is still valid.
@@ -45,7 +45,7 @@ export async function leadCut(
       return (await end()) ?? (await end());
     }),
   );
-  return copied.filter((node) => lasted[ready.indexOf(node)]?.[0]);
+  return copied.filter((node) => isDone(lasted[ready.indexOf(node)]));
 }
 
 /** Lets the copies catch up. Returns the nodes whose copies have, and the cuts at which these end. */
@@ -58,12 +58,16 @@ async function prepare(
 ): Promise<{ readonly ready: readonly NodeName[]; readonly lastCuts: ReadonlySet<string | null> }> {
   const beganAtMs = nowMs();
   const answers = await Promise.all(nodes.map((node) => call(node, 'prepare', PREPARE_MS + HOLD_CALL_MS)));
-  const ready = nodes.filter((_node, at) => answers[at]?.[0]);
+  const ready = nodes.filter((_node, at) => isDone(answers[at]));
   const again = (asked: readonly NodeName[]) => prepare(asked, call, nowMs, areEnough, repeatsLeft - 1);
-  const busy = nodes.filter((_node, at) => answers[at]?.[1] === BUSY);
+  const busy = nodes.filter((_node, at) => answers[at]?.[cutResult.field.remark] === BUSY);
   // A cut of too few stores would keep these busy while the others get ready, and so they could miss each other for ever.
   if (busy.length > 0 && !areEnough(ready))
     return repeatsLeft > 0 ? again([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
   if (repeatsLeft > 0 && nowMs() - beganAtMs > PREPARED_MS) return again(ready);
-  return { ready, lastCuts: new Set(answers.flatMap((answer) => (answer?.[0] ? [answer[1]] : []))) };
+  return { ready, lastCuts: new Set(answers.filter(isDone).map((answer) => answer[cutResult.field.remark])) };
+}
+
+function isDone(answer: CutResult | undefined): answer is CutResult {
+  return answer?.[cutResult.field.isDone] === true;
 }

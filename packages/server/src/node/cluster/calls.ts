@@ -14,7 +14,16 @@ import {
   WRITE_STEP,
 } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
-import { ANSWER, type Answer, CANCEL, type Failure, REQUEST, type Request } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import {
+  ANSWER,
+  ANSWER_FIELD,
+  type Answer,
+  CANCEL,
+  type Failure,
+  REQUEST,
+  type Request,
+} from '@meridian/core/protocol/messages';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Transfer } from '../links/bulk-sender.ts';
 import type { Links } from '../links/links.ts';
@@ -78,7 +87,7 @@ const RESEND_MS = 50;
  * The calls whose answers are sent again if the link's queue is full. Their answers are small, and a caller must not believe
  * that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its answer.
  */
-const ANSWERS_RESENT: ReadonlySet<Call[0]> = new Set([
+const ANSWERS_RESENT: ReadonlySet<Call[typeof KIND]> = new Set([
   MERGE,
   WRITE,
   WRITE_MANY,
@@ -295,7 +304,7 @@ export class Calls {
     const [, id, , timeoutMs, call] = request;
     // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between.
     // The same goes for Paxos: the refusal of an offer must prove that the replica has not accepted it before.
-    if ((isForwardedWrite(call) || call[0] === REGISTER) && this.#isRepeat(from, id)) return;
+    if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isRepeat(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = trafficOfCall(call);
     this.#executing++;
@@ -304,7 +313,7 @@ export class Calls {
       (result) => {
         this.#executing--;
         const answer: Answer = [ANSWER, id, null, result];
-        if (ANSWERS_RESENT.has(call[0])) this.#sendAnswer(from, answer, traffic, untilMs);
+        if (ANSWERS_RESENT.has(call[KIND])) this.#sendAnswer(from, answer, traffic, untilMs);
         else if (!this.#offer(from, answer, traffic))
           this.#sendAnswer(from, [ANSWER, id, NO_ROOM, null], traffic, untilMs);
       },
@@ -324,7 +333,7 @@ export class Calls {
 
   #offer(to: NodeName, answer: Answer, traffic: Traffic): boolean {
     const transfer = this.#links.transfer(to, answer, traffic);
-    if (transfer?.isMoving) this.#answers.set(`${to} ${answer[1]}`, transfer);
+    if (transfer?.isMoving) this.#answers.set(`${to} ${answer[ANSWER_FIELD.id]}`, transfer);
     return transfer !== undefined;
   }
 

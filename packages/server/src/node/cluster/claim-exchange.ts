@@ -1,6 +1,6 @@
 import { afterUpdate, type ClaimUpdate, type HeardClaims, ToldClaims } from '@meridian/core/protocol/claim-updates';
 import { confirmedClaims, EXTRA, type Extras, extraOf, toldClaims } from '@meridian/core/protocol/extra-fields';
-import type { Ping, Pong } from '@meridian/core/protocol/messages';
+import { PING_FIELD, type Ping, type Pong } from '@meridian/core/protocol/messages';
 import { vectorSince } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from './peer.ts';
@@ -39,9 +39,9 @@ export class ClaimExchange {
    */
   onPing(peer: Peer, ping: Ping): VersionVector | undefined {
     const told = extraOf(ping, EXTRA.claims, toldClaims);
-    if (!told) return vectorSince(peer.applied, ping[5]);
+    if (!told) return vectorSince(peer.applied, ping[PING_FIELD.claims]);
     const [number, since, changes] = told;
-    const heard = afterUpdate(this.#heard.get(peer), { number, since, all: ping[5], changes });
+    const heard = afterUpdate(this.#heard.get(peer), { number, since, all: ping[PING_FIELD.claims], changes });
     if (heard) this.#heard.set(peer, heard);
     return heard?.claims;
   }

@@ -1,5 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { announcedVersions, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { GREETING, type Message, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
@@ -56,8 +57,8 @@ export class VersionGate implements Transport {
       onMessage: (from, message) => {
         const waiting = this.#waiting.get(from);
         if (!waiting) handler.onMessage(from, message);
-        else if (message[0] === GREETING) waiting.greeting = message;
-        else if (message[0] === PING) this.#judge(from, waiting, message, handler);
+        else if (message[KIND] === GREETING) waiting.greeting = message;
+        else if (message[KIND] === PING) this.#judge(from, waiting, message, handler);
       },
     });
   }

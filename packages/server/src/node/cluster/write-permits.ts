@@ -83,8 +83,8 @@ export class WritePermits {
     const [, id, , timeoutMs] = request;
     const sent = extraOf(request, EXTRA.permit, sentPermit);
     const nowMs = this.#clock.monotonicMs();
-    const sentAtMs = sent ? Math.min(nowMs, sent[0] ?? this.#openedAtMs) : nowMs;
-    const endMs = sentAtMs + USED_SHARE * (sent?.[1] ?? timeoutMs);
+    const sentAtMs = sent ? Math.min(nowMs, sent[sentPermit.field.sentAtMs] ?? this.#openedAtMs) : nowMs;
+    const endMs = sentAtMs + USED_SHARE * (sent?.[sentPermit.field.validMs] ?? timeoutMs);
     const renewedAtMs = Math.max(this.#renewedAtMs, this.#openedAtMs);
     let isOver = false;
     return {

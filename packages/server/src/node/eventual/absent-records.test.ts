@@ -39,11 +39,7 @@ it.each([
   ['it must be bootstrapped again', false, {}, { isBootstrapped: false }],
 ])('a store without a key lets a peer remove it if %s: %s', (_name, expected, before, during) =>
   onStore(async (alone) => {
-    const [, claims, [isAbsent]] = (await absentAt(alone, before, during).onCall([ABSENT, [key]])) as [
-      string,
-      unknown[],
-      boolean[],
-    ];
+    const [, claims, [isAbsent]] = await absentAt(alone, before, during).onCall([ABSENT, [key]]);
     expect(claims.length > 0 && isAbsent).toBe(expected);
   }),
 );

@@ -1,6 +1,6 @@
 import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { ABSENT, type AbsentCall, absentResult } from '@meridian/core/protocol/calls';
+import { ABSENT, type AbsentCall, type AbsentResult, absentResult } from '@meridian/core/protocol/calls';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
@@ -38,7 +38,7 @@ export class AbsentRecords {
    * So that the peer can tell which, the answer includes this store's claims from before the lookup. They are left empty if this store is
    * being bootstrapped or may have lost writes.
    */
-  async onCall([, keys]: AbsentCall): Promise<readonly unknown[]> {
+  async onCall([, keys]: AbsentCall): Promise<AbsentResult> {
     const { store, catalog, localStore, coverage } = this.#context;
     const { id } = store;
     const wasCounted = this.#context.status.isCounted;

@@ -10,6 +10,8 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lo
 
 /** The store had reached this sequence by this time of the cluster's clock. */
 type Sample = readonly [atMs: number, sequence: Sequence];
+const AT_MS = 0;
+const SEQUENCE = 1;
 
 const NOTE = 'sequences-by-time';
 /** The samples are stored this often if a namespace keeps deleted keys for longer. Otherwise each restart would begin the wait anew. */
@@ -57,7 +59,7 @@ export class KeptRows {
     const known = (this.#samples ?? (JSON.parse(store.note(NOTE) ?? '[]') as readonly Sample[])).filter(
       ([atMs, sequence]) => atMs <= nowMs && sequence <= store.sequence,
     );
-    if (known.at(-1)?.[1] !== store.sequence) known.push([nowMs, store.sequence]);
+    if (known.at(-1)?.[SEQUENCE] !== store.sequence) known.push([nowMs, store.sequence]);
     this.#samples = thinned(known, nowMs);
     const isDue = clock.monotonicMs() - this.#storedAtMs >= STORED_EVERY_MS;
     if (!isDue || catalog.held().every((namespace) => this.#keepMs(namespace) <= STORED_EVERY_MS)) return;
@@ -83,7 +85,7 @@ export class KeptRows {
     // Erasing and space matter more than a reset of watchers.
     if (this.isWaived || this.#context.status.isStoreFull) return false;
     const sinceMs = this.#context.clusterClock.wallMs() - keepMs;
-    if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[1] ?? NO_SEQUENCE)) return true;
+    if (sequence > (this.#samples?.findLast(([atMs]) => atMs <= sinceMs)?.[SEQUENCE] ?? NO_SEQUENCE)) return true;
     return expiredAtMs > sinceMs;
   }
 
@@ -105,7 +107,7 @@ function thinned(samples: readonly Sample[], nowMs: number): readonly Sample[] {
   const kept: Sample[] = [];
   for (const [at, sample] of samples.entries()) {
     const [before, after] = [kept.at(-1), samples[at + 1]];
-    if (!before || !after || after[0] - before[0] > PRECISION * (nowMs - after[0])) kept.push(sample);
+    if (!before || !after || after[AT_MS] - before[AT_MS] > PRECISION * (nowMs - after[AT_MS])) kept.push(sample);
   }
   return kept;
 }

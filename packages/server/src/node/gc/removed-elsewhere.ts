@@ -12,7 +12,15 @@ import { isEnough } from '@meridian/core/cluster/placement/quorum';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { floorFor, highestFloor } from '@meridian/core/consensus/paxos/floor';
 import { isAbsent } from '@meridian/core/consensus/paxos/register';
-import { ABSENT, absentResult, REMOVED, type RemovedCall, removedResult } from '@meridian/core/protocol/calls';
+import {
+  ABSENT,
+  absentResult,
+  REMOVED,
+  type RemovedCall,
+  type RemovedResult,
+  removalSummary,
+  removedResult,
+} from '@meridian/core/protocol/calls';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, join, meet } from '@meridian/core/record/causality/version-vector';
 import type { StoredRow } from '../../ports/store.ts';
@@ -47,12 +55,12 @@ const TIMEOUT_MS = 10_000;
 export async function answerRemoved(
   context: Pick<Dependencies, 'localStore' | 'store'>,
   [, namespaces]: RemovedCall,
-): Promise<readonly unknown[]> {
+): Promise<RemovedResult> {
   const { store, localStore } = context;
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
     const { round, version } = floorOfNamespace(store, id);
-    return [[round, version], vectorEntries(localStore.removedFrom(id)?.seen ?? EMPTY_VECTOR)];
+    return [[round, version], vectorEntries(localStore.removedFrom(id)?.seen ?? EMPTY_VECTOR)] as const;
   });
   return [store.id, removed];
 }
@@ -183,7 +191,7 @@ async function belowFloors(
   for (const name of new Set(rows.flatMap(({ key }) => [...(lacking.get(key) ?? [])]))) {
     const { node } = peers.ofStore(name) as Peer;
     const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], removedResult);
-    const [floorRound = 0] = removed?.[0] ?? [];
+    const [floorRound = 0] = removed?.[removalSummary.field.floor] ?? [];
     const isAbove = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
     left = left.filter((row) => !(lacking.get(row.key)?.has(name) && isAbove(row)));
   }

@@ -5,7 +5,7 @@ import { type Floor, promisingFloor } from '@meridian/core/consensus/paxos/floor
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Proposal } from '@meridian/core/consensus/paxos/register';
 import { agreesToRemove, promisedRoundOf } from '@meridian/core/consensus/paxos/removal';
-import { agreementResult, TOMBSTONES, type TombstonesCall } from '@meridian/core/protocol/calls';
+import { type AgreementResult, agreementResult, TOMBSTONES, type TombstonesCall } from '@meridian/core/protocol/calls';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -105,7 +105,7 @@ export class TombstoneQuestions {
    * Answers a replica that asks whether tombstones may be removed. Before this store says yes, it raises its floor on disk. The floor is
    * the Paxos ballot that counts as promised for every key without a row.
    */
-  async onTombstones([, members, [round, version], tombstones]: TombstonesCall): Promise<readonly unknown[]> {
+  async onTombstones([, members, [round, version], tombstones]: TombstonesCall): Promise<AgreementResult> {
     const { store, catalog, localStore } = this.#context;
     const { id } = store;
     const ids = new Map(members);

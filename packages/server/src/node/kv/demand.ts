@@ -67,16 +67,19 @@ export class Demand implements DemandService {
     const [nowMs, [sinceMs]] = [this.#context.clock.monotonicMs(), this.#sinceMs];
     if (nowMs - sinceMs < PERIOD_MS) return;
     const isRecent = nowMs - sinceMs < 2 * PERIOD_MS;
-    this.#periods = [new Map(), isRecent ? this.#periods[0] : new Map()];
+    const [ended] = this.#periods;
+    this.#periods = [new Map(), isRecent ? ended : new Map()];
     this.#sinceMs = [nowMs, isRecent ? sinceMs : nowMs];
   }
 
   busiestKeys(): readonly BusyKey[] {
     this.#age();
     const { catalog, clock } = this.#context;
-    const seconds = Math.max(1, (clock.monotonicMs() - this.#sinceMs[1]) / 1_000);
-    const sums = new Map(this.#periods[1]);
-    for (const [name, count] of this.#periods[0]) sums.set(name, count + (sums.get(name) ?? 0));
+    const [current, previous] = this.#periods;
+    const [, previousSinceMs] = this.#sinceMs;
+    const seconds = Math.max(1, (clock.monotonicMs() - previousSinceMs) / 1_000);
+    const sums = new Map(previous);
+    for (const [name, count] of current) sums.set(name, count + (sums.get(name) ?? 0));
     return [...sums]
       .filter(([, count]) => count >= SAMPLES_MIN)
       .sort((one, other) => other[1] - one[1])

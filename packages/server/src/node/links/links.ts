@@ -1,6 +1,16 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { messageBytes } from '@meridian/core/protocol/message-bytes';
-import { BACKLOG, FRAGMENT, type Fragment, MARK, MARK_SEEN, type Message } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import {
+  BACKLOG,
+  BACKLOG_FIELD,
+  FRAGMENT,
+  type Fragment,
+  MARK,
+  MARK_FIELD,
+  MARK_SEEN,
+  type Message,
+} from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import {
@@ -229,18 +239,18 @@ export class Links {
   }
 
   #onMessage(from: NodeName, message: Message, handler: TransportHandler): void {
-    switch (message[0]) {
+    switch (message[KIND]) {
       case FRAGMENT:
         this.#onFragment(from, message, handler);
         break;
       case MARK:
-        this.send(from, [MARK_SEEN, message[1], message[2]]);
+        this.send(from, [MARK_SEEN, message[MARK_FIELD.sentBytes], message[MARK_FIELD.sentAtMs]]);
         break;
       case MARK_SEEN:
         this.#bulk.get(from)?.sender.onMarkSeen(message);
         break;
       case BACKLOG:
-        for (const flow of message[1]) this.#bulk.get(from)?.receiver.onSignOf(flow);
+        for (const flow of message[BACKLOG_FIELD.flows]) this.#bulk.get(from)?.receiver.onSignOf(flow);
         break;
       default:
         handler.onMessage(from, message);

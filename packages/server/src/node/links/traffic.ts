@@ -1,10 +1,11 @@
 import * as asked from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
 import type { Traffic } from '../service/status.ts';
 
 /** What a call and its answer count as. */
 export function trafficOfCall(call: asked.Call): Traffic {
-  switch (call[0]) {
+  switch (call[KIND]) {
     case asked.MERGE:
       return 'replication';
     case asked.REGISTER:
@@ -30,9 +31,9 @@ export function trafficOfCall(call: asked.Call): Traffic {
 
 /** What a message counts as. An answer does not say to which call it belongs, so its sender should. */
 export function trafficOf(message: wire.Message): Traffic {
-  switch (message[0]) {
+  switch (message[KIND]) {
     case wire.REQUEST:
-      return trafficOfCall(message[4]);
+      return trafficOfCall(message[wire.REQUEST_FIELD.call]);
     case wire.ANSWER:
     case wire.CANCEL:
       return 'requests';

@@ -9,7 +9,7 @@ import {
 } from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
 import { vector } from '@meridian/core/protocol/message-fields';
-import type { Published } from '@meridian/core/protocol/messages';
+import { PUBLISHED_FIELD, type Published } from '@meridian/core/protocol/messages';
 import { vectorOf } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { CallFailed } from '../cluster/calls.ts';
@@ -145,13 +145,14 @@ export class Channels implements ChannelService {
   onPublished(from: NodeName, message: Published): void {
     if (!this.#relay.isNew(from, message)) return;
     let bytes = 0;
-    for (const [, , name, bodies] of message[3]) for (const body of bodies) bytes += bytesOfMessage(name, body);
+    for (const [_namespace, _isShard, name, bodies] of message[PUBLISHED_FIELD.runs])
+      for (const body of bodies) bytes += bytesOfMessage(name, body);
     const after = vectorOf(extraOf(message, EXTRA.after, vector) ?? []);
     this.#inbox.take(from, { after, bytes, deliver: () => this.#deliver(message) });
   }
 
   #deliver(message: Published): void {
-    for (const [namespace, isShard, name, bodies] of message[3]) {
+    for (const [namespace, isShard, name, bodies] of message[PUBLISHED_FIELD.runs]) {
       const channel: Channel = { kind: isShard ? 'shard' : 'channel', name };
       for (const body of bodies) if (this.#subscriptions.take(namespace, channel, body) === 0) break;
     }

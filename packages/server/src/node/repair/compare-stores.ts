@@ -15,6 +15,7 @@ import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/protocol/calls';
+import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
 import type { KeyRange } from '@meridian/core/replication/digests/range-digests';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
@@ -190,7 +191,7 @@ export class StoreComparison implements ComparisonService {
       const mine = await store.scan(from, to, PAGE).catch(asMeridianError);
       const boundary = least(
         mine.isComplete ? undefined : mine.rows.at(-1)?.key,
-        theirsComplete ? undefined : theirRows.at(-1)?.[0],
+        theirsComplete ? undefined : theirRows.at(-1)?.[ROW_FIELD.key],
       );
       const isWithin = (key: RecordKey): boolean => boundary === undefined || compareKeys(key, boundary) <= 0;
       const theirs = new Map(theirRows.filter(([key]) => isWithin(key)));

@@ -1,5 +1,5 @@
 import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
-import { DIGESTS, type DigestsCall, digestsResult } from '@meridian/core/protocol/calls';
+import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@meridian/core/protocol/calls';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import {
   decodeRanges,
@@ -120,7 +120,7 @@ export async function answerDigests(
   context: Dependencies,
   from: NodeName,
   [, after, upTo, keys]: DigestsCall,
-): Promise<readonly unknown[]> {
+): Promise<DigestsResult> {
   const { store, placement } = context;
   const pair = pairWith(context, placement.node(from)?.store as StoreName);
   await store.shared?.refresh().catch(asMeridianError);

@@ -1,6 +1,6 @@
 import type { Sequence } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { ROW_FIELD, type RowEntries } from '@meridian/core/protocol/message-fields';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { lastTimeOf } from '@meridian/core/record/entries/record';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -10,7 +10,7 @@ const CHECKPOINTS_MAX = 2048;
 /** When the first of these records was last written, by the cluster's clock. A register does not tell: a read can write its row again. */
 export function firstWrittenAtMs(rows: RowEntries): number | undefined {
   const first = rows.find(([, row]) => !isRegisterBytes(row) && isReadable(row));
-  return first && lastTimeOf(decodeRecord(first[1]));
+  return first && lastTimeOf(decodeRecord(first[ROW_FIELD.bytes]));
 }
 
 /** Remembers roughly when sequences were committed, in bounded memory. Replication lag is computed from it. */

@@ -10,8 +10,8 @@ import {
 } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import { deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
-import { type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
+import { deltaRow, deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { REPLICATION_BATCH_FIELD, type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { applyDelta, lengthAfter } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
@@ -219,11 +219,21 @@ function isOpen({ whole }: Row): boolean {
 }
 
 function rowsIn(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
-  const deltas = new Map((extraOf(batch, EXTRA.deltas, deltaRows) ?? []).map((delta) => [delta[0], delta]));
+  const deltas = new Map(
+    (extraOf(batch, EXTRA.deltas, deltaRows) ?? []).map((delta) => [delta[deltaRow.field.rowIndex], delta]),
+  );
   return rowsOf(batch).map(([key, sent], at) => {
     const [, isAtNeighbour = false, sequence = 0] = deltas.get(at) ?? [];
     const whole = deltas.has(at) ? undefined : sent;
-    const row = { key, upTo: batch[4], sent, earlier: latest.get(key), isAtNeighbour, sequence, whole };
+    const row = {
+      key,
+      upTo: batch[REPLICATION_BATCH_FIELD.upTo],
+      sent,
+      earlier: latest.get(key),
+      isAtNeighbour,
+      sequence,
+      whole,
+    };
     latest.set(key, row);
     return row;
   });

@@ -62,7 +62,7 @@ export function mergeChanges(
   const joined: RowToMerge[] = [];
   const at: number[] = [];
   let offset = 0;
-  for (const [, , , from, upTo, isWhole, rows] of batches) {
+  for (const [, _origin, _follower, from, upTo, isWhole, rows] of batches) {
     const batch = { from, upTo, isWhole };
     // A bootstrapping store needs all of the origin's records. Stop if this stream carries only the origin's own writes, because it was
     // requested before the bootstrap began.

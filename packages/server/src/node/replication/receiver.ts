@@ -13,6 +13,7 @@ import {
   APPLIED,
   FOLLOW,
   type Follow,
+  REPLICATION_BATCH_FIELD,
   type ReplicationBatch,
   rowsOf,
   UNFOLLOW,
@@ -296,7 +297,8 @@ export class StreamReceiver {
   }
 
   onChanges(node: NodeName, changes: ReplicationBatch): void {
-    const [, originId, followerId, , , , , stream] = changes;
+    const [, originId, followerId] = changes;
+    const stream = changes[REPLICATION_BATCH_FIELD.stream];
     const origin = this.#origins.get(node);
     // This node no longer replicates from the sender, so the sender must have missed the `UNFOLLOW` message. Send it again.
     if (!origin) this.#context.links.send(node, [UNFOLLOW, originId, followerId, stream]);

@@ -4,6 +4,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { type Call, listedResult, SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import { join } from '@meridian/core/record/causality/version-vector';
 import { addSeen } from '@meridian/core/record/codec/record-codec';
@@ -206,7 +207,7 @@ export class ListingPages {
     try {
       const answer = await calls.call(peer.node, requestId, deadline.leftMs, call, listedResult, extras);
       const [, rows, isComplete, isCounted, behindMs, [covered, seen] = [null, []]] = answer;
-      const last = rows.at(-1)?.[0];
+      const last = rows.at(-1)?.[ROW_FIELD.key];
       const until = isComplete ? undefined : (covered ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
       const ms = roundMs(clock.monotonicMs() - askedAtMs);
       const atMs = roundMs(askedAtMs - deadline.startedAtMs);

@@ -11,7 +11,7 @@ import { orUndefined } from '@meridian/core/base/or-undefined';
 import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
+import type { ListedResult, ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, leavesOutDeleted } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type { Request } from '@meridian/core/protocol/messages';
@@ -369,12 +369,8 @@ export class Listing implements ListingService {
     return this.#resultOf(page, page.rows, true);
   }
 
-  #resultOf(
-    { until, seen, isCounted, stalenessMs }: Page,
-    rows: RowEntries,
-    withCoverage: boolean,
-  ): readonly unknown[] {
-    const result = [this.#context.store.id, rows, until === undefined, isCounted, stalenessMs];
+  #resultOf({ until, seen, isCounted, stalenessMs }: Page, rows: RowEntries, withCoverage: boolean): ListedResult {
+    const result = [this.#context.store.id, rows, until === undefined, isCounted, stalenessMs] as const;
     return withCoverage ? [...result, [until ?? null, vectorEntries(seen)]] : result;
   }
 }

@@ -1,5 +1,6 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { SCAN, scanResult } from '@meridian/core/protocol/calls';
+import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
 import type { Peer } from '../../cluster/peer.ts';
 import { restAfter } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -34,6 +35,6 @@ export async function* fingerprintsAt(
     const last = rows.at(-1);
     if (isComplete || !last) return;
     await restAfter(clock, startedAtMs);
-    from = above(last[0]);
+    from = above(last[ROW_FIELD.key]);
   }
 }

@@ -39,7 +39,7 @@ export function changeCall(
 }
 
 export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
-  const [, , idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
+  const [, _key, idempotencyId, body, contentType, ttlMs, session, kind, versions] = call;
   // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
   const { mutation } = mutationOf(message, { body, contentType, ttlMs }, 'put');
   const condition = conditionFromWire(kind, versions);

@@ -7,7 +7,13 @@ import type {
   TransactionOutcome,
   TransactionStep,
 } from '@meridian/core/consensus/transactions/transaction';
-import { TRANSACT, type TransactCall, type TransactResult } from '@meridian/core/protocol/calls';
+import {
+  type SentIdempotencyRecord,
+  type StepChange,
+  TRANSACT,
+  type TransactCall,
+  type TransactResult,
+} from '@meridian/core/protocol/calls';
 import { detailedEditEntries, detailedEditOf } from '@meridian/core/protocol/edit-entries';
 import { EXTRA, type Extras, extraOf, otherRequestIds, sentReadOnlyKeys } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
@@ -15,8 +21,6 @@ import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries'
 import { DELETE, type Mutation, valueIn } from '@meridian/core/record/mutation';
 import { checkCompressed } from '@meridian/core/record/values/compressed-value';
 import { conditionFromWire, versionsToWire } from '../registers/forwarded-change.ts';
-
-type SentChange = NonNullable<TransactCall[2][number][2]>;
 
 export interface Routed {
   readonly outcome: TransactionOutcome;
@@ -49,7 +53,7 @@ export function transactExtras({ readOnlyKeys, overflowingIds }: Transaction): E
   return readOnlyKeys ? [[EXTRA.readOnlyKeys, readOnlyKeys]] : [];
 }
 
-function sentChange(mutation: Mutation): SentChange {
+function sentChange(mutation: Mutation): StepChange {
   const value = valueIn(mutation);
   if (value) return [[value.body, value.contentType, value.ttlMs, value.expiresAtMs ?? null], null];
   return [null, mutation.kind === 'edit' ? detailedEditEntries(mutation.edit) : null];
@@ -58,13 +62,13 @@ function sentChange(mutation: Mutation): SentChange {
 /** @throws MalformedBytes */
 export function transactionIn(
   message: Request,
-  [, , sent, session, place, isForUpdate, isOnlyRepeat]: TransactCall,
+  [, _namespace, sent, session, place, isForUpdate, isOnlyRepeat]: TransactCall,
 ): Transaction {
   const steps = sent.map(([key, isGet, change, kind, versions]): TransactionStep => {
     const action = change ? changeIn(change) : isGet ? 'get' : 'check';
     return { key, action, condition: conditionFromWire(kind, versions) };
   });
-  const idempotencyRecord = place ? { key: place[0], id: place[1] } : undefined;
+  const idempotencyRecord = place ? idempotencyRecordIn(place) : undefined;
   const readOnlyKeys = extraOf(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
   const overflowingIds = extraOf(message, EXTRA.otherIds, otherRequestIds);
   return {
@@ -78,7 +82,11 @@ export function transactionIn(
   };
 }
 
-function changeIn([value, edit]: SentChange): Mutation {
+function idempotencyRecordIn([key, id]: SentIdempotencyRecord): Transaction['idempotencyRecord'] {
+  return { key, id };
+}
+
+function changeIn([value, edit]: StepChange): Mutation {
   if (!value) return edit ? { kind: 'edit', edit: detailedEditOf(edit) } : DELETE;
   const [body, contentType, ttlMs, expiresAtMs] = value;
   checkCompressed({ body, contentType });
