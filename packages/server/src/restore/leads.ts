@@ -1,4 +1,4 @@
-import { storeNameOf } from '@meridian/core/base/ids';
+import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../node/backup/listing.ts';
 import type { Doubt, DoubtReason } from './doubts.ts';
@@ -32,8 +32,13 @@ export function timesAfter(afterMs: number, segments: readonly Segment[]): reado
   return [copiedMs, (cut?.atMs ?? copiedMs) + HOLD_MS_MAX];
 }
 
-/** Guesses what may work in place of `rows`. `ways-out.ts` tries it. */
-export function leadsFrom(rows: MergedRows, doubts: readonly Doubt[], segments: readonly Segment[]): Leads {
+/** Guesses what may work in place of `rows`. `ways-out.ts` tries it. `uncopied` are the stores for whose keys it is refused. */
+export function leadsFrom(
+  rows: MergedRows,
+  doubts: readonly Doubt[],
+  segments: readonly Segment[],
+  uncopied: readonly StoreName[] = [],
+): Leads {
   // The other stores may have ended their part of a cut a little after the copies that a doubt is about.
   const ofDoubts = doubts.flatMap(
     ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
@@ -58,9 +63,11 @@ export function leadsFrom(rows: MergedRows, doubts: readonly Doubt[], segments: 
   // Without the last disk of a store, the one before it would be taken for the lost one.
   const lost = doubts.filter(({ reason }) => OF_LOSS.has(reason)).flatMap(({ stores }) => [...stores].map(storeNameOf));
   const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lost.includes(storeNameOf(store)));
+  // They may have ended the same backup a moment later, long before all stores were copied again.
+  const ofUncopied = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
-    laterMs: timesAfter(rows.atMs, segments),
+    laterMs: [ofUncopied, segments].flatMap((some) => timesAfter(rows.atMs, some)),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
   };
 }

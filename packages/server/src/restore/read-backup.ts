@@ -216,7 +216,10 @@ async function judged(
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
   const unsure = (refusal: Refusal, doubts: readonly Doubt[] = []): RestoreRefused =>
-    new RestoreRefused(refusal, leadsFrom(rows, doubts, listing.segments));
+    new RestoreRefused(
+      refusal,
+      leadsFrom(rows, doubts, listing.segments, refusal.kind === 'not-copied' ? lacking : []),
+    );
   const check = async (from: BackupNamespace): Promise<boolean> => {
     const { id, name: namespace } = from;
     if (!isHeld(from)) throw new RestoreRefused({ kind: 'never-held', namespace, region: String(region) });
