@@ -133,6 +133,28 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('operators', 80),
   },
+  'removed-key-counts-as-missed': {
+    rule: 'a store that lists a strong key as removed has not just missed it',
+    edits: [
+      {
+        file: 'packages/server/src/restore/outdated-rows.ts',
+        find: 'latest.keys.includes(shortHashOf(xxh3Hashes, key))',
+        replacement: 'latest.keys.includes(-shortHashOf(xxh3Hashes, key))',
+      },
+    ],
+    foundBy: scenario('lacking-keys', 'removedKeyStaysInDoubt'),
+  },
+  'removals-before-restart-forgotten': {
+    rule: 'the list of removed keys says nothing about the rounds from before it began',
+    edits: [
+      {
+        file: 'packages/server/src/restore/outdated-rows.ts',
+        find: 'round <= latest.aboveRound',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('lacking-keys', 'removedKeyStaysInDoubtAfterRestart'),
+  },
   'empty-disk-hides-keys': {
     rule: 'the keys of a lost disk are restored from its last copy',
     edits: [

@@ -1,8 +1,10 @@
-import type { NamespaceId } from '@meridian/core/base/ids';
+import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { withoutRemoved } from '@meridian/core/replication/gc';
+import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
+import { type Removals, shortHashOf } from '../node/backup/segment-summary.ts';
 import { beganAfter } from './earlier-releases.ts';
 import type { MergedRows } from './merged-rows.ts';
 import { meetEveryMajority, type Replicas } from './replica-map.ts';
@@ -17,6 +19,7 @@ import type { StoreCopy } from './store-copy.ts';
 
 interface Evidence {
   readonly id: NamespaceId;
+  readonly key: RecordKey;
   readonly replicas: Replicas;
   readonly holdings: ReadonlyMap<StoreCopy, Holding | undefined>;
   /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
@@ -43,7 +46,7 @@ export async function dropOutdated(rows: MergedRows): Promise<void> {
       for (const [at, [key, row]] of page.entries()) {
         const holdings = new Map(copies.map((copy, number) => [copy, found[number]?.[at]]));
         const replicas = map.of(key);
-        const evidence = { id, replicas, holdings, heldAtMs: heldAtMsOf(replicas, holdings) };
+        const evidence = { id, key, replicas, holdings, heldAtMs: heldAtMsOf(replicas, holdings) };
         const { left, isInDoubt } = isRegisterBytes(row) ? judgeRegister(row, evidence) : judgeRecord(row, evidence);
         if (left !== row) changed.set(key, left);
         if (left && isInDoubt)
@@ -103,7 +106,7 @@ function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
 
 /** A chosen value is on a majority. So fewer witnesses may only have missed it. */
 function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
-  const { id, replicas, heldAtMs } = evidence;
+  const { id, key, replicas, heldAtMs } = evidence;
   const round = decodeBallots(row).accepted?.round ?? 0;
   const witnesses = lackingCopies(evidence, round).filter(
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
@@ -115,6 +118,13 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
     return { left: value?.body === null && !value.traces?.intent ? row : undefined, isInDoubt: false };
   }
   const mayLackTombstone = ({ first }: StoreCopy): boolean =>
-    !first || (first.atMs > heldAtMs && round <= (first.removed[id]?.round ?? 0));
+    !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
   return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };
+}
+
+/** Whether a store may have removed a tombstone that came after the value of this round. Otherwise it has only missed the value. */
+function mayHaveRemoved(removals: Removals | undefined, key: RecordKey, round: number): boolean {
+  if (!removals || round > removals.round) return false;
+  const { latest } = removals;
+  return !latest || round <= latest.aboveRound || latest.keys.includes(shortHashOf(xxh3Hashes, key));
 }

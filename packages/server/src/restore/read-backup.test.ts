@@ -14,8 +14,9 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it, vi } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
+import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
 import type { BackupRow } from '../node/backup/segment.ts';
-import { encodeSummary, type StoreSummary, SUMMARY_KEY } from '../node/backup/segment-summary.ts';
+import { encodeSummary, type StoreSummary, SUMMARY_KEY, shortHashOf } from '../node/backup/segment-summary.ts';
 import { THREE_REGIONS } from '../node/cluster.testing.ts';
 import { type BackupSource, readBackup } from './read-backup.ts';
 import { RestoreRefused } from './restore-errors.ts';
@@ -114,6 +115,22 @@ describe('a store that was never copied', () => {
   });
 });
 
+it('leads from a moment amid the first backup to the end of that backup, not only to the next one', async () => {
+  const backups = [
+    [US, 1],
+    [EU, 2],
+    [AP, 2],
+    [US, 9],
+    [EU, 9],
+    [AP, 9],
+  ] as const;
+  const copies = backups.map(([store, hours]): Copy => [store, hours, [], {}]);
+  const { rows, named, check } = await read(copies, STRONG, { atMs: hour(1) });
+  await expect(check(await named('shop')).finally(() => rows.close())).rejects.toMatchObject({
+    leads: { laterMs: expect.arrayContaining([hour(2), hour(9)]) },
+  });
+});
+
 describe('an older copy', () => {
   const records = [written('deleted', AP, 1), written('unsent', AP, 3)];
   const registers = [chosen('deleted', 1), chosen('late', 3)];
@@ -157,6 +174,20 @@ describe('an older copy', () => {
     ];
     expect(await restored(copies, STRONG)).toBe('older-copy deleted');
     expect(await restored(copies, STRONG, { allowsMissing: true })).toBe('deleted1 late3');
+  });
+
+  it('keeps a strong key that one later store has only missed, if that lists the keys that it has removed', async () => {
+    const listing = (aboveRound: number, ...keys: string[]): Copy[] => {
+      const latest = { aboveRound, keys: keys.map((key) => shortHashOf(xxh3Hashes, recordKey(SHOP, key))) };
+      return [
+        [AP, 1, registers, {}],
+        [EU, 1, registers, {}],
+        [US, 2, [], { removed: { [SHOP]: { seen: [], round: 5, isOwn: true, latest } } }],
+      ];
+    };
+    expect(await restored(listing(0, 'other'), STRONG)).toBe('deleted1 late3');
+    expect(await restored(listing(0, 'deleted'), STRONG)).toBe('older-copy deleted');
+    expect(await restored(listing(1), STRONG)).toBe('older-copy deleted');
   });
 
   it('is left out if most disks were put back since, and is in doubt if fewer were', async () => {

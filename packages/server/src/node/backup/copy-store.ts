@@ -92,8 +92,8 @@ async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
   await store.shared?.refresh();
 }
 
-function segmentReader(context: Dependencies, from: ReadFrom, pace: Pace, options: CopyOptions) {
-  const [summary, pages] = [options.summarize?.(), pagesToCopy(context, from, pace)];
+function segmentReader(context: Dependencies, from: ReadFrom, pace: Pace, options: CopyOptions, isFirst = false) {
+  const [summary, pages] = [options.summarize?.(isFirst), pagesToCopy(context, from, pace)];
   return () => readSegment(context, pages, summary, options);
 }
 
@@ -129,7 +129,7 @@ async function addSegments(
   const { target } = backup;
   const { progress, bytesPerSecond, ensureGoingOn, ahead } = options;
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
-  const segments = ahead.segments(start, segmentReader(context, from, pace, options), pace);
+  const segments = ahead.segments(start, segmentReader(context, from, pace, options, !before?.isEnd), pace);
   progress.upTo = before && !before.isByKey ? before.upTo : NO_SEQUENCE;
   // One segment is written while the next one is read.
   let writing: Promise<void> | undefined;

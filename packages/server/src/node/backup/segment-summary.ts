@@ -1,10 +1,11 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
-import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import type { Loss } from '@meridian/core/cluster/definitions/loss';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { Hashes } from '../../ports/hash.ts';
 
 /** What a store remembers of the tombstones that were removed from one namespace. */
 export interface Removals {
@@ -14,7 +15,12 @@ export interface Removals {
   readonly round: number;
   /** Whether this disk has removed any itself. A new one takes the figures over from its peers. */
   readonly isOwn: boolean;
+  /** Each removed register above `aboveRound` had one of these keys, by `shortHashOf`. Releases up to 0.7.0 do not say that. */
+  readonly latest?: { readonly aboveRound: number; readonly keys: readonly number[] } | undefined;
 }
+
+/** Too short to show which key it was. Two keys with the same hash only cause a doubt. */
+export const shortHashOf = (hashes: Hashes, key: RecordKey): number => Number(BigInt.asUintN(24, hashes.text(key)));
 
 /** Ends each complete copy. With it, a restore can tell whether a key that the copy lacks was deleted, lost, or had not arrived. */
 export interface StoreSummary {

@@ -1,3 +1,5 @@
+import { recordKey } from '@meridian/core/base/ids';
+import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -14,6 +16,29 @@ it('tells a restore of lost disks, but of no rollback, even if release 0.6.0 has
     coverage: { allClaims: () => new Map() },
     losses: { known: [{ mark: 1 }, { mark: 2, isRollback: true }, { mark: 2 }] },
   });
-  const summarize = summarizerOf(context)();
+  const summarize = summarizerOf(context)(true);
   expect(summarize().losses).toEqual([{ mark: 1 }]);
+});
+
+it.each([
+  ['lists the latest removals in the first summary of a copy', true, undefined, { aboveRound: 3, keys: [0x34_56_78] }],
+  ['lists none in a later summary', false, undefined, undefined],
+  ['lists none of a store from which other nodes remove too', true, {}, undefined],
+])('%s', (_name, isFirst, shared, latest) => {
+  const [clock, id] = [{ wallMs: () => 0, monotonicMs: () => 0 }, namespaceIdFor('shop', 1)];
+  const context = stub<NodeContext>({
+    clock,
+    clusterClock: clock,
+    hashes: { text: () => 0x12_34_56_78n },
+    store: { ...(shared && { shared }), note: () => '9 1' },
+    localStore: {
+      removedFrom: () => undefined,
+      removedRegisters: { of: () => ({ aboveRound: 3, keys: [recordKey(id, 'cart')] }) },
+    },
+    bootstrap: { isBootstrapped: () => true },
+    catalog: { held: () => [{ id }] },
+    coverage: { allClaims: () => new Map() },
+    losses: { known: [] },
+  });
+  expect(summarizerOf(context)(isFirst)().removed[id]).toEqual({ seen: [], round: 9, isOwn: false, latest });
 });

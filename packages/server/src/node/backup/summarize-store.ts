@@ -1,22 +1,26 @@
+import type { NamespaceId } from '@meridian/core/base/ids';
 import { rollbackMarks } from '@meridian/core/cluster/definitions/loss';
 import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
 import type { NodeContext } from '../store/context.ts';
 import { floorOfNamespace } from '../store/register-floors.ts';
-import type { Removals, StoreSummary } from './segment-summary.ts';
+import { type Removals, type StoreSummary, shortHashOf } from './segment-summary.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'localStore' | 'losses' | 'store'
+  'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'hashes' | 'localStore' | 'losses' | 'store'
 >;
 
-/** Call it before a copy reads its first page, and call the result when it has read the last. */
-export type Summarize = () => () => StoreSummary;
+/**
+ * Call it before a copy reads its first page, and call the result when it has read the last. Only the first summary of a copy lists
+ * the latest removals, because the copy has the tombstones of all later ones.
+ */
+export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
 /** Call it when the node starts. */
 export function summarizerOf(context: Dependencies): Summarize {
   const { bootstrap, catalog, clock, clusterClock, coverage, localStore, losses, store } = context;
   const [{ id, sequence }, startedMs, startedAtMs] = [store, clock.monotonicMs(), clock.wallMs()];
-  return () => {
+  return (isFirst) => {
     // The copy is sure to have only the writes that were merged before it began.
     const [claims, wasBootstrapped] = [coverage.allClaims(), bootstrap.isBootstrapped()];
     return () => {
@@ -24,8 +28,9 @@ export function summarizerOf(context: Dependencies): Summarize {
       for (const namespace of catalog.held()) {
         const { seen = EMPTY_VECTOR, upTo = 0 } = localStore.removedFrom(namespace.id) ?? {};
         const { round } = floorOfNamespace(store, namespace.id);
-        if (seen.size > 0 || round > 0)
-          removed[namespace.id] = { seen: [...meet(seen, claims)], round, isOwn: upTo > 0 };
+        if (seen.size === 0 && round === 0) continue;
+        const latest = isFirst ? latestRemovals(context, namespace.id) : undefined;
+        removed[namespace.id] = { seen: [...meet(seen, claims)], round, isOwn: upTo > 0, latest };
       }
       return {
         isBootstrapped: wasBootstrapped && bootstrap.isBootstrapped(),
@@ -43,4 +48,10 @@ export function summarizerOf(context: Dependencies): Summarize {
       };
     };
   };
+}
+
+function latestRemovals({ hashes, localStore, store }: Dependencies, id: NamespaceId): Removals['latest'] {
+  // This process does not know what the other nodes of its store have removed.
+  const known = store.shared ? undefined : localStore.removedRegisters.of(id);
+  return known && { aboveRound: known.aboveRound, keys: known.keys.map((key) => shortHashOf(hashes, key)) };
 }

@@ -8,6 +8,7 @@ import { codeOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { RemovedNotes } from '../store/removed-notes.ts';
+import { RemovedRegisters } from '../store/removed-registers.ts';
 import { onStore } from '../store/store.testing.ts';
 import { isChosenNotice } from '../strong/registers/register-messages.testing.ts';
 import { matching, NODES, onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
@@ -184,6 +185,7 @@ describe('a tombstone of a strong key', () => {
         await putRow(store, key, encodeRegister(Object.assign(facts, meanwhile).row));
         return [facts.agrees ? 2 : undefined];
       };
+      const removedRegisters = new RemovedRegisters();
       const gc = new RegisterGc(
         stub({
           store,
@@ -198,6 +200,7 @@ describe('a tombstone of a strong key', () => {
             update: store.update.bind(store),
             addChosen: (_key, stored) => stored,
             removedNotes: new RemovedNotes(),
+            removedRegisters,
           },
         }),
         stub({
@@ -212,6 +215,8 @@ describe('a tombstone of a strong key', () => {
       const pass = async () => (await gc.removeFrom([(await store.getRow(key))!], () => facts.mayRemove)).removed;
       // The first pass only notes the age of the row.
       expect([await pass(), await pass()]).toEqual([0, expected === 'goes' ? 1 : 0]);
+      const isListed = removedRegisters.of(namespaceIdOf(key))?.keys.includes(key) ?? false;
+      expect(isListed).toBe(expected === 'goes' && facts.row.accepted !== undefined);
     }),
   );
 });

@@ -265,6 +265,8 @@ export class RegisterGc {
       floors.push(floorAfterRemoval(state, agreed.get(tombstone) ?? 0));
       return true;
     });
+    const rounds = removed.flatMap(({ row, ballot }) => (ballot ? [[row.key, ballot.round] as const] : []));
+    localStore.removedRegisters.add(view, id, rounds);
     const rows = removed.map(({ row }) => ({
       ...row,
       vector: EMPTY_VECTOR,

@@ -11,6 +11,7 @@ import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { floorOf } from '../store/register-floors.ts';
 import { RemovedNotes, untracedRemovalMs } from '../store/removed-notes.ts';
+import { RemovedRegisters } from '../store/removed-registers.ts';
 import { replicasOn } from '../store/replicas.testing.ts';
 import { onStore } from '../store/store.testing.ts';
 import { writtenValue } from '../strong/registers/registers.testing.ts';
@@ -35,11 +36,13 @@ interface Situation {
 async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = true, ...given }: Situation) {
   const stateOf = (name: string) => (name === 'ap' ? ap : 'lacks');
   const [addLoss, onRemoved] = [vi.fn(), vi.fn()];
+  const removedRegisters = new RemovedRegisters();
+  removedRegisters.add(store, namespaceIdOf(KEY), []);
   const context = stub<NodeContext>({
     self: { store: 'us' },
     bootstrap: { isBootstrapped: () => given.isBootstrapped ?? false },
     clusterClock: { wallMs: () => 1_234 },
-    localStore: { removedNotes: new RemovedNotes() },
+    localStore: { removedNotes: new RemovedNotes(), removedRegisters },
     losses: { add: addLoss },
     lostKeys: { isWithoutReplica: () => given.isOnlyReplica ?? false },
     storeChunks: { onRemoved },
@@ -67,6 +70,8 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
   });
   await putRow(store, KEY, row);
   await learnRemovals({ ...context, store }, () => mayLack);
+  // The store cannot list what the others have removed.
+  expect(removedRegisters.of(namespaceIdOf(KEY))).toBeUndefined();
   return { isKept: (await store.getRow(KEY)) !== undefined, losses: addLoss.mock.calls, onRemoved };
 }
 

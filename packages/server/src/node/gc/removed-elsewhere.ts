@@ -119,6 +119,7 @@ export async function takeOverFloors(
       const theirs = answers.flatMap(([, removed]) => removed.slice(at, at + 1));
       const floors = theirs.map(([[round, version]]) => ({ round, version }));
       for (const [name, text] of raisedFloor(view, id, highestFloor(floors))) notes.set(name, text);
+      localStore.removedRegisters.forget(id);
       // A write must not appear to supersede writes that this store has never merged. The first write of a key starts from the version
       // vector of all removed records. So cap the vector that the peers report at this store's claims.
       const seen = meet(theirs.map(([, entries]) => vectorOf(entries)).reduce(join, EMPTY_VECTOR), view.applied);
@@ -214,7 +215,7 @@ async function giveUp(
 }
 
 async function remove(context: Dependencies, id: NamespaceId, removable: readonly StoredRow[]): Promise<void> {
-  const { bootstrap, store, storeChunks, clusterClock } = context;
+  const { bootstrap, store, localStore, storeChunks, clusterClock } = context;
   const keys = removable.map(({ key }) => key);
   await store.update(keys, (view) => {
     // Another node of a shared store may have finished the bootstrap. The store has accepted values since, which its peers may still lack.
@@ -227,6 +228,7 @@ async function remove(context: Dependencies, id: NamespaceId, removable: readonl
     // them. The floor is the ballot that counts as promised for every key without a row.
     const floor = highestFloor(unchanged.map(({ record }) => floorFor(decodeRegister(record))));
     const writes = unchanged.map(({ key }) => ({ key, record: null }));
+    localStore.removedRegisters.forget(id);
     const untraced = writes.length > 0 ? [untracedRemoval(clusterClock.wallMs())] : [];
     return { writes, notes: new Map([...raisedFloor(view, id, floor), ...untraced]), result: undefined };
   });

@@ -1,3 +1,4 @@
+import { namespaceIdOf } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { ballot, MEMBERS, P, proposal, state } from '@meridian/core/consensus/paxos/register.testing';
@@ -5,6 +6,7 @@ import { TOMBSTONES } from '@meridian/core/protocol/calls';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { floorOf } from '../store/register-floors.ts';
+import { RemovedRegisters } from '../store/removed-registers.ts';
 import { onStore } from '../store/store.testing.ts';
 import { TombstoneQuestions } from './tombstone-questions.ts';
 
@@ -31,10 +33,11 @@ it.each<[string, string, Partial<typeof WELL>]>([
   onStore(async ({ store }) => {
     const { isChanging, isBootstrapped, isHeld, replicas, disk, row } = { ...WELL, ...given };
     if (row) await putRow(store, key, row);
+    const removedRegisters = new RemovedRegisters();
     const questions = new TombstoneQuestions(
       stub({
         store,
-        localStore: { update: store.update.bind(store), addChosen: (_key, stored) => stored },
+        localStore: { update: store.update.bind(store), addChosen: (_key, stored) => stored, removedRegisters },
         catalog: {
           layout: { isChanging },
           isHeldHere: () => isHeld,
@@ -53,5 +56,6 @@ it.each<[string, string, Partial<typeof WELL>]>([
     expect([(agreed as boolean[]).includes(true), floorOf(store, key).round]).toEqual(
       expected === 'agrees' ? [true, 7] : [false, 0],
     );
+    expect(removedRegisters.of(namespaceIdOf(key))?.keys).toEqual(expected === 'agrees' ? [key] : undefined);
   }),
 );

@@ -123,6 +123,7 @@ export class TombstoneQuestions {
           if (!catalog.isHeldHere(key) || !this.#areAll(ids, key)) return false;
           if (!this.#agrees(key, view.record(at), { round: of, proposer })) return false;
           namespaces.add(namespaceIdOf(key));
+          localStore.removedRegisters.add(view, namespaceIdOf(key), [[key, of]]);
           const bytes = view.record(at);
           const state = bytes && decodeRegister(bytes);
           promisedRound = Math.max(promisedRound, promisedRoundOf(state, floorOf(view, key)));
