@@ -14,6 +14,7 @@ import type { Report } from '@meridian/core/replication/gc';
 import type { Refusal } from '../../ports/transport.ts';
 import { type Grade, WELL } from './grade.ts';
 import { LinkWatch } from './link-watch.ts';
+import { NoticeCount } from './notice-count.ts';
 
 /** What this node knows about one other node: its connection, its distance, and the state of its store as it last reported it. */
 export class Peer {
@@ -88,10 +89,12 @@ export class Peer {
    * store that has merged the peer's whole replication stream may still lack the value.
    */
   registersFreshAtMs: number | undefined;
-  /** Whether the peer knows of a chosen register value that it could not announce to all replicas. See `Peers.onUntold`. */
+  /** Whether the peer has recently had a value chosen that it could not announce (`Peers.onUntold`), or whose notice was lost. */
   hasUntold = false;
   /** Whether this node may have missed a notice of the peer, and the peer has not reported since that it replicates all chosen values. */
   mayLackNotices = false;
+  /** Counts the notices of chosen values between the two nodes. Each connection has its own. */
+  notices = new NoticeCount();
   unstreamed: Unstreamed = ALL_STREAMED;
   /** The offset of the peer's wall clock from this node's monotonic clock, for `ClusterClock`. `undefined` before its first ping. */
   clockAheadMs: number | undefined;

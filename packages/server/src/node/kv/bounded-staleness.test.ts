@@ -121,6 +121,61 @@ it.each([true, false])(
     }),
 );
 
+it.each([true, false])(
+  'sees a strong write whose notice was lost on the way, if the acceptance arrived: %s',
+  (hasAccepted) =>
+    onNamespace('strong', async (cluster) => {
+      const { network } = cluster.simulated;
+      network.isLost = (_from, to, message) =>
+        to === 'ap-1' && (message[0] === CHOSEN || (!hasAccepted && isAccept(message)));
+      await cluster.put('us-1', 'key', '1', { in: 'prices' });
+      await cluster.time.sleep(BOUND_MS + 100);
+      expect(
+        (await read(cluster, 'ap-1', { maxStalenessMs: undefined, level: 'eventual', isDefaultLevel: false }))
+          .stalenessMs,
+      ).toBeGreaterThan(BOUND_MS);
+      expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
+      await cluster.time.sleep(2 * UNFLAGGED_MS);
+      expect(await read(cluster, 'ap-1')).toMatchObject({ values: ['1'], rounds: 0 });
+    }),
+);
+
+it('says how stale it is if the notice of a strong write comes late, and its value later', () =>
+  onNamespace('strong', async (cluster) => {
+    const { time, simulated } = cluster;
+    const [stall, arrival] = [time.sleep(BOUND_MS + 500), time.sleep(2 * BOUND_MS)];
+    simulated.network.heldUntil = (from, to, message) =>
+      from !== 'us-1' || to !== 'ap-1' ? undefined : isAccept(message) ? arrival : stall;
+    await cluster.put('us-1', 'key', '1', { in: 'prices' });
+    await stall;
+    await time.sleep(10);
+    const { keyValues, listing } = cluster.node('ap-1').service;
+    const eventual = optionsOf({ level: 'eventual' });
+    const answer = await keyValues.get('prices', 'key', eventual);
+    const page = await listing.list('prices', { prefix: '', limit: 10 }, eventual);
+    expect(valuesOf(answer)).toEqual(['0']);
+    for (const { stalenessMs } of [answer.head.receipt, page.receipt]) expect(stalenessMs).toBeGreaterThan(BOUND_MS);
+    expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
+  }));
+
+it('sees a strong write of another node of its own store, whose messages are held up', () =>
+  onNamespace(
+    'strong',
+    async (cluster) => {
+      expect(await read(cluster, 'us-2')).toMatchObject({ values: ['0'], rounds: 0 });
+      const { time, simulated } = cluster;
+      const held = time.sleep(2 * BOUND_MS);
+      simulated.network.heldUntil = (from, to) => (from === 'us-1' && to === 'us-2' ? held : undefined);
+      await cluster.put('us-1', 'new', '1', { in: 'prices' });
+      await time.sleep(BOUND_MS + 100);
+      const { keyValues } = cluster.node('us-2').service;
+      const { values, head } = await keyValues.get('prices', 'new', optionsOf({ level: 'eventual' }));
+      expect([values, head.receipt.stalenessMs]).toEqual([[], expect.toSatisfy((ms) => ms > BOUND_MS)]);
+      expect(valuesOf(await keyValues.get('prices', 'new', bounded()))).toEqual(['1']);
+    },
+    { ...THREE_REGIONS, us: { sharing: 2 } },
+  ));
+
 it('sees a strong write from the time of a broken link, if its proposer cannot write that it is chosen', () =>
   onNamespace('strong', async (cluster) => {
     cluster.split('us-1', 'ap-1');

@@ -15,10 +15,17 @@ it.each([
     const nodes = timesMs.map((atMs) => ({ region, [mode === 'strong' ? 'registersFreshAtMs' : 'freshAtMs']: atMs }));
     const clock = manualClock(10_000);
     expect(
-      stalenessMsIn(stub({ clock, sleeps: new Sleeps(clock), peers: { otherStores: () => [['other', nodes]] } }), {
-        mode,
-        placement: { eu: 1 },
-      }),
+      stalenessMsIn(
+        stub({
+          clock,
+          sleeps: new Sleeps(clock),
+          peers: { otherStores: () => [['other', nodes]], sharingStore: () => [] },
+        }),
+        {
+          mode,
+          placement: { eu: 1 },
+        },
+      ),
     ).toBe(expected);
   },
 );

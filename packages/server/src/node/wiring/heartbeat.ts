@@ -205,6 +205,7 @@ export class Heartbeat {
       peer.node,
       withExtras(ping, [
         [EXTRA.claims, [number, since, changes]],
+        ...(peer.notices.sent === 0 ? [] : [[EXTRA.notices, peer.notices.sent] as const]),
         ...state,
         ...gradesFor(this.#context, peer),
         ...more,

@@ -21,7 +21,7 @@ import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../../store/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { untilReady } from '../../store/readiness.ts';
-import { stalenessMs } from '../../store/staleness.ts';
+import { rowStalenessMs } from '../../store/staleness.ts';
 import type { Strong } from '../../strong/strong.ts';
 import { edgeBeyond } from './direction.ts';
 import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
@@ -94,7 +94,7 @@ export class LocalPages {
     if (cover && cover.size > 0) await this.#waitFor(cover, range.from, deadline);
     if (kind !== 'for comparison') this.#context.lostKeys.refuse(range.from, range.to);
     const countedBefore = counts();
-    const behindMs = stalenessMs(this.#context, namespaceIdOf(range.from));
+    const behindMs = rowStalenessMs(this.#context, namespaceIdOf(range.from));
     const page = await this.#read(range, kind).catch((error: unknown) => {
       throw error instanceof StoreFailedError ? storeUnreadable() : error;
     });

@@ -7,6 +7,7 @@ import { isFreshEnough } from '../../routing/freshness.ts';
 import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
 import { hereFirst, readBootstrapped, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
 import type { RunningRequest } from '../../runtime/deadline.ts';
+import { UNFLAGGED_MS } from '../../runtime/limits.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { stalenessMs } from '../../store/staleness.ts';
 import type { ChosenFlag, ChosenFlags } from './chosen/chosen-flags.ts';
@@ -97,16 +98,13 @@ export class RelaxedReads {
     };
   }
 
-  /**
-   * How stale the returned value may be. This is the store's replication lag. If the node knows that a later value is chosen but has not
-   * received it, the time since it learned that is added.
-   */
+  /** How stale the returned value may be. This is the store's lag, unless the node knows of a later value that it has not received. */
   #stalenessMs(key: RecordKey, shown: Proposal | undefined, behindMs: number | null): number | null {
     // An intent may have committed long ago, and a value that was missed may have been chosen long ago.
     if (shown?.value?.traces?.intent?.next || this.#unfinished.mayLackLater(key, shown?.ballot)) return null;
     const flag = this.#flags.of(key);
-    if (behindMs === null || !flag || (shown && compareBallots(shown.ballot, flag.ballot) >= 0)) return behindMs;
-    return behindMs + Math.round(this.#context.clock.monotonicMs() - flag.sinceMs);
+    const isAwaited = flag && (!shown || compareBallots(shown.ballot, flag.ballot) < 0);
+    return isAwaited && behindMs !== null ? behindMs + UNFLAGGED_MS : behindMs;
   }
 
   #shown(key: RecordKey, bytes: Uint8Array | undefined, before: ChosenFlag | undefined): Proposal | undefined {

@@ -38,8 +38,6 @@ export interface ChosenFlag {
   readonly earlier: Ballot | undefined;
   /** When the flag was queued for writing to its row. */
   readonly queuedAtMs: number;
-  /** When this node first learned of a chosen ballot that the register's row does not yet record as chosen. */
-  readonly sinceMs: number;
   /**
    * The value of the counter `ChosenFlags.#missedNotices` when the flag was created. If the counter has risen since, a replica may have
    * missed the message that this ballot is chosen.
@@ -151,12 +149,10 @@ export class ChosenFlags {
     // Notices can arrive late or twice. An old one must not replace the flag of a later ballot, or delay its write.
     if (before && compareBallots(before.ballot, ballot) >= 0) return;
     const earlier = before && (before.earlier ?? before.ballot);
-    const nowMs = this.#clock.monotonicMs();
     this.#flags.put(key, {
       ballot,
       earlier,
-      queuedAtMs: nowMs,
-      sinceMs: before?.sinceMs ?? nowMs,
+      queuedAtMs: this.#clock.monotonicMs(),
       missedNotices: this.#missedNotices,
       isHeldByAll: false,
       isAcceptedHere,

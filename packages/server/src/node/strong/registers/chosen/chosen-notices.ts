@@ -1,6 +1,8 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
+import { whole } from '@meridian/core/base/shape';
 import { type Ballot, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
+import { EXTRA, extraOf, withExtras } from '@meridian/core/protocol/extra-fields';
 import { CHOSEN, type ChosenBallots } from '@meridian/core/protocol/messages';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
@@ -77,7 +79,9 @@ export class ChosenNotices {
     this.#send(node, byProposer);
   }
 
-  onChosen(peer: Peer, [, proposer, keys, rounds]: ChosenBallots, listener: ChosenListener): void {
+  onChosen(peer: Peer, notice: ChosenBallots, listener: ChosenListener): void {
+    const [, proposer, keys, rounds] = notice;
+    peer.notices.onNotice(extraOf(notice, EXTRA.notices, whole), this.#context.clock.monotonicMs());
     const isOfProposer = proposerStoreOf(proposer) === peer.storeId;
     keys.forEach((key, at) => {
       const round = rounds[at];
@@ -106,10 +110,14 @@ export class ChosenNotices {
   }
 
   #send(node: NodeName, byProposer: ReadonlyMap<ProposerId, Entries>): void {
-    for (const [proposer, { keys, rounds }] of byProposer)
-      if (!this.#context.links.send(node, [CHOSEN, proposer, keys, rounds])) {
-        this.#flags.onNoticeMissed();
-        this.#context.peers.onUntold();
-      }
+    const { peers, links } = this.#context;
+    const count = peers.get(node)?.notices;
+    if (!count) return;
+    for (const [proposer, { keys, rounds }] of byProposer) {
+      count.sent += 1;
+      if (links.send(node, withExtras([CHOSEN, proposer, keys, rounds], [[EXTRA.notices, count.sent]]))) continue;
+      this.#flags.onNoticeMissed();
+      peers.onUntold();
+    }
   }
 }
