@@ -8,6 +8,7 @@ import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../package
 import {
   add,
   inBank,
+  msOf,
   transact,
   withDemoDelays,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
@@ -123,6 +124,28 @@ export function refusedTransactionWaitsForNoSlowReplica(): Promise<void> {
   return tieIsNotLeftToSlowReplica((cluster, node, key) =>
     transact(cluster, node, [add(`a-${key}`, 1), add(`b-${key}`, 1)]),
   );
+}
+
+/** Its commits take seconds, so its rows keep the intents of transactions that are long over. It must not clean up after those. */
+export function slowDiskLeavesBusyKeysAlone(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { time } = cluster;
+    const transfer = (node: string) => transact(cluster, node, [add('a', -1), add('b', 1)]);
+    const transferFor = async (ms: number): Promise<number> => {
+      const times: Promise<number>[] = [];
+      for (const endMs = time.nowMs + ms; time.nowMs < endMs; await time.sleep(300))
+        times.push(
+          msOf(cluster, () => Promise.all(['eu-1', 'ap-1'].map(transfer))).catch(() => Number.POSITIVE_INFINITY),
+        );
+      return Math.max(...(await Promise.all(times)));
+    };
+    cluster.disk('us-1').slowness = 6_000;
+    void transferFor(10_000);
+    await time.sleep(10_000);
+    const slowestMs = await transferFor(20_000);
+    ok(slowestMs < 1_200, `a transfer has taken ${slowestMs} ms`);
+  };
+  return inBank(play, {}, withDemoDelays);
 }
 
 /** The decider is starved, and later has a slow disk. So its role leaves it and comes back twice. */
@@ -245,4 +268,5 @@ export const FOR_CI = [
   refusedTransactionWaitsForNoSlowReplica,
   refusedWriteWaitsForNoSlowReplica,
   busyKeyRecoversFromHiccup,
+  slowDiskLeavesBusyKeysAlone,
 ];
