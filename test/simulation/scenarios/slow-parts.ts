@@ -13,7 +13,7 @@ import {
   withDemoDelays,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
-import { dropMessagesOver, PASSING_BYTES_MAX } from '../slow-parts/troubles.ts';
+import { dropMessagesOver, losePackets, PASSING_BYTES_MAX } from '../slow-parts/troubles.ts';
 import { STRONG } from './busy-clients.testing.ts';
 import { createNamespace, until } from './staging.testing.ts';
 
@@ -148,6 +148,26 @@ export function slowDiskLeavesBusyKeysAlone(): Promise<void> {
   return inBank(play, {}, withDemoDelays);
 }
 
+/** Each of two readers would have to wait for the other, as if their link were cut. The third region must grant them no leases. */
+export function lossyLinkBetweenReadersHoldsUpNoWrite(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { time } = cluster;
+    const [node, peer] = [cluster.member('eu-1').name, cluster.member('ap-1').name];
+    const end = losePackets(0.25)(cluster, { node, links: [[node, peer]] }, new SeededRandom(1));
+    await time.sleep(10_000);
+    const times: Promise<number>[] = [];
+    for (; times.length < 60; await time.sleep(500))
+      times.push(msOf(cluster, () => cluster.put(peer, `key-${times.length}`, 'value', STRONG)));
+    const slowestMs = Math.max(...(await Promise.all(times)));
+    ok(slowestMs < 500, `a write has taken ${slowestMs} ms`);
+    end();
+    await time.sleep(30_000);
+    await cluster.get(peer, 'key-0', STRONG);
+    ok((await msOf(cluster, () => cluster.get(peer, 'key-0', STRONG))) < 10, 'reads have not become local again');
+  };
+  return inBank(play, { localReads: 'all' }, withDemoDelays);
+}
+
 /** The decider is starved, and later has a slow disk. So its role leaves it and comes back twice. */
 export function countsStayExactBesideSlowDecider(): Promise<void> {
   return onCluster({ us: 3 }, async (cluster) => {
@@ -269,4 +289,5 @@ export const FOR_CI = [
   refusedWriteWaitsForNoSlowReplica,
   busyKeyRecoversFromHiccup,
   slowDiskLeavesBusyKeysAlone,
+  lossyLinkBetweenReadersHoldsUpNoWrite,
 ];

@@ -124,15 +124,19 @@ function holding(
 }
 
 /** TCP sends a lost packet again after a round trip and 200 ms, and doubles that time with each further loss. */
-function packetLoss(draw: SeededRandom): Trouble {
-  const perMille = between(draw, 1, 300);
-  const begin: Begin = (cluster, part, random) =>
+export function losePackets(share: number): Begin {
+  return (cluster, part, random) =>
     holding(cluster, part, (link) => {
       let losses = 0;
-      while (losses < 3 && random.chance(perMille / 1_000)) losses += 1;
+      while (losses < 3 && random.chance(share)) losses += 1;
       const timeoutMs = 200 + 2 * cluster.simulated.network.delayMs(...link);
       return losses === 0 ? undefined : cluster.time.sleep((2 ** losses - 1) * timeoutMs);
     });
+}
+
+function packetLoss(random: SeededRandom): Trouble {
+  const perMille = between(random, 1, 300);
+  const begin = losePackets(perMille / 1_000);
   return { about: `${perMille / 10}% loss`, isOfLinks: true, isSevere: perMille >= 150, begin };
 }
 

@@ -26,6 +26,8 @@ export class Peer {
   readonly link: LinkWatch;
   told: ToldGrades = ALL_WELL;
   hasBadNearLink = false;
+  /** See `Standing.slowLinks`. */
+  slowLinks: readonly NodeName[] = [];
   /** The monotonic time of the last sign that the peer's store may decide any key without announcing it, or is deciding one. */
   decidingAtMs = Number.NEGATIVE_INFINITY;
   /** The state in its last ping. */

@@ -6,7 +6,7 @@ import type { Peer } from './peer.ts';
 import { Standing } from './standing.ts';
 
 const peerIn = (region: string, link: Grade, links: Grade = WELL) =>
-  ({ region, isUp: true, link: new LinkWatch(true), told: { link, links } }) as Peer;
+  ({ node: `${region}-1`, region, isUp: true, link: new LinkWatch(true), told: { link, links } }) as Peer;
 
 it.each([
   [69, [1, 900, 10], WELL],
@@ -41,4 +41,12 @@ it('keeps the blame for its last bad link until that peer takes it, and knows th
   expect(standing).toMatchObject({ links: SLOW, lateUntilMs: Infinity });
   for (const nowMs of [2, 3]) standing.gradeLinks([peerIn('eu', SLOW, SLOW), peerIn('ap', WELL)], nowMs, WELL);
   expect(standing).toMatchObject({ links: WELL, lateUntilMs: 2 + UNANSWERED_MS, doubtedUntilMs: Infinity });
+});
+
+it('names the other ends of its bad links, unless it takes the blame for them', () => {
+  const standing = new Standing();
+  standing.gradeLinks([peerIn('eu', SLOW), peerIn('ap', WELL)], 0, WELL);
+  expect(standing.slowLinks).toEqual(['eu-1']);
+  standing.gradeLinks([peerIn('eu', SLOW), peerIn('ap', SLOW)], 1, WELL);
+  expect(standing.slowLinks).toEqual([]);
 });

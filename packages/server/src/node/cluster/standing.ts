@@ -1,3 +1,4 @@
+import type { NodeName } from '@meridian/core/base/ids';
 import { UNANSWERED_MS } from '../runtime/limits.ts';
 import { type Grade, Grading, SLOW, VERY_SLOW, WELL, worse } from './grade.ts';
 import { LATE_MS } from './link-watch.ts';
@@ -25,6 +26,8 @@ export class Standing {
   links: Grade = WELL;
   /** Whether a link within its region is bad, and the other end does not take the blame. A third node should then decide. */
   hasBadNearLink = false;
+  /** The other ends of its bad links, unless it takes the blame itself. They get no read leases, for which its writes would wait. */
+  slowLinks: readonly NodeName[] = [];
   /** Until when others may believe that this node answers late. It is infinite while they are right. */
   lateUntilMs = Number.NEGATIVE_INFINITY;
   /** The same for any reason that another node may have to pass over this one. */
@@ -57,7 +60,9 @@ export class Standing {
     this.links = worse(this.links, processor);
     const until = (isSo: boolean, ms: number): number =>
       isSo ? Number.POSITIVE_INFINITY : Math.min(ms, nowMs + UNANSWERED_MS);
-    const isDoubted = this.grade !== WELL || peers.some((peer) => linkGradeOf(peer) !== WELL);
+    const slowLinks = peers.filter((peer) => linkGradeOf(peer) !== WELL).map(({ node }) => node);
+    this.slowLinks = this.links === WELL ? slowLinks : [];
+    const isDoubted = this.grade !== WELL || slowLinks.length > 0;
     this.lateUntilMs = until(this.links !== WELL, this.lateUntilMs);
     this.doubtedUntilMs = until(isDoubted, this.doubtedUntilMs);
   }

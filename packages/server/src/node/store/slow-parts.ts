@@ -43,9 +43,12 @@ export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | '
 export function gradesFor({ localStore, peers: { own } }: Dependencies, { link }: Peer): Extras {
   const commitMs = Math.round(localStore.commits.commitMs);
   const isWell = commitMs < TOLD_FROM_MS && own.grade === WELL && link.grading.grade === WELL;
-  const near: Extras = own.hasBadNearLink ? [[EXTRA.hasBadNearLink, true]] : [];
+  const toAll: Extras = [
+    ...(own.hasBadNearLink ? [[EXTRA.hasBadNearLink, true] as const] : []),
+    ...(own.slowLinks.length > 0 ? [[EXTRA.slowLinks, own.slowLinks] as const] : []),
+  ];
   const grades = [commitMs, own.disk.grade, own.links, link.grading.grade, link.grading.isLasting];
-  return isWell ? near : [...near, [EXTRA.grades, grades]];
+  return isWell ? toAll : [...toAll, [EXTRA.grades, grades]];
 }
 
 /** The parts of this node that have been slow for a while. A link is left out if one of its ends has that trouble with most of its links. */

@@ -16,6 +16,7 @@ const USUAL = {
   isRetired: false,
   grade: WELL,
   unreachable: [] as string[],
+  slowLinks: [] as string[],
   isThirdLive: true,
 };
 
@@ -30,7 +31,7 @@ function viewWith(changes: Partial<typeof USUAL> = {}): LeaseView {
     peers: {
       own: { grade: WELL },
       otherStores: () => [['ap-1']],
-      all: () => [{ layout: facts }],
+      all: () => [{ layout: facts, slowLinks: facts.slowLinks }],
       get: () => ({ storeName: READER }),
       isLive: () => facts.isThirdLive,
       isRetired: () => facts.isRetired,
@@ -52,12 +53,13 @@ it.each([
   ['the reader is retired', { isRetired: true }],
   ['the reader is slow', { grade: SLOW }],
   ['a third node cannot reach the reader', { unreachable: [READER] }],
+  ['a third node has a slow link to the reader', { slowLinks: [READER] }],
 ])('grants no lease if %s', (_why, changes) => {
   expect(grants(viewWith(changes))).toBe(false);
 });
 
 it('ignores whom a node that is down could not reach', () => {
-  expect(grants(viewWith({ unreachable: [READER], isThirdLive: false }))).toBe(true);
+  expect(grants(viewWith({ unreachable: [READER], slowLinks: [READER], isThirdLive: false }))).toBe(true);
 });
 
 it('grants no lease while it is suspended, and does again even if that work fails', async () => {

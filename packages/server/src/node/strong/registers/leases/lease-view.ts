@@ -1,4 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
+import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { notedEpoch } from '../../../store/layout-notes.ts';
 import type { KnownStores } from '../known-stores.ts';
@@ -46,8 +47,10 @@ export class LeaseView {
     if (fingerprint !== this.fingerprint() || !reader || peers.isRetired(reader)) return false;
     // Every write would have to wait for a slow reader.
     if (peers.gradeOf(reader) > peers.own.grade) return false;
-    // Grant no lease to a reader that some live peer cannot reach: each write from that peer would wait for the lease to expire.
-    return ![...peers.all()].some((peer) => peers.isLive(peer) && peer.layout?.unreachable.includes(reader.storeName));
+    // Nor may a live peer have a broken or slow link to the reader. Each write from that peer would wait, at worst until the lease expires.
+    const isHeldUp = ({ layout, slowLinks }: Peer) =>
+      layout?.unreachable.includes(reader.storeName) || slowLinks.includes(node);
+    return ![...peers.all()].some((peer) => peers.isLive(peer) && isHeldUp(peer));
   }
 
   /** Runs `work`, and meanwhile keeps this store from granting or requesting leases. */
