@@ -357,7 +357,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/namespaces/default-namespace.ts',
-        find: 'this.#isUnsettled && catalog.hasRegionOfSeveralStores',
+        find: '(catalog.hasRegionOfSeveralStores || mayHaveShrunk)',
         replacement: 'false',
       },
     ],

@@ -1,8 +1,18 @@
 // What the namespace `default` is like in a new cluster and in an old one, whose nodes must never disagree about that.
 
 import { deepStrictEqual, ok } from 'node:assert';
+import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { ONE_COPY_PER_MACHINE_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
-import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
+import {
+  codeOf,
+  layoutOf,
+  onCluster,
+  optionsOf,
+  type TestCluster,
+  THREE_REGIONS,
+} from '../../../packages/server/src/node/cluster.testing.ts';
+import { changeTo } from '../../../packages/server/src/node/layout/rebalance/changing-cluster.testing.ts';
+import { isolate } from './staging.testing.ts';
 
 const NODES = ['us-1', 'us-2', 'us-3', 'us-4'];
 const KEYS = Array.from({ length: 24 }, (_none, at) => `{cart${at >> 1}}.${at}`);
@@ -123,3 +133,41 @@ export function firstNodeOfThreeRegionsTakesWrites(): Promise<void> {
   };
   return onCluster({ us: 1, eu: 1, ap: 1 }, play, withNewDefaults);
 }
+
+/** The cluster began with two stores in a region, so its `default` is not the built-in one. Only the history in its file still shows that. */
+export function newDiskOfShrunkClusterLosesNoWrite(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { simulated } = cluster;
+    await changeTo(cluster, THREE_REGIONS);
+    cluster.crash('us-2');
+    cluster.wipe('us-1');
+    const regions = continuedLayout(simulated.layout.regions, layoutOf(THREE_REGIONS).regions);
+    simulated.layout = { ...simulated.layout, regions };
+    isolate(cluster, 'us-1');
+    await cluster.start('us-1');
+    await cluster.settle();
+    deepStrictEqual(await codeOf(cluster.put('us-1', 'key', 'key')), 'QUORUM_UNAVAILABLE');
+    cluster.heal();
+    await cluster.put('us-1', 'key', 'key', { timeoutMs: 10_000 });
+    await cluster.settle();
+    await ensureKeys(cluster, 'eu-1', ['key']);
+  };
+  return onCluster({ us: 2, eu: 1, ap: 1 }, play, withNewDefaults);
+}
+
+/** A region of two stores has left, of which the file keeps no history. The write arrives before the node has met a peer. */
+export function firstWriteOnNewDiskWaitsForPeers(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    await changeTo(cluster, THREE_REGIONS);
+    for (const node of ['sa-1', 'sa-2']) cluster.crash(node);
+    cluster.wipe('us-1');
+    cluster.simulated.layout = layoutOf(THREE_REGIONS);
+    await cluster.start('us-1');
+    await cluster.put('us-1', 'key', 'key', { timeoutMs: 5_000 });
+    await cluster.settle();
+    await ensureKeys(cluster, 'eu-1', ['key']);
+  };
+  return onCluster({ ...THREE_REGIONS, sa: 2 }, play, withNewDefaults);
+}
+
+export const FOR_CI = [newDiskOfShrunkClusterLosesNoWrite, firstWriteOnNewDiskWaitsForPeers];

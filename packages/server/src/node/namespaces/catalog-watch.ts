@@ -5,7 +5,7 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import type { Peer } from '../cluster/peer.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReady } from '../runtime/errors.ts';
-import { PING_MS, SILENCE_MS } from '../runtime/limits.ts';
+import { FIRST_GREETING_MS, PING_MS, SILENCE_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { untilReady } from '../store/readiness.ts';
@@ -49,6 +49,8 @@ export class CatalogWatch {
    * begins with the built-in definition, but the cluster may have replaced that one by restoring a backup.
    */
   #isUntaught: boolean;
+  /** The writes of a new store wait for that ping, but not past `untilMs`, because its peers may not have been started yet. */
+  #firstPing: { readonly came: PromiseWithResolvers<void>; readonly untilMs: number } | undefined;
 
   constructor(context: Dependencies, namespaces: Namespaces) {
     this.#context = context;
@@ -59,6 +61,8 @@ export class CatalogWatch {
     // no definitions yet that could be outdated.
     context.peers.listen((silentMs) => (silentMs < Number.POSITIVE_INFINITY || !context.store.isNew) && this.#onGap());
     this.#isUntaught = context.store.isNew;
+    if (this.#isUntaught && context.peers.count > 0)
+      this.#firstPing = { came: Promise.withResolvers(), untilMs: this.#tickedAtMs + FIRST_GREETING_MS };
   }
 
   /**
@@ -66,7 +70,7 @@ export class CatalogWatch {
    * the monotonic clock.
    */
   isFresh(nowMs: number): boolean {
-    return this.#isFresh && !this.#wasSuspended(this.#context.sleeps.uptimeMs(nowMs));
+    return this.#isFresh && !this.#firstPing && !this.#wasSuspended(this.#context.sleeps.uptimeMs(nowMs));
   }
 
   /** Called every `PING_MS`. A tick that comes much too late reveals that the process was suspended. */
@@ -74,6 +78,12 @@ export class CatalogWatch {
     const nowMs = this.#context.sleeps.uptimeMs();
     if (this.#wasSuspended(nowMs)) this.#onGap();
     this.#tickedAtMs = nowMs;
+    if (this.#firstPing && nowMs >= this.#firstPing.untilMs) this.#stopWaitingForPing();
+  }
+
+  #stopWaitingForPing(): void {
+    this.#firstPing?.came.resolve();
+    this.#firstPing = undefined;
   }
 
   /** Whether the process, or its whole machine, was suspended: the last tick is then overdue. */
@@ -86,12 +96,17 @@ export class CatalogWatch {
    * with the definitions that it has.
    */
   async untilFresh(deadline: Deadline): Promise<void> {
-    this.onTick();
-    this.#asking ??= this.#ask();
     await deadline
       .share(1 / 2)
-      .race(this.#asking, notReady)
+      .race(this.#refreshing(), notReady)
       .catch(() => undefined);
+  }
+
+  #refreshing(): Promise<void> {
+    if (this.#firstPing) return this.#firstPing.came.promise.then(() => this.#asking);
+    this.onTick();
+    this.#asking ??= this.#ask();
+    return this.#asking;
   }
 
   /**
@@ -145,6 +160,7 @@ export class CatalogWatch {
    * change in flight, and the definitions are reread.
    */
   onPing(peer: Peer, fingerprint: number): void {
+    this.#stopWaitingForPing();
     if (fingerprint === this.#context.catalog.fingerprint) {
       this.#differing.delete(peer.node);
       this.#isUntaught = false;

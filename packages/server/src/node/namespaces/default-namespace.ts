@@ -22,6 +22,7 @@ const SETTLE: RequestOptions = { requestId: 'default', level: 'strong', timeoutM
  * Invariants:
  * - A new cluster settles before it first agrees on a layout. So a cluster with a layout and no such definition is an old one.
  * - Where the two definitions would place keys differently, a node serves no request in `default` until it knows which one holds.
+ *   The same goes for a cluster in which they once did, because it has dropped the built-in one, and drops whatever is written there.
  */
 export class DefaultNamespace {
   readonly job: Job;
@@ -55,8 +56,9 @@ export class DefaultNamespace {
   }
 
   start(): void {
-    const { catalog } = this.#context;
-    catalog.isDefaultWithheld = this.#isUnsettled && catalog.hasRegionOfSeveralStores;
+    const { catalog, placement } = this.#context;
+    const mayHaveShrunk = placement.layout.regions.some(({ formerStores = [] }) => formerStores.length > 0);
+    catalog.isDefaultWithheld = this.#isUnsettled && (catalog.hasRegionOfSeveralStores || mayHaveShrunk);
   }
 
   #serveIfSettled(): void {
