@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { ANSWER, type Message, PING } from '@meridian/core/protocol/messages';
+import { ANSWER, ANSWER_FIELD, type Message, PING } from '@meridian/core/protocol/messages';
 import type { Transport, TransportHandler } from '@meridian/server/ports/transport';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
@@ -53,7 +53,7 @@ export function carrying(id: number, body: unknown = null): Message {
 }
 
 export function idOf(message: Message): number {
-  return message[1] as number;
+  return message[ANSWER_FIELD.id] as number;
 }
 
 function filled(length: number, seed: number): Uint8Array {
@@ -148,7 +148,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       await network.until(() => b.listener.messages.length === lengths.length);
       b.listener.messages.forEach(({ message }, id) => {
         expect(idOf(message)).toBe(id);
-        expect(Buffer.compare(message[3] as Uint8Array, filled(lengths[id] as number, id))).toBe(0);
+        expect(Buffer.compare(message[ANSWER_FIELD.result] as Uint8Array, filled(lengths[id] as number, id))).toBe(0);
       });
     });
 
@@ -195,7 +195,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       expect(a.transport.send(B, carrying(1, body))).toBe(true);
       expect(a.transport.bufferedBytes(B)).toBeGreaterThanOrEqual(0);
       await network.until(() => b.listener.messages.length === 1);
-      const received = b.listener.messages[0]?.message[3];
+      const received = b.listener.messages[0]?.message[ANSWER_FIELD.result];
       expect(received).toBeInstanceOf(Uint8Array);
       expect(Buffer.compare(received as Uint8Array, body)).toBe(0);
       await network.until(() => a.transport.bufferedBytes(B) === 0);
@@ -207,7 +207,9 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       await network.until(() => b.listener.messages.length === 1_000);
       for (let id = 1_000; id < 3_000; id++) a.transport.send(B, carrying(id, filled(200, 255)));
       await network.until(() => b.listener.messages.length === 3_000);
-      const kept = b.listener.messages.slice(0, 1_000).map(({ message }) => message[3] as [Uint8Array, Uint8Array]);
+      const kept = b.listener.messages
+        .slice(0, 1_000)
+        .map(({ message }) => message[ANSWER_FIELD.result] as [Uint8Array, Uint8Array]);
       kept.forEach(([first, second], id) => {
         expect(Buffer.compare(first, filled(id, id))).toBe(0);
         expect(Buffer.compare(second, filled(7, id))).toBe(0);

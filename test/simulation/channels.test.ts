@@ -1,6 +1,7 @@
 // @module-tag ci
 
-import { PUBLISHED, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { PUBLISHED, PUBLISHED_FIELD, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { Links } from '@meridian/server/node/links/links';
@@ -126,7 +127,8 @@ describe('channels in a simulated cluster', () => {
       const { network } = cluster.simulated;
       let leaked = 0;
       network.inspect = (_from, to, message) => {
-        if (message[0] === PUBLISHED && to === 'ap-1') leaked += message[3].filter(([id]) => /near/.test(id)).length;
+        if (message[KIND] === PUBLISHED && to === 'ap-1')
+          leaked += message[PUBLISHED_FIELD.runs].filter(([id]) => /near/.test(id)).length;
       };
       for (const node of NODES) await crowd.listenAt(node);
       network.weather = { loss: 0.02, duplication: 0.2, reordering: 0.1, jitterMs: 5 };

@@ -2,6 +2,7 @@
 // the work that follows the answer. They are exact, so a change that lowers one updates it here, and one that raises it says why.
 
 import { plainKeyOf } from '@meridian/core/base/ids';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import {
   APPLIED,
   FOLLOW,
@@ -11,6 +12,7 @@ import {
   PING,
   PONG,
   REPLICATION_BATCH,
+  REPLICATION_BATCH_FIELD,
 } from '@meridian/core/protocol/messages';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { KeyOperation } from '@meridian/server/node/service/key-values';
@@ -172,5 +174,7 @@ function itCosts(regions: Regions, settings: NamespaceChange, cases: readonly Ca
 
 /** Heartbeats and reports of progress are not counted, because their number depends on when the timers fire. */
 function isOnlyProgress(message: Message): boolean {
-  return message[0] === REPLICATION_BATCH ? message[6].length === 0 : PROGRESS.includes(message[0]);
+  return message[KIND] === REPLICATION_BATCH
+    ? message[REPLICATION_BATCH_FIELD.rows].length === 0
+    : PROGRESS.includes(message[KIND]);
 }

@@ -14,6 +14,7 @@ import type { Layout } from '@meridian/core/cluster/placement/layout';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import type { Call } from '@meridian/core/protocol/calls';
 import * as asked from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
@@ -107,15 +108,19 @@ class Side {
 
   async #answer(call: Call, from: NodeName): Promise<unknown> {
     const { localStore } = this.context;
-    if (call[0] === asked.DIGESTS) return answerDigests(this.context, from, call);
-    if (call[0] === asked.SCAN) {
-      const page = await this.store.scan(call[1], call[2], { rowsMax: call[3], bytesMax: call[4] });
+    if (call[KIND] === asked.DIGESTS) return answerDigests(this.context, from, call);
+    if (call[KIND] === asked.SCAN) {
+      const page = await this.store.scan(call[asked.SCAN_FIELD.from], call[asked.SCAN_FIELD.to], {
+        rowsMax: call[asked.SCAN_FIELD.rowsMax],
+        bytesMax: call[asked.SCAN_FIELD.bytesMax],
+      });
       const rows = page.rows.map(({ key, record }) => [key, fingerprintOf(record, xxh3Hashes)]);
       return [this.store.id, rows, page.isComplete, true, 0];
     }
-    if (call[0] === asked.FETCH) return Promise.all(call[1].map(async (key) => [key, await localStore.readBytes(key)]));
-    if (call[0] !== asked.MERGE) throw new Error(`A comparison is not expected to make the call ${call[0]}.`);
-    const { changed } = await localStore.merge(call[1].map(([key, bytes]) => ({ key, bytes })));
+    if (call[KIND] === asked.FETCH)
+      return Promise.all(call[asked.FETCH_FIELD.keys].map(async (key) => [key, await localStore.readBytes(key)]));
+    if (call[KIND] !== asked.MERGE) throw new Error(`A comparison is not expected to make the call ${call[KIND]}.`);
+    const { changed } = await localStore.merge(call[asked.MERGE_FIELD.rows].map(([key, bytes]) => ({ key, bytes })));
     return [this.store.id, changed.length, 0];
   }
 

@@ -1,7 +1,9 @@
 import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import * as asked from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { messageCodec } from '@meridian/server/adapters/tcp/message-codec';
 import { BulkReceiver } from '@meridian/server/node/links/bulk-receiver';
 import { InvariantBroken } from './invariant-broken.ts';
@@ -32,7 +34,10 @@ export function checkResidency(
       const namespace = confined.find(({ name }) => id.startsWith(`${name}.`));
       const member = namespace && cluster.members.find(({ name }) => name === receiver);
       if (!member || [...namespace.placements].some((placement) => includes(placement, member.region))) continue;
-      const how = message[0] === wire.REQUEST ? `a call of kind ${message[4][0]}` : `a message of kind ${message[0]}`;
+      const how =
+        message[KIND] === wire.REQUEST
+          ? `a call of kind ${message[wire.REQUEST_FIELD.call][KIND]}`
+          : `a message of kind ${message[KIND]}`;
       fail(new InvariantBroken(12, `${how} takes values of "${namespace.name}" to ${receiver}, outside its placement`));
     }
   }
@@ -42,9 +47,10 @@ export function checkResidency(
     inspect(from, to, sent);
     for (const { placement, placements } of confined)
       for (const later of cluster.moved.get(placement) ?? []) placements.add(later);
-    const message = sent[0] === wire.FRAGMENT ? whole(from, to, sent) : sent;
+    const message = sent[KIND] === wire.FRAGMENT ? whole(from, to, sent) : sent;
     if (message) check(to, carriedBy(message), message);
-    if (message?.[0] === wire.REQUEST) check(from, keysFetchedBy(message[4]).map(namespaceIdOf), message);
+    if (message?.[KIND] === wire.REQUEST)
+      check(from, keysFetchedBy(message[wire.REQUEST_FIELD.call]).map(namespaceIdOf), message);
   };
 }
 
@@ -66,30 +72,36 @@ function reassembler({ network }: SimulatedCluster) {
 
 /** The namespaces whose values a message brings to its receiver. Answers are judged by their calls. */
 function carriedBy(message: wire.Message): readonly NamespaceId[] {
-  switch (message[0]) {
+  switch (message[KIND]) {
     case wire.REPLICATION_BATCH:
       return wire.rowsOf(message).map(([key]) => namespaceIdOf(key));
     case wire.PUBLISHED:
-      return message[3].map(([namespace]) => namespace);
+      return message[wire.PUBLISHED_FIELD.runs].map(([namespace]) => namespace);
     case wire.REQUEST:
-      return message[4][0] === asked.TRANSACT ? [message[4][1]] : keysWrittenBy(message[4]).map(namespaceIdOf);
+      return carries(message, asked.TRANSACT)
+        ? [message[wire.REQUEST_FIELD.call][asked.TRANSACT_FIELD.namespace]]
+        : keysWrittenBy(message[wire.REQUEST_FIELD.call]).map(namespaceIdOf);
     default:
       return [];
   }
 }
 
 function keysWrittenBy(call: asked.Call): readonly RecordKey[] {
-  switch (call[0]) {
+  switch (call[KIND]) {
     case asked.WRITE:
-    case asked.CHANGE:
-      return [call[1]];
+    case asked.CHANGE: {
+      const [, key] = call;
+      return [key];
+    }
     case asked.WRITE_MANY:
-    case asked.WRITE_STEP:
-      return call[1].map(([[, key]]) => key);
+    case asked.WRITE_STEP: {
+      const [, writes] = call;
+      return writes.map(([write]) => write[asked.WRITE_FIELD.key]);
+    }
     case asked.MERGE:
-      return call[1].map(([key]) => key);
+      return call[asked.MERGE_FIELD.rows].map(([key]) => key);
     case asked.REGISTER:
-      return call[1];
+      return call[asked.REGISTER_FIELD.keys];
     default:
       return [];
   }
@@ -97,6 +109,7 @@ function keysWrittenBy(call: asked.Call): readonly RecordKey[] {
 
 /** The keys whose values the answer brings to the caller, although no client has asked for them. */
 function keysFetchedBy(call: asked.Call): readonly RecordKey[] {
-  if (call[0] === asked.INSPECT) return [call[1]];
-  return call[0] === asked.FETCH || call[0] === asked.REGISTER ? call[1] : [];
+  if (call[KIND] === asked.INSPECT) return [call[asked.INSPECT_FIELD.key]];
+  if (call[KIND] === asked.FETCH) return call[asked.FETCH_FIELD.keys];
+  return call[KIND] === asked.REGISTER ? call[asked.REGISTER_FIELD.keys] : [];
 }

@@ -1,3 +1,4 @@
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { ANSWER, DECIDED, REQUEST } from '@meridian/core/protocol/messages';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
@@ -11,8 +12,9 @@ export function lossyCalls({ cluster: { network, time } }: Run, random: SeededRa
   return {
     async run() {
       network.send = (from, to, message) => {
-        if (message[0] !== REQUEST && message[0] !== ANSWER && message[0] !== DECIDED) return send(from, to, message);
-        if (random.chance(loss) || (message[0] === DECIDED && !hasNotices)) return true;
+        if (message[KIND] !== REQUEST && message[KIND] !== ANSWER && message[KIND] !== DECIDED)
+          return send(from, to, message);
+        if (random.chance(loss) || (message[KIND] === DECIDED && !hasNotices)) return true;
         if (!random.chance(delays)) return send(from, to, message);
         void time.sleep(random.between(0, delayMs)).then(() => send(from, to, message));
         return true;

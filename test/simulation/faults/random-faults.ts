@@ -1,5 +1,7 @@
 import { MERGE } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { isAccept, isChosenNotice, isPrepare } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { isWhole, type Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -267,7 +269,7 @@ export class RandomFaults implements Fault {
     const writing = this.#random.pick(members);
     this.#tell(`what ${writing.name} writes comes to no other`);
     network.isLost = (from, _to, message) =>
-      from === writing.name && (isChosenNotice(message) || (message[0] === REQUEST && message[4][0] === MERGE));
+      from === writing.name && (isChosenNotice(message) || carries(message, MERGE));
     await time.sleep(this.#random.between(200, 2_000));
     network.isLost = () => false;
   }
@@ -303,7 +305,7 @@ export class RandomFaults implements Fault {
     this.#tell(`${promising.name} asks for promises unheard, and ${lost.name} says unheard what is chosen`);
     network.isLost = (from, to, message) =>
       (from === promising.name && isPrepare(message)) ||
-      (from === lost.name && (isChosenNotice(message) || (to === promising.name && message[0] === REQUEST)));
+      (from === lost.name && (isChosenNotice(message) || (to === promising.name && message[KIND] === REQUEST)));
     await time.sleep(this.#random.between(200, 1_200));
     network.isLost = () => false;
     if (this.#isOver || !members.every(isWhole)) return;

@@ -1,7 +1,9 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import * as asked from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import type { AnswerHead, ReadAnswer } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { optionsOf, type Regions, TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -70,13 +72,18 @@ export class LeaseCluster extends TestCluster {
   }
 
   #kindsOf(from: NodeName, to: NodeName, message: wire.Message): readonly Kind[] {
-    if (message[0] === wire.CHOSEN || message[0] === wire.REPLICATION_BATCH) return ['all', 'news'];
-    if (message[0] === wire.ANSWER) return ['all', this.#answers.get(`${to} ${message[1]}`) ?? 'all'];
-    if (message[0] === wire.REQUEST && message[4][0] === asked.TOMBSTONES) return ['all', 'removals'];
-    if (message[0] !== wire.REQUEST || (message[4][0] !== asked.LEASE && message[4][0] !== asked.REGISTER))
+    if (message[KIND] === wire.CHOSEN || message[KIND] === wire.REPLICATION_BATCH) return ['all', 'news'];
+    if (message[KIND] === wire.ANSWER)
+      return ['all', this.#answers.get(`${to} ${message[wire.ANSWER_FIELD.id]}`) ?? 'all'];
+    if (carries(message, asked.TOMBSTONES)) return ['all', 'removals'];
+    if (
+      message[KIND] !== wire.REQUEST ||
+      (message[wire.REQUEST_FIELD.call][KIND] !== asked.LEASE &&
+        message[wire.REQUEST_FIELD.call][KIND] !== asked.REGISTER)
+    )
       return ['all'];
-    const isLease = message[4][0] === asked.LEASE;
-    this.#answers.set(`${from} ${message[1]}`, isLease ? 'grants' : 'replies');
+    const isLease = carries(message, asked.LEASE);
+    this.#answers.set(`${from} ${message[wire.REQUEST_FIELD.id]}`, isLease ? 'grants' : 'replies');
     return isLease ? ['all', 'leases'] : ['all', 'questions', isAccept(message) ? 'accepts' : 'all'];
   }
 

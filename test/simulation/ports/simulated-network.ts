@@ -1,5 +1,6 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { checkMessage, type Message } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Lane, Transport, TransportHandler } from '@meridian/server/ports/transport';
@@ -205,7 +206,7 @@ export class SimulatedNetwork {
       // The connection broke while the message was on its way.
       if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
       this.delivered += 1;
-      this.#trace.add(this.#time.nowMs, from, '>', to, message[0], message[1]);
+      this.#trace.add(this.#time.nowMs, from, '>', to, message[KIND], message[1]);
       const received = this.#received(message);
       if (received) this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, received));
       else this.#disconnect(from, to, 'it sent an invalid message');

@@ -2,6 +2,7 @@
 
 import type { MeridianClient } from '@meridian/client';
 import { EXTRA, extraOf, toldHotKeys } from '@meridian/core/protocol/extra-fields';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { DECIDED } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -58,7 +59,7 @@ function expectTrips(former: string, trips: Record<keyof typeof WRITES, number>)
     await createNamespace(cluster);
     const hot: unknown[] = [];
     cluster.simulated.network.inspect = (_from, _to, message) => {
-      if (message[0] === DECIDED) hot.push(...(extraOf(message, EXTRA.hotKeys, toldHotKeys) ?? []));
+      if (message[KIND] === DECIDED) hot.push(...(extraOf(message, EXTRA.hotKeys, toldHotKeys) ?? []));
     };
     const [frankfurt, tokyo] = [world.client('eu', NAMESPACE), world.client('ap', NAMESPACE)];
     const slowest: Record<string, number> = {};

@@ -2,8 +2,9 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
-import { REGISTER } from '@meridian/core/protocol/calls';
-import { DECIDED, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
+import { DECIDED, type Message, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
 import {
   optionsOf,
@@ -57,8 +58,11 @@ class Clients {
 
 /** A read that finishes another node's proposal sends accepts too, but asks for no next ballot. */
 function isProposal(message: Message): boolean {
-  if (message[0] !== REQUEST || message[4][0] !== REGISTER) return false;
-  return decodeQuestions(message[4][2], message[4][1].length).some((one) => one.kind === 'accept' && one.next);
+  if (!carries(message, REGISTER)) return false;
+  return decodeQuestions(
+    message[REQUEST_FIELD.call][REGISTER_FIELD.questions],
+    message[REQUEST_FIELD.call][REGISTER_FIELD.keys].length,
+  ).some((one) => one.kind === 'accept' && one.next);
 }
 
 /** Waits for `afterMs`, and expects that only `node` proposes values during the next two seconds. */

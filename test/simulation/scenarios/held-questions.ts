@@ -2,7 +2,8 @@
 
 import { deepStrictEqual } from 'node:assert';
 import { MERGE, READ, READ_MANY, REGISTER, SCAN, TOMBSTONES } from '@meridian/core/protocol/calls';
-import { CHOSEN, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { CHOSEN, type Message, REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import {
   onCluster,
   optionsOf,
@@ -17,7 +18,7 @@ const LATE = 'ap-1';
 const CATCH_UP_MS = 50;
 
 const isCall = (message: Message, kinds: readonly number[]): boolean =>
-  message[0] === REQUEST && kinds.includes(message[4][0]);
+  message[KIND] === REQUEST && kinds.includes(message[REQUEST_FIELD.call][KIND]);
 
 /**
  * ap-1 misses the delete of a key that holds 100, and begins `request`. Its questions are held until it has caught up, and until the others
@@ -40,7 +41,8 @@ function whileRemoved(
     const removers = new Set<string>();
     let isAsking = false;
     network.heldUntil = (from, to, message) => {
-      const isNews = message[0] === CHOSEN || message[0] === REPLICATION_BATCH || isCall(message, [REGISTER, MERGE]);
+      const isNews =
+        message[KIND] === CHOSEN || message[KIND] === REPLICATION_BATCH || isCall(message, [REGISTER, MERGE]);
       if (to === LATE && isNews) return news.promise;
       if (to === LATE && isCall(message, [TOMBSTONES])) {
         removers.add(from);

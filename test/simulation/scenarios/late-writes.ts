@@ -2,13 +2,22 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
-import { CHANGE, REGISTER, TRANSACT, WRITE, WRITE_MANY, WRITE_STEP } from '@meridian/core/protocol/calls';
+import {
+  type CallKind,
+  CHANGE,
+  REGISTER,
+  TRANSACT,
+  WRITE,
+  WRITE_MANY,
+  WRITE_STEP,
+} from '@meridian/core/protocol/calls';
 import type { Message } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { UNKNOWN } from '../workloads/mixed/front.ts';
 import { connectToRedis } from '../workloads/mixed/redis-front-end.ts';
-import { isCall, PATIENT } from './stage.testing.ts';
+import { PATIENT } from './stage.testing.ts';
 
 /** The sender holds no key, and the receiver is its nearest replica. */
 const [SENDER, RECEIVER] = ['sa-1' as NodeName, 'us-1' as NodeName];
@@ -17,7 +26,7 @@ const SET = ['SET', KEY, 'older'];
 const MSET = ['MSET', KEY, 'older', OTHER, 'older'];
 
 interface Way {
-  readonly call: number;
+  readonly call: CallKind;
   readonly mode: 'eventual' | 'strong';
   /** They are sent at once, each by a client of its own. */
   readonly commands: readonly string[][];
@@ -64,7 +73,7 @@ class Scene {
   }
 
   holdWrite(): () => void {
-    return this.hold((from, _to, message) => from === SENDER && isCall(message, this.way.call));
+    return this.hold((from, _to, message) => from === SENDER && carries(message, this.way.call));
   }
 
   async expect(value: string): Promise<void> {
@@ -146,7 +155,7 @@ export function aStrongWriteIsNotTriedAgain(): Promise<void> {
   return inEachWay(
     async (scene) => {
       scene.hold((from, to) => from === RECEIVER && to === SENDER);
-      const release = scene.hold((from, _to, message) => from === RECEIVER && isCall(message, REGISTER));
+      const release = scene.hold((from, _to, message) => from === RECEIVER && carries(message, REGISTER));
       await scene.writeOlder(UNKNOWN);
       await scene.writeNewer();
       release();
@@ -184,7 +193,7 @@ export function aLateWriteLeavesItsBatch(): Promise<void> {
           scene.way.commands.flat().map((word) => (word === 'older' ? value : word)),
         );
       const release = scene.hold(
-        (from, to, message) => from === RECEIVER && (to === SENDER || isCall(message, REGISTER)),
+        (from, to, message) => from === RECEIVER && (to === SENDER || carries(message, REGISTER)),
       );
       const first = writeHere('first');
       await time.sleep(20);

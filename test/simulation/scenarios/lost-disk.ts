@@ -1,6 +1,8 @@
 import { deepStrictEqual } from 'node:assert';
 import { REGISTER } from '@meridian/core/protocol/calls';
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 
 const [LOST, WITNESS, RIVAL] = ['us-1', 'eu-1', 'ap-1'];
@@ -22,8 +24,8 @@ function fillFromRivalFirst(laterMs: number): Promise<void> {
     let isAnswered = false;
     let mayWitnessFill = false;
     cluster.passes = (from, to, message) => {
-      if (message[0] === REPLICATION_BATCH) return isAnswered && to === LOST && (from === RIVAL || mayWitnessFill);
-      const isConsensus = message[0] === REQUEST && message[4][0] === REGISTER;
+      if (message[KIND] === REPLICATION_BATCH) return isAnswered && to === LOST && (from === RIVAL || mayWitnessFill);
+      const isConsensus = carries(message, REGISTER);
       return !isConsensus || (!isAnswered && from === LOST && to === WITNESS);
     };
     await cluster.put(LOST, 'key', 'chosen', LOCKS);

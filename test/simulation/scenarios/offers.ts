@@ -3,7 +3,9 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
 import { REGISTER } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { CHOSEN, type Message, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import {
   codeOf,
   onCluster,
@@ -155,8 +157,8 @@ export function lateOfferMeetsRemovedKey(): Promise<void> {
     await Promise.all(Array.from({ length: 100 }, (_none, at) => cluster.put('ap-1', `other-${at}`, '1', BANK)));
     let offer: Message | undefined;
     cluster.passes = (from, _to, message) => {
-      if (from !== 'ap-1' || message[0] !== REQUEST || message === offer) return true;
-      if (message[4][0] === REGISTER) offer ??= message;
+      if (from !== 'ap-1' || message[KIND] !== REQUEST || message === offer) return true;
+      if (carries(message, REGISTER)) offer ??= message;
       return false;
     };
     const { keyValues } = cluster.node('ap-1').service;

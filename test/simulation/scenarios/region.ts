@@ -1,6 +1,8 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { FETCH, MERGE, WRITE } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import {
   codeOf,
   layoutOf,
@@ -17,7 +19,6 @@ import { withZones } from '../cluster/layouts.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { isFailure, type Reply } from '../workloads/mixed/operation.ts';
 import { connectToRedis } from '../workloads/mixed/redis-front-end.ts';
-import { isCall } from './stage.testing.ts';
 
 const US = ['us-1', 'us-2', 'us-3', 'us-4', 'us-5', 'us-6'];
 const ZONES = ['a', 'a', 'b', 'b', 'c', 'c'];
@@ -298,9 +299,9 @@ export function aNeighbourDecidesOnce(): Promise<void> {
   return onThree(async (cluster, decider, [one = '']) => {
     const { network } = cluster.simulated;
     const send = network.send.bind(network);
-    network.send = (from, to, message) => !(to === decider && isCall(message, WRITE)) && send(from, to, message);
+    network.send = (from, to, message) => !(to === decider && carries(message, WRITE)) && send(from, to, message);
     cluster.passes = (_from, to, message) =>
-      to !== decider || !(message[0] === REPLICATION_BATCH || isCall(message, MERGE));
+      to !== decider || !(message[KIND] === REPLICATION_BATCH || carries(message, MERGE));
     deepStrictEqual(await redis(cluster, one, 'three', ['INCR', 'n']), 2);
     deepStrictEqual(await redis(cluster, decider, 'three', ['INCR', 'n']), 3);
   });
@@ -315,8 +316,8 @@ export function aContendedIncrementStaysInItsRegion(): Promise<void> {
     const [decider, neighbour] = head.receipt.node === 'us-1' ? ['us-1', 'us-2'] : ['us-2', 'us-1'];
     const { network } = cluster.simulated;
     const send = network.send.bind(network);
-    network.send = (from, to, message) => !(to === decider && isCall(message, WRITE)) && send(from, to, message);
-    cluster.passes = (_from, _to, message) => !isCall(message, FETCH);
+    network.send = (from, to, message) => !(to === decider && carries(message, WRITE)) && send(from, to, message);
+    cluster.passes = (_from, _to, message) => !carries(message, FETCH);
     deepStrictEqual(await redis(cluster, neighbour, 'two', ['INCR', 'n']), '-RATE_LIMITED');
     await cluster.settle();
     deepStrictEqual(await cluster.get('eu-1', 'n', { in: 'two' }), ['1']);

@@ -3,7 +3,9 @@
 import { deepStrictEqual, ok, rejects } from 'node:assert';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { ABSENT, DIGESTS, MERGE, REGISTER, REMOVED } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { raisedFloor } from '@meridian/server/node/store/register-floors';
 import {
   codeOf,
@@ -12,7 +14,6 @@ import {
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { isCall } from './stage.testing.ts';
 import {
   createLocks,
   deleteKey,
@@ -67,8 +68,8 @@ export function retiredStoreRejoinsWithDeletedRegister(): Promise<void> {
 export function onlyRetiredStoreAnswersRead(): Promise<void> {
   return afterDeleteWithoutRetired(async (cluster) => {
     cluster.passes = (from, to, message) => {
-      const isNews = (from === 'ap-1' && message[0] === REQUEST) || (to === 'ap-1' && isCall(message, MERGE));
-      return !isNews && !(to === 'eu-1' && isCall(message, REGISTER));
+      const isNews = (from === 'ap-1' && message[KIND] === REQUEST) || (to === 'ap-1' && carries(message, MERGE));
+      return !isNews && !(to === 'eu-1' && carries(message, REGISTER));
     };
     cluster.heal();
     await cluster.time.sleep(1_500);
@@ -88,7 +89,7 @@ function createAtReturnedStore(level: 'eventual' | 'quorum' | 'strong'): Promise
     async (cluster) => {
       await cluster.put('us-1', 'key', 'old');
       await retireAndDelete(cluster, 'default');
-      cluster.passes = (_from, _to, message) => !isCall(message, ABSENT) && !isCall(message, REMOVED);
+      cluster.passes = (_from, _to, message) => !carries(message, ABSENT) && !carries(message, REMOVED);
       cluster.heal();
       await until(cluster, 'ap-1 is filled again', () => !cluster.node('ap-1').isBootstrapped);
       await cluster.time.sleep(4_000);
@@ -147,7 +148,7 @@ export function retiredStoreHasLastCopyOfChosenValue(): Promise<void> {
     await createLocks(cluster);
     await cluster.settle();
     cluster.split('us-1', 'ap-1');
-    cluster.passes = (_from, _to, message) => !isCall(message, DIGESTS);
+    cluster.passes = (_from, _to, message) => !carries(message, DIGESTS);
     await cluster.put('ap-1', 'lock', 'taken', LOCKS);
     await cluster.settle();
     isolate(cluster, 'ap-1');
@@ -163,8 +164,8 @@ export function retiredStoreHasLastCopyOfChosenValue(): Promise<void> {
     // us-1 must still lack the value when the new disk decides whether to keep it.
     cluster.simulated.network.isLost = (from, to, message) =>
       (to === 'us-1'
-        ? message[0] === REPLICATION_BATCH || isCall(message, MERGE)
-        : from === 'us-1' && isCall(message, DIGESTS)) && !cluster.member('eu-1').process?.node.isBootstrapped;
+        ? message[KIND] === REPLICATION_BATCH || carries(message, MERGE)
+        : from === 'us-1' && carries(message, DIGESTS)) && !cluster.member('eu-1').process?.node.isBootstrapped;
     await loseSecondDisk(cluster);
     for (const node of NODES) deepStrictEqual(await cluster.get(node, 'lock', LOCKS), ['taken']);
   });

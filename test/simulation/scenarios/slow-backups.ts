@@ -2,8 +2,9 @@
 
 import { deepStrictEqual, match, ok } from 'node:assert';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
-import { CUT } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { CUT, CUT_FIELD } from '@meridian/core/protocol/calls';
+import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { restored } from '../../../packages/server/src/node/backup/cuts.testing.ts';
 import {
   onCluster,
@@ -93,9 +94,9 @@ export async function requestBehindACut(): Promise<void> {
     // The request comes during a scheduled copy, and the cut's pages are read before that copy has ended.
     let isCut = false;
     cluster.passes = (_from, to, message) => {
-      if (message[0] !== REQUEST || message[4][0] !== CUT) return true;
+      if (!carries(message, CUT)) return true;
       if (isCut) return false;
-      if (message[4][1] === 'release' && to === 'us-1') released.resolve();
+      if (message[REQUEST_FIELD.call][CUT_FIELD.step] === 'release' && to === 'us-1') released.resolve();
       return true;
     };
     const uploads = Promise.withResolvers<void>();
@@ -112,8 +113,8 @@ export async function requestBehindACut(): Promise<void> {
     uploads.resolve();
     const isAsked = Promise.withResolvers<void>();
     cluster.passes = (from, _to, message) => {
-      const isCall = message[0] === REQUEST && message[4][0] === CUT;
-      if (isCall && from === 'us-1' && message[4][1] === 'lead-now') isAsked.resolve();
+      const isCall = carries(message, CUT);
+      if (isCall && from === 'us-1' && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'lead-now') isAsked.resolve();
       return !isCall;
     };
     await isAsked.promise;

@@ -3,8 +3,10 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterState, RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { REGISTER } from '@meridian/core/protocol/calls';
-import { ANSWER, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, ANSWER_FIELD, type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 
@@ -141,8 +143,8 @@ export class Stage {
   ): Promise<{ answer: Promise<Answer> }> {
     const asked = new Set<number>();
     const answers = this.holdUp(({ from, to, message }) => {
-      if (from === node && message[0] === REQUEST && isAbout(message, key)) asked.add(message[1]);
-      return to === node && message[0] === ANSWER && asked.has(message[1]);
+      if (from === node && message[KIND] === REQUEST && isAbout(message, key)) asked.add(message[REQUEST_FIELD.id]);
+      return to === node && message[KIND] === ANSWER && asked.has(message[ANSWER_FIELD.id]);
     });
     const answer = start();
     await this.until(`both other replicas have answered about ${key}`, () => answers.count >= 2);
@@ -181,9 +183,5 @@ function keyOf(key: string): RecordKey {
 
 /** Whether this is a question of Paxos about the key. */
 export function isAbout(message: Message, key: string): boolean {
-  return message[0] === REQUEST && message[4][0] === REGISTER && message[4][1].includes(keyOf(key));
-}
-
-export function isCall(message: Message, call: number): boolean {
-  return message[0] === REQUEST && message[4][0] === call;
+  return carries(message, REGISTER) && message[REQUEST_FIELD.call][REGISTER_FIELD.keys].includes(keyOf(key));
 }

@@ -3,13 +3,23 @@
 import { deepStrictEqual } from 'node:assert';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { hasTraces } from '@meridian/core/consensus/transactions/traces';
-import { CUT, type CutCall, RESOLVE, TOMBSTONES } from '@meridian/core/protocol/calls';
-import { ANSWER, DECIDED, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { CUT, CUT_FIELD, type CutCall, RESOLVE, RESOLVE_FIELD, TOMBSTONES } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import {
+  ANSWER,
+  ANSWER_FIELD,
+  DECIDED,
+  DECIDED_FIELD,
+  type Message,
+  REQUEST,
+  REQUEST_FIELD,
+} from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { keysWithRestoredRequests, restored } from '../../../packages/server/src/node/backup/cuts.testing.ts';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import { put, transact } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
-import { isAbout, isCall, onStage, type Stage } from './stage.testing.ts';
+import { isAbout, onStage, type Stage } from './stage.testing.ts';
 
 /** The leader of cuts is the first node by name. */
 const LEADER = 'ap-1';
@@ -17,7 +27,7 @@ const LEADER = 'ap-1';
 const LATE_MS = 1_000;
 
 function isStep(message: Message, step: CutCall[1]): boolean {
-  return message[0] === REQUEST && message[4][0] === CUT && message[4][1] === step;
+  return carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === step;
 }
 
 /** Plays a scenario that starts a backup. Returns `a` and `b` as a restore of the first cut shows them, and checks its number of idempotency records. */
@@ -67,8 +77,8 @@ async function untilCopiedExcept(stage: Stage, late: readonly string[], begin: (
   const waiting = stage.holdUp(({ to, message }) => isStep(message, 'copy') && late.includes(to));
   const copying = new Set<string>();
   stage.observe(({ from, to, message }) => {
-    if (message[0] === REQUEST && isStep(message, 'copy')) copying.add(`${to} ${message[1]}`);
-    if (message[0] === ANSWER && to === LEADER) copying.delete(`${from} ${message[1]}`);
+    if (message[KIND] === REQUEST && isStep(message, 'copy')) copying.add(`${to} ${message[REQUEST_FIELD.id]}`);
+    if (message[KIND] === ANSWER && to === LEADER) copying.delete(`${from} ${message[ANSWER_FIELD.id]}`);
   });
   await begin();
   await stage.until('the early stores are copied', () => waiting.count === late.length && copying.size === 0);
@@ -79,7 +89,7 @@ async function untilCopiedExcept(stage: Stage, late: readonly string[], begin: (
 export async function backupOfAnIntent(): Promise<void> {
   const values = await restoredAfter(async (stage) => {
     const { cluster, a, b } = stage;
-    stage.lose(({ message }) => isCall(message, RESOLVE));
+    stage.lose(({ message }) => carries(message, RESOLVE));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)], withRecordAt(stage, 'us-1'));
     stage.lose(({ message }) => isAbout(message, b));
     await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.commitMarkers.length);
@@ -92,7 +102,9 @@ export async function backupOfAnIntent(): Promise<void> {
 export async function lateCopyOfOneStore(): Promise<void> {
   const values = await restoredAfter(async (stage) => {
     const { cluster, a, b } = stage;
-    const notices = stage.lose(({ message }) => message[0] === DECIDED && message[2].length > 0);
+    const notices = stage.lose(
+      ({ message }) => message[KIND] === DECIDED && message[DECIDED_FIELD.resolved].length > 0,
+    );
     const goOn = await untilCopiedExcept(stage, ['us-1'], () => startBackup(stage));
     const writing = transact(cluster, 'eu-1', [put(a, 2), put(b, 2)]).then(async () => {
       if (await stage.comesWithin(LATE_MS, () => notices.count > 0)) await stage.write('eu-1', a, 3);
@@ -110,7 +122,7 @@ export async function removalBetweenCopies(): Promise<void> {
     const { cluster, a, b } = stage;
     const cut = await untilCutIsDue(stage);
     const missed = stage.holdUp(({ to, message }) => to === LEADER && (isAbout(message, b) || isChosenNotice(message)));
-    const questions = stage.holdUp(({ to, message }) => to === LEADER && isCall(message, TOMBSTONES));
+    const questions = stage.holdUp(({ to, message }) => to === LEADER && carries(message, TOMBSTONES));
     const isRemovableAt = (node: string) => async () => {
       const value = await stage.accepted(node, b);
       return value?.body === null && !hasTraces(value);
@@ -136,9 +148,11 @@ export async function recordResolvedBetweenCopies(): Promise<void> {
     const { cluster, a, b } = stage;
     const cut = await untilCutIsDue(stage);
     const last = stage.holdUp(
-      ({ message }) => message[0] === REQUEST && message[4][0] === RESOLVE && message[4][3] === 'last',
+      ({ message }) => carries(message, RESOLVE) && message[REQUEST_FIELD.call][RESOLVE_FIELD.status] === 'last',
     );
-    const notices = stage.lose(({ message }) => message[0] === DECIDED && message[2].length > 0);
+    const notices = stage.lose(
+      ({ message }) => message[KIND] === DECIDED && message[DECIDED_FIELD.resolved].length > 0,
+    );
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)], withRecordAt(stage, 'us-2'));
     await stage.until('only the record has its intent', () => last.count > 0);
     const goOn = await untilCopiedExcept(stage, ['us-1'], cut);

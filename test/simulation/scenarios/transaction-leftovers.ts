@@ -1,8 +1,10 @@
 // Orders of events that random runs seldom reach.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { REGISTER } from '@meridian/core/protocol/calls';
-import { DECIDED, type Message, PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
+import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { DECIDED, type Message, PING, PONG, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import {
   add,
   inBank,
@@ -12,7 +14,8 @@ import {
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 
 const isAbout = (message: Message, key: string): boolean =>
-  message[0] === REQUEST && message[4][0] === REGISTER && message[4][1].some((one) => one.endsWith(`\0${key}`));
+  carries(message, REGISTER) &&
+  message[REQUEST_FIELD.call][REGISTER_FIELD.keys].some((one) => one.endsWith(`\0${key}`));
 
 /** The coordinator hears nothing until the others have committed, resolved and forgotten its attempt. */
 export function forgottenCommit(): Promise<void> {
@@ -37,7 +40,7 @@ export function slowReadOfTheOtherKey(): Promise<void> {
   return inBank(async (cluster) => {
     await transact(cluster, 'us-1', [put('a', 1), put('b', 1)]);
     await cluster.settle();
-    cluster.passes = (from, _to, message) => message[0] !== DECIDED && !(from === 'eu-1' && isAbout(message, 'b'));
+    cluster.passes = (from, _to, message) => message[KIND] !== DECIDED && !(from === 'eu-1' && isAbout(message, 'b'));
     await transact(cluster, 'us-1', [put('a', 2), put('b', 2)]);
     const reading = cluster.get('eu-1', 'a', { in: 'bank', level: 'strong', timeoutMs: 30_000 });
     await cluster.time.sleep(6_000);

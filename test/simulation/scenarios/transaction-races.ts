@@ -2,7 +2,9 @@
 
 import { deepStrictEqual, notDeepStrictEqual } from 'node:assert';
 import { RESOLVE } from '@meridian/core/protocol/calls';
-import { DECIDED, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { DECIDED, DECIDED_FIELD, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
   isAccept,
@@ -15,7 +17,7 @@ import {
   put,
   transact,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
-import { isAbout, isCall, onStage, PATIENT } from './stage.testing.ts';
+import { isAbout, onStage, PATIENT } from './stage.testing.ts';
 
 /** Long enough for several passes of removal, and too short for the replicas to sweep up traces. */
 const REMOVAL_MS = 1_500;
@@ -47,7 +49,7 @@ export function intentAtOneReplica(): Promise<void> {
     stage.lose(({ from, to, message }) => from === 'us-1' && to !== 'us-2' && isAccept(message) && isAbout(message, b));
     transact(cluster, 'us-1', [put(a, 2), put(b, 2)], PATIENT).catch(() => undefined);
     await stage.until('the intents are there', async () => (await hasIntent('ap-1', a)) && hasIntent('us-2', b));
-    stage.lose(({ from, message }) => from === 'us-1' && message[0] === REQUEST);
+    stage.lose(({ from, message }) => from === 'us-1' && message[KIND] === REQUEST);
     stage.lose(({ from, to, message }) => ['eu-1 us-2', 'ap-1 eu-1'].includes(`${from} ${to}`) && isAbout(message, b));
     let isDeciding = false;
     const retry = stage.holdUp(({ from, message }) => {
@@ -70,7 +72,7 @@ export function writeBesideAnOpenIntent(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
     await stage.open('eu-1');
-    stage.lose(({ message }) => message[0] === DECIDED || isCall(message, RESOLVE));
+    stage.lose(({ message }) => message[KIND] === DECIDED || carries(message, RESOLVE));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
     await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.commitMarkers.length);
     await stage.write('us-1', a, 3);
@@ -85,8 +87,10 @@ export function tidyingWithAnOldCache(): Promise<void> {
     await stage.open('eu-1');
     await stage.write('us-2', b, 1);
     stage.lose(({ to, message }) => to === 'us-2' && (isAbout(message, b) || isChosenNotice(message)));
-    const resolutions = stage.lose(({ message }) => message[0] === DECIDED && message[2].length > 0);
-    stage.lose(({ message }) => message[0] === DECIDED);
+    const resolutions = stage.lose(
+      ({ message }) => message[KIND] === DECIDED && message[DECIDED_FIELD.resolved].length > 0,
+    );
+    stage.lose(({ message }) => message[KIND] === DECIDED);
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
     await stage.until('the attempt counts as resolved', () => resolutions.count > 0);
     // This write drops the commit marker of `a`.
@@ -120,7 +124,7 @@ export function snapshotBesideAnUnchosenValue(): Promise<void> {
 export function snapshotAcrossARemoval(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
-    stage.lose(({ to, message }) => to === 'ap-1' && (isAbout(message, a) || message[0] === REPLICATION_BATCH));
+    stage.lose(({ to, message }) => to === 'ap-1' && (isAbout(message, a) || message[KIND] === REPLICATION_BATCH));
     await stage.write('eu-1', a, 1);
     await stage.write('ap-1', b, 2);
     const slow = stage.holdUp(({ from, message }) => from === 'ap-1' && isAbout(message, a));
@@ -138,7 +142,7 @@ export function tombstoneWithTheOnlyNote(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
     await stage.write('eu-1', a, 1);
-    stage.lose(({ message }) => message[0] === DECIDED);
+    stage.lose(({ message }) => message[KIND] === DECIDED);
     await transact(cluster, 'us-1', [put(a, 2), { key: b, action: 'get' }]);
     stage.lose(({ from, message }) => from === 'us-1' && isAbout(message, a));
     await stage.until('b has the note', async () => (await stage.accepted('us-2', b))?.traces?.commitMarkers.length);

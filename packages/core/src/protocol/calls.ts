@@ -19,6 +19,7 @@ import {
   context,
   extraFields,
   floor,
+  type KIND,
   recordKey,
   rows,
   sequence,
@@ -66,6 +67,7 @@ export const WRITE_STEP = 27;
 const read = tuple({ kind: only(READ) }, { key: recordKey }, { session: nullable(vector) });
 /** Has a replica merge rows durably. Result: `mergeResult`. */
 const merge = tuple({ kind: only(MERGE) }, { rows });
+export const MERGE_FIELD = merge.field;
 /** Forwards a write of an eventual key to a replica. Result: `editedWriteResult`. */
 const write = tuple(
   { kind: only(WRITE) },
@@ -93,9 +95,11 @@ const scan = tuple(
   // Asks for hashes of the records instead of the records, for repair.
   { isFingerprints: flag },
 );
+export const SCAN_FIELD = scan.field;
 const status = tuple({ kind: only(STATUS) });
 /** Fetches the stored rows of a list of keys. */
 const fetch = tuple({ kind: only(FETCH) }, { keys: list(recordKey, 10_000) });
+export const FETCH_FIELD = fetch.field;
 
 /** How many registers one call may ask about. */
 export const REGISTERS_MAX = 1024;
@@ -106,6 +110,7 @@ const register = tuple(
   // One for each key, encoded by register-question-codec.ts.
   { questions: bytes },
 );
+export const REGISTER_FIELD = register.field;
 /** Forwards a write of a register. Result: `editedChangeResult`. */
 const change = tuple(
   { kind: only(CHANGE) },
@@ -132,6 +137,7 @@ const absent = tuple({ kind: only(ABSENT) }, { keys: list(recordKey, 10_000) });
 
 /** Asks for the digests of a range of keys, to compare two stores. Result: `digestsResult`. */
 const digests = tuple({ kind: only(DIGESTS) }, { after: recordKey }, { upTo: recordKey }, { keysPerDigest: whole });
+export const DIGESTS_FIELD = digests.field;
 
 /** Asks a replica to agree to the removal of deleted registers of one namespace. Result: `agreementResult`. */
 const tombstones = tuple(
@@ -249,6 +255,7 @@ export const TRANSACT_FIELD = transact.field;
  * chosen. Result: `inspectResult`.
  */
 const inspect = tuple({ kind: only(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
+export const INSPECT_FIELD = inspect.field;
 /** Has a replica propose a register without the traces that can go. */
 const resolveTraces = tuple(
   { kind: only(RESOLVE) },
@@ -257,9 +264,11 @@ const resolveTraces = tuple(
   // The status of the attempt, or `last`.
   { status: text(16) },
 );
+export const RESOLVE_FIELD = resolveTraces.field;
 export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
 /** A step of a cut, which ends the backups of all stores together. Result: `cutResult`. */
 const cut = tuple({ kind: only(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
+export const CUT_FIELD = cut.field;
 /** Asks a node how many subscriptions it has. Result: `subscribersResult`. */
 const subscribers = tuple(
   { kind: only(SUBSCRIBERS) },
@@ -318,6 +327,7 @@ export const allCalls = [
   writeStep,
 ] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
+export type CallKind = Call[typeof KIND];
 
 export const readResult = tuple(
   { record: nullable(bytes) },

@@ -155,6 +155,7 @@ const chosen = tuple(
   // The round of each key's ballot.
   { rounds: list(whole, 4096) },
 );
+export const CHOSEN_FIELD = chosen.field;
 
 /** Tells the other nodes that share a store that a transaction was committed. */
 const committed = tuple(
@@ -181,6 +182,7 @@ const decided = tuple(
   // The sender's round trip to a majority.
   { majorityRttMs: whole },
 );
+export const DECIDED_FIELD = decided.field;
 
 const publishedRun = tuple(
   { namespace: text<NamespaceId>(200) },

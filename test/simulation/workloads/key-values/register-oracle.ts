@@ -21,9 +21,11 @@ import {
   type RegisterState,
   type RegisterValue,
 } from '@meridian/core/consensus/paxos/register';
-import { REGISTER, type RegisterCall, type RegisterResult } from '@meridian/core/protocol/calls';
+import { REGISTER, type RegisterCall, type RegisterResult, registerResult } from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, knownValues } from '@meridian/core/protocol/extra-fields';
-import { ANSWER, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, ANSWER_FIELD, type Message, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { floorOf } from '@meridian/server/node/store/register-floors';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { isWhole, type Member } from '../../cluster/member.ts';
@@ -327,20 +329,28 @@ export class RegisterOracle {
 
   /** Invariant 8 for replicas: a promise or acceptance is on disk before the reply is sent. */
   inspect(from: Member, to: NodeName, message: Message): void {
-    if (message[0] === REQUEST && message[4][0] === REGISTER) {
+    if (carries(message, REGISTER)) {
       // An accept that travels as a delta cannot be read without its base.
       if (extraOf(message, EXTRA.known, knownValues)?.some(([, isDelta]) => isDelta)) return;
-      this.#asked.set(`${from.name} ${message[1]}`, message[4]);
+      this.#asked.set(`${from.name} ${message[REQUEST_FIELD.id]}`, message[REQUEST_FIELD.call]);
       return;
     }
-    if (message[0] !== ANSWER || message[2] !== null) return;
-    const asked = this.#asked.get(`${to} ${message[1]}`);
-    this.#asked.delete(`${to} ${message[1]}`);
+    if (message[KIND] !== ANSWER || message[ANSWER_FIELD.failure] !== null) return;
+    const asked = this.#asked.get(`${to} ${message[ANSWER_FIELD.id]}`);
+    this.#asked.delete(`${to} ${message[ANSWER_FIELD.id]}`);
     // `lossy-calls` sends answers late. One from a disk that was lost meanwhile says nothing about the new disk.
-    if (!asked || (from.process && (message[3] as RegisterResult)[0] !== from.process.store.id)) return;
+    if (
+      !asked ||
+      (from.process &&
+        (message[ANSWER_FIELD.result] as RegisterResult)[registerResult.field.storeId] !== from.process.store.id)
+    )
+      return;
     const [, keys, bytes] = asked;
     const questions = decodeQuestions(bytes, keys.length);
-    const replies = decodeReplies((message[3] as RegisterResult)[1], questions);
+    const replies = decodeReplies(
+      (message[ANSWER_FIELD.result] as RegisterResult)[registerResult.field.replies],
+      questions,
+    );
     keys.forEach((key, at) => {
       const reply = replies[at];
       if (reply && isFollowed(key)) this.#checkReply(from, key, reply);

@@ -2,7 +2,9 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { MERGE, REGISTER } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import type { Member } from '../../cluster/member.ts';
@@ -52,7 +54,7 @@ export async function checkReturnedStore(
 
   // What the store asks is lost, and what others tell it. So it does not learn that it was retired.
   const isNews = (from: NodeName, to: NodeName, message: Message) =>
-    message[0] === REQUEST && (isLost(from) || (isLost(to) && message[4][0] === MERGE));
+    message[KIND] === REQUEST && (isLost(from) || (isLost(to) && carries(message, MERGE)));
   network.isLost = isNews;
   network.heal();
   await time.sleep(CONNECTED_MS);
@@ -60,7 +62,7 @@ export async function checkReturnedStore(
   const answering = [reader, lost, ...others.slice(0, quorumOf(holders.length) - 2)].map(({ storeName }) => storeName);
   const silent = members.filter(({ storeName }) => !answering.includes(storeName)).map(({ name }) => name);
   network.isLost = (from, to, message) =>
-    isNews(from, to, message) || (silent.includes(to) && message[0] === REQUEST && message[4][0] === REGISTER);
+    isNews(from, to, message) || (silent.includes(to) && carries(message, REGISTER));
   for (let reads = 0; reads < READS; reads++) {
     const values = await valuesOf(async () => node.service.keyValues.get(NAMESPACE.name, KEY, options));
     if (values > 0)

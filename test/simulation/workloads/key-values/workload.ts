@@ -1,7 +1,7 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { deltaRows, EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { KIND, type RowEntries } from '@meridian/core/protocol/message-fields';
 import { type Message, REPLICATION_BATCH, type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
@@ -95,7 +95,7 @@ export class KeyValueWorkload implements Workload {
     const origin = this.#run.cluster.members.find(({ name }) => name === from);
     if (!origin) return;
     try {
-      if (message[0] === REPLICATION_BATCH)
+      if (message[KIND] === REPLICATION_BATCH)
         for (const [key, bytes] of wholeRowsOf(message)) this.#oracle.checkShipped(origin, key, bytes);
       else this.#oracle.registers.inspect(origin, to, message);
     } catch (error) {

@@ -1,9 +1,9 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { WRITE } from '@meridian/core/protocol/calls';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { optionsOf, THREE_REGIONS } from '../../../../packages/server/src/node/cluster.testing.ts';
 import { isWhole } from '../../cluster/member.ts';
 import type { SimulatedServer } from '../../ports/simulated-database.ts';
-import { isCall } from '../../scenarios/stage.testing.ts';
 import { isolate, untilRemoved } from '../../scenarios/staging.testing.ts';
 import type { Exemption } from './exemptions.ts';
 import { redis } from './redis-operations.ts';
@@ -49,7 +49,7 @@ export const EXAMPLES: Readonly<Record<Exemption, Example>> = {
       (cluster.member('us-1').disk as SimulatedServer).failOver();
       // What the nodes forward to each other arrives only after the bootstrap.
       cluster.passes = (from, to, message) => {
-        if (!isCall(message, WRITE) || isWhole(cluster.member(to))) return true;
+        if (!carries(message, WRITE) || isWhole(cluster.member(to))) return true;
         cluster.time.at(10, () => cluster.simulated.network.send(from as NodeName, to as NodeName, message));
         return false;
       };

@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Transform, type TransformCallback } from 'node:stream';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { ANSWER, PONG } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, ANSWER_FIELD, PONG } from '@meridian/core/protocol/messages';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../test/conformance/transport.ts';
 import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
@@ -99,7 +100,9 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
     const [sender, receiver, to] = direction === 'out' ? [a, b, B] : [b, a, A];
     return until(() => {
       sender.transport.send(to, [ANSWER, id, null, randomBytes(2 * MTU)], lane);
-      return receiver.listener.messages.some(({ message }) => message[0] === ANSWER && message[1] === id);
+      return receiver.listener.messages.some(
+        ({ message }) => message[KIND] === ANSWER && message[ANSWER_FIELD.id] === id,
+      );
     });
   };
   await passes('bulk');

@@ -1,4 +1,4 @@
-import { ANSWER, type Message } from '@meridian/core/protocol/messages';
+import { ANSWER, ANSWER_FIELD, type Message } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../system/system-clock.ts';
 import { BlockWriter, openBlock } from './blocks.ts';
@@ -41,7 +41,7 @@ function idsIn(bytes: Uint8Array): unknown[] {
   const ids: unknown[] = [];
   const reader = new FrameReader(
     2 ** 27,
-    (frame, from, to, isOwned) => ids.push(unpackMessage(frame, from, to, isOwned)[1]) > 0,
+    (frame, from, to, isOwned) => ids.push(unpackMessage(frame, from, to, isOwned)[ANSWER_FIELD.id]) > 0,
   );
   reader.takeBlock = (content, block) => ids.push(idsIn(openBlock(content, block))) > 0;
   reader.read(bytes);

@@ -6,6 +6,7 @@ import {
   NO_ACCESS_DEFINITION,
   type StoredToken,
 } from '@meridian/core/cluster/definitions/access-definition';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
@@ -191,7 +192,7 @@ describe('a token that a node does not know', () => {
     onClosed(async (cluster) => {
       let questions = 0;
       cluster.passes = (from, _to, message) => {
-        if (from === 'us-1' && message[0] === REQUEST) questions++;
+        if (from === 'us-1' && message[KIND] === REQUEST) questions++;
         return true;
       };
       const answers = Array.from({ length: 500 }, () => identify(cluster, 'us-1', UNKNOWN));

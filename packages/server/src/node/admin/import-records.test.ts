@@ -1,6 +1,8 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { MERGE, STATUS } from '@meridian/core/protocol/calls';
-import { ANSWER, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import type { PortableRecord } from '../service/replication.ts';
@@ -45,7 +47,7 @@ describe('an import of records', () => {
   it('fails if no replica has the records on disk', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('near', { placement: { us: 1 } }, optionsOf());
-      cluster.passes = (_from, to, message) => !(to === 'us-2' && message[0] === REQUEST && message[4][0] === MERGE);
+      cluster.passes = (_from, to, message) => !(to === 'us-2' && carries(message, MERGE));
       const records = keys.map((key, at) => record(key, GONE, at + 1, { namespace: 'near' }));
       expect(await codeOf(cluster.node('us-1').service.recordImport.importRecords(records, optionsOf()))).toBe(
         'OUTCOME_UNKNOWN',
@@ -96,7 +98,7 @@ describe('an import of records', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       let asked = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] === REQUEST && message[4][0] === STATUS) asked += 1;
+        if (carries(message, STATUS)) asked += 1;
         return true;
       };
       const store = cluster.storeId('eu-1');
@@ -112,7 +114,7 @@ describe('an import of records', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('ap-1');
       await cluster.settle();
-      cluster.passes = (_from, to, message) => !(to === 'eu-1' && message[0] === REQUEST && message[4][0] === MERGE);
+      cluster.passes = (_from, to, message) => !(to === 'eu-1' && carries(message, MERGE));
       const records = keys.map((key, at) => record(key, GONE, at + 1));
       expect(await cluster.node('us-1').service.recordImport.importRecords(records, optionsOf())).toMatchObject({
         applied: keys.length,
@@ -146,7 +148,7 @@ describe('an import of records', () => {
       let merges = 0;
       let late: Promise<unknown> | undefined;
       cluster.passes = (_from, to, message) => {
-        if (to !== 'eu-1' || message[0] !== REQUEST || message[4][0] !== MERGE) return true;
+        if (to !== 'eu-1' || !carries(message, MERGE)) return true;
         merges += 1;
         if (merges === 2)
           late = cluster
@@ -194,7 +196,7 @@ describe('an import of records', () => {
   it.each(['eu-1', 'us-1'])('takes at %s a write that only one node of a shared store knows of', (at) =>
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, async (cluster) => {
       // Other nodes do not hear of what eu-2 writes.
-      cluster.passes = (from, _to, message) => from !== 'eu-2' || message[0] === ANSWER;
+      cluster.passes = (from, _to, message) => from !== 'eu-2' || message[KIND] === ANSWER;
       for (const key of keys) await cluster.put('eu-2', key, 'x');
       const { changes } = await cluster.node('eu-2').service.changeFeed.after(0, 100, 'default');
       const answer = await cluster.node(at).service.recordImport.importRecords(

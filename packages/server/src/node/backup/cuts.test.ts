@@ -1,5 +1,6 @@
-import { CUT } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { CUT, CUT_FIELD } from '@meridian/core/protocol/calls';
+import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import type { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
@@ -99,7 +100,7 @@ it('reports a requested backup whose cut has too few stores', async () => {
     const { backups } = cluster.node('eu-1').service;
     const problemsWithout = async (...nodes: readonly string[]) => {
       cluster.passes = (_from, to, message) =>
-        !(nodes.includes(to) && message[0] === REQUEST && message[4][0] === CUT && message[4][1] === 'hold');
+        !(nodes.includes(to) && carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'hold');
       await transfer(cluster, 'us-1', 'a', 'b', 5);
       let { stores } = await backups.start({ target: 'file:///backups' }, optionsOf());
       while (stores.some(({ state }) => state === 'running')) ({ stores } = await backups.status(optionsOf()));
@@ -127,7 +128,7 @@ it('refuses the keys that have changed since an old cut, unless the user accepts
     await cluster.node('us-1').service.keyValues.delete('bank', 'old:deleted', undefined, optionsOf());
     await cluster.time.sleep(61_000);
     cluster.passes = (_from, _to, message) =>
-      !(message[0] === REQUEST && message[4][0] === CUT && message[4][1] === 'hold');
+      !(carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'hold');
     await backUp();
   };
   const target = await targetAfter(THREE_REGIONS, story, () => undefined);
@@ -147,8 +148,8 @@ it('lets writes go on if a hold is never released', async () => {
     await transfer(cluster, 'us-1', 'a', 'b', 1);
     await cluster.settle();
     cluster.passes = (_from, _to, message) => {
-      const isRelease = message[0] === REQUEST && message[4][0] === CUT && message[4][1] === 'release';
-      if (isRelease) cluster.passes = (_one, _other, later) => !(later[0] === REQUEST && later[4][0] === CUT);
+      const isRelease = carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'release';
+      if (isRelease) cluster.passes = (_one, _other, later) => !carries(later, CUT);
       return !isRelease;
     };
     await transfer(cluster, 'us-1', 'a', 'b', 1);
@@ -164,8 +165,8 @@ it('finds the parts of nodes of release 0.7.0 in the target, since these do not 
   const target = await targetAfter(THREE_REGIONS, async (cluster) => {
     // They take the unknown step for `abandon`, and never send it.
     cluster.passes = (from, _to, message) => {
-      if (message[0] !== REQUEST || message[4][0] !== CUT || message[4][1] !== 'stored') return true;
-      Object.assign(message[4], { 1: 'abandon' });
+      if (!carries(message, CUT) || message[REQUEST_FIELD.call][CUT_FIELD.step] !== 'stored') return true;
+      Object.assign(message[REQUEST_FIELD.call], { [CUT_FIELD.step]: 'abandon' });
       return from === 'us-1';
     };
     await transfer(cluster, 'us-1', 'a', 'b', 5);
@@ -181,7 +182,7 @@ it('makes no cut in a cluster that has had no transaction', async () => {
   let calls = 0;
   await targetAfter(THREE_REGIONS, async (cluster) => {
     cluster.passes = (_from, _to, message) => {
-      if (message[0] === REQUEST && message[4][0] === CUT) calls += 1;
+      if (carries(message, CUT)) calls += 1;
       return true;
     };
     await cluster.put('us-1', 'a', '1', { in: 'bank' });

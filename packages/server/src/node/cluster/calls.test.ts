@@ -1,7 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { type Call, CHANGE, FETCH, MERGE, STATUS, statusResult, WRITE } from '@meridian/core/protocol/calls';
-import { ANSWER, type Message, REQUEST, type Request } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, type Message, REQUEST, REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
@@ -40,7 +41,7 @@ describe('a call', () => {
   it('ends once, with the answer of the node that was called', async () => {
     const { calls, call, sent } = setUp();
     const answered = outcome(call());
-    expect(sent[0]?.[1]).toBe(101);
+    expect(sent[0]?.[REQUEST_FIELD.id]).toBe(101);
     calls.onAnswer(OTHER, [ANSWER, 101, null, [9, 9, 9]]);
     calls.onAnswer(PEER, [ANSWER, 100, null, [8, 8, 8]]);
     calls.onAnswer(PEER, [ANSWER, 101, null, [1, 2, 3]]);
@@ -93,7 +94,7 @@ describe('a call', () => {
     const { calls, call, sent } = setUp();
     const waiting = Array.from({ length: CALLS_PENDING_MAX }, () => outcome(call()));
     const answered = outcome(calls.call(OTHER, 'r', 1_000, [STATUS], statusResult));
-    calls.onAnswer(OTHER, [ANSWER, (sent.at(-1) as Request)[1], null, [1, 2, 3]]);
+    calls.onAnswer(OTHER, [ANSWER, (sent.at(-1) as Request)[REQUEST_FIELD.id], null, [1, 2, 3]]);
     expect(await answered).toEqual([1, 2, 3]);
     // One that is over makes room for another, however it ended.
     calls.onAnswer(PEER, [ANSWER, 101, null, [1, 2, 3]]);
@@ -117,7 +118,7 @@ describe('a call', () => {
       const { calls, sent } = setUp(() => Promise.reject(error));
       calls.onRequest(PEER, [6, 5, 'r', 100, [STATUS]]);
       await new Promise(setImmediate);
-      expect(sent[0]?.[0]).toBe(ANSWER);
+      expect(sent[0]?.[KIND]).toBe(ANSWER);
       expect(JSON.stringify(sent[0])).toContain(code);
       expect(JSON.stringify(sent[0])).not.toContain('secret');
     }
@@ -150,7 +151,7 @@ describe('a call', () => {
   it('writes once, however often its message arrives', async () => {
     const carriedOut: number[] = [];
     const { calls, sent } = setUp((_from, [, , , , call]) => {
-      carriedOut.push(call[0]);
+      carriedOut.push(call[KIND]);
       return Promise.resolve([1, 2, 3]);
     });
     const key = 'default.1\0key' as RecordKey;

@@ -3,6 +3,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { ensure, type Shape } from '@meridian/core/base/shape';
 import {
   type Call,
+  type CallKind,
   CHANGE,
   LATEST,
   MERGE,
@@ -87,7 +88,7 @@ const RESEND_MS = 50;
  * The calls whose answers are sent again if the link's queue is full. Their answers are small, and a caller must not believe
  * that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its answer.
  */
-const ANSWERS_RESENT: ReadonlySet<Call[typeof KIND]> = new Set([
+const ANSWERS_RESENT: ReadonlySet<CallKind> = new Set([
   MERGE,
   WRITE,
   WRITE_MANY,

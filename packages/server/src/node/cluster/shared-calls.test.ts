@@ -1,5 +1,12 @@
 import { MERGE, READ, READ_MANY, WRITE, WRITE_MANY } from '@meridian/core/protocol/calls';
-import { APPLIED, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import {
+  APPLIED,
+  REPLICATION_BATCH,
+  REPLICATION_BATCH_FIELD,
+  REQUEST,
+  REQUEST_FIELD,
+} from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -16,7 +23,8 @@ const NAMES = {
 function watchCalls(cluster: TestCluster, passes: TestCluster['passes'] = () => true): string[] {
   const calls: string[] = [];
   cluster.passes = (from, to, message) => {
-    if (message[0] === REQUEST && NAMES[message[4][0]]) calls.push(`${NAMES[message[4][0]]} to ${to}`);
+    if (message[KIND] === REQUEST && NAMES[message[REQUEST_FIELD.call][KIND]])
+      calls.push(`${NAMES[message[REQUEST_FIELD.call][KIND]]} to ${to}`);
     return passes(from, to, message);
   };
   return calls;
@@ -119,7 +127,12 @@ it('a busy store sends a follower few batches', () =>
     await cluster.settle();
     const sentAtMs: number[] = [];
     cluster.passes = (from, to, message) => {
-      if (from === 'us-1' && to === 'ap-1' && message[0] === REPLICATION_BATCH && message[6].length > 0)
+      if (
+        from === 'us-1' &&
+        to === 'ap-1' &&
+        message[KIND] === REPLICATION_BATCH &&
+        message[REPLICATION_BATCH_FIELD.rows].length > 0
+      )
         sentAtMs.push(cluster.time.nowMs);
       return true;
     };

@@ -1,4 +1,5 @@
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
@@ -95,7 +96,7 @@ describe('an upgrade from the previous release', () => {
     await onFormer(async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
       await cluster.settle();
-      cluster.passes = (from, _to, message) => from !== 'ap-1' || message[0] !== PING;
+      cluster.passes = (from, _to, message) => from !== 'ap-1' || message[KIND] !== PING;
       expect(await codeOf(cluster.node('us-1').service.upgrade.finish(optionsOf({ timeoutMs: 3_000 })))).toBe(
         'OUTCOME_UNKNOWN',
       );
@@ -229,7 +230,7 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       let [isFinished, sentToIt] = [false, 0];
       cluster.passes = (from, _to, message) => {
         if (from === 'us-1') sentToIt += 1;
-        else if (message[0] === PING && !isFinished)
+        else if (message[KIND] === PING && !isFinished)
           for (const extra of message.at(-1) as unknown as [number, unknown][])
             if (extra[0] === EXTRA.versions) extra[1] = ['0.6.0', 13, 13];
         return true;

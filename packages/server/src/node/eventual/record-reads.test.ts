@@ -1,5 +1,7 @@
 import { MERGE, READ } from '@meridian/core/protocol/calls';
-import { ANSWER, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../../../../test/simulation/cluster/member.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -9,7 +11,7 @@ type Process = Member['process'];
 const noChangesTo =
   (node: string): TestCluster['passes'] =>
   (_from, to, message) =>
-    !(to === node && message[0] === REPLICATION_BATCH);
+    !(to === node && message[KIND] === REPLICATION_BATCH);
 
 describe('a quorum read', () => {
   it('does not count a replica that was still being bootstrapped when it read the key', () =>
@@ -22,9 +24,9 @@ describe('a quorum read', () => {
       let mayFill = false;
       // By us-1 itself eu-1 would be told of the value.
       cluster.passes = (from, to, message) =>
-        message[0] === REPLICATION_BATCH
+        message[KIND] === REPLICATION_BATCH
           ? to === 'ap-1' && mayFill
-          : !(from === 'us-1' && to === 'eu-1' && message[0] === ANSWER);
+          : !(from === 'us-1' && to === 'eu-1' && message[KIND] === ANSWER);
       cluster.heal();
       await cluster.start('ap-1');
       const { node, store } = cluster.member('ap-1').process as NonNullable<Process>;
@@ -89,7 +91,7 @@ describe('a quorum read', () => {
       let merges = 0;
       const stale = noChangesTo('eu-1');
       cluster.passes = (from, to, message) => {
-        if (message[0] === REQUEST && message[4][0] === MERGE && to === 'eu-1') merges += 1;
+        if (carries(message, MERGE) && to === 'eu-1') merges += 1;
         return stale(from, to, message);
       };
       await cluster.put('us-1', 'other', 'value');
@@ -117,7 +119,7 @@ describe('a quorum read', () => {
 
   it('fails if too few replicas answer, and ignores late answers', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, to, message) => !(to === 'us-1' && message[0] === ANSWER);
+      cluster.passes = (_from, to, message) => !(to === 'us-1' && message[KIND] === ANSWER);
       expect(await codeOf(cluster.get('us-1', 'key', { level: 'quorum', timeoutMs: 300 }))).toBe('QUORUM_UNAVAILABLE');
       cluster.passes = () => true;
       await cluster.settle();
@@ -135,7 +137,7 @@ describe('an eventual read without a local replica', () => {
       await cluster.settle();
       let asked = '';
       cluster.passes = (from, to, message) => {
-        if (from !== 'ap-1' || message[0] !== REQUEST || message[4][0] !== READ) return true;
+        if (from !== 'ap-1' || !carries(message, READ)) return true;
         asked ||= to;
         return to !== asked;
       };
@@ -172,7 +174,8 @@ describe('a session', () => {
   it('sees everything that the writer of a value had seen', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // ap hears from eu, and not from us.
-      cluster.passes = (from, to, message) => !(from === 'us-1' && to === 'ap-1' && message[0] === REPLICATION_BATCH);
+      cluster.passes = (from, to, message) =>
+        !(from === 'us-1' && to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
       const first = await cluster.put('us-1', 'cause', '1', { level: 'session' });
       const second = await cluster.put('eu-1', 'effect', '2', { level: 'session', session: first.head.session });
       await cluster.time.sleep(300);

@@ -1,5 +1,5 @@
 import { MERGE } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { isChosenNotice } from '../strong/registers/register-messages.testing.ts';
@@ -25,7 +25,7 @@ describe('the level strong in an eventual namespace', () => {
       await cluster.settle();
       // The write reaches no other store: its outcome is unknown.
       cluster.passes = (from, _to, message) =>
-        !(from === 'us-1' && (isChosenNotice(message) || (message[0] === REQUEST && message[4][0] === MERGE)));
+        !(from === 'us-1' && (isChosenNotice(message) || carries(message, MERGE)));
       expect(await codeOf(cluster.put('us-1', 'key', 'new', { ...strong, timeoutMs: 300 }))).toBe('OUTCOME_UNKNOWN');
       cluster.split('eu-1', 'ap-1');
       const read = await cluster.node('eu-1').service.keyValues.get('default', 'key', optionsOf(strong));
@@ -44,7 +44,7 @@ describe('the level strong in an eventual namespace', () => {
       const inHaste = optionsOf({ ...strong, timeoutMs: 300 });
       // It reaches no other store: its outcome is unknown.
       cluster.passes = (from, _to, message) =>
-        !(from === 'us-1' && (isChosenNotice(message) || (message[0] === REQUEST && message[4][0] === MERGE)));
+        !(from === 'us-1' && (isChosenNotice(message) || carries(message, MERGE)));
       const change =
         refused === 'create'
           ? cluster.put('us-1', 'key', 'new', inHaste)

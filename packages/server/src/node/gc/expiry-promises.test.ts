@@ -2,6 +2,7 @@ import { namespaceIdOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it, vi } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -158,7 +159,7 @@ describe('the promise not to prolong expired values', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await stopRemovingAt(cluster, 'ap-1');
       cluster.passes = (from, _to, message) => {
-        if (from !== 'ap-1' || message[0] !== PING) return true;
+        if (from !== 'ap-1' || message[KIND] !== PING) return true;
         const extras = message.at(-1) as unknown as [number, unknown][];
         extras.splice(0, extras.length, ...extras.filter(([tag]) => tag !== EXTRA.promise));
         return true;

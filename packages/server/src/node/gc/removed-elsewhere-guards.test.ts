@@ -4,6 +4,7 @@ import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
 import { REMOVED } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
@@ -62,7 +63,7 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
     calls: {
       call: async (node, _id, _timeout, call) => {
         const claims = stateOf(node) === 'claims nothing' ? [] : [['eu.a', 9]];
-        if (call[0] === REMOVED) return [node, [[[FLOOR.round, FLOOR.version], claims]]];
+        if (call[KIND] === REMOVED) return [node, [[[FLOOR.round, FLOOR.version], claims]]];
         if (given.writtenMeanwhile) await putRow(store, KEY, given.writtenMeanwhile);
         return [node, claims, [stateOf(node) !== 'holds']];
       },

@@ -1,8 +1,8 @@
 import { plainKeyOf } from '@meridian/core/base/ids';
 import { REGISTER, REMOVED } from '@meridian/core/protocol/calls';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
-import { isCall } from '../../../../../test/simulation/scenarios/stage.testing.ts';
 import {
   createLocks,
   deleteKey,
@@ -30,8 +30,8 @@ describe('the last step of a bootstrap', () => {
         let isEnding = false;
         const scans = holdBack(cluster, 'eu-2', 'scan', (from) => isEnding && from.startsWith(LOCKS.in));
         cluster.passes = (from, _to, message) => {
-          if (from === 'eu-2' && isCall(message, REMOVED)) isEnding = true;
-          return !(from === 'eu-1' && isCall(message, REMOVED) && !isEnding);
+          if (from === 'eu-2' && carries(message, REMOVED)) isEnding = true;
+          return !(from === 'eu-1' && carries(message, REMOVED) && !isEnding);
         };
         await cluster.put('eu-2', 'young', 'one');
         await cluster.time.sleep(100);
@@ -43,7 +43,7 @@ describe('the last step of a bootstrap', () => {
         // Only the shared store has the value so far, because the proposer's disk is slow after it has stored its promise.
         let updates = 0;
         const slowDisk = holdBack(cluster, 'us-1', 'update', (keys) => keys.endsWith('lock') && ++updates > 1);
-        cluster.passes = (_from, to, message) => !(to === 'ap-1' && isCall(message, REGISTER));
+        cluster.passes = (_from, to, message) => !(to === 'ap-1' && carries(message, REGISTER));
         const written = cluster.put('us-1', 'lock', 'taken', LOCKS);
         await until(cluster, 'the shared store has accepted', hasLock);
         scans.release();

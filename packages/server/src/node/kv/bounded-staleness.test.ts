@@ -1,3 +1,4 @@
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { CHOSEN } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
@@ -114,7 +115,7 @@ it.each([true, false])(
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
       network.send = (from, to, message) =>
-        (to !== 'ap-1' || (message[0] !== CHOSEN && (hasAccepted || !isAccept(message)))) && send(from, to, message);
+        (to !== 'ap-1' || (message[KIND] !== CHOSEN && (hasAccepted || !isAccept(message)))) && send(from, to, message);
       await cluster.put('us-1', 'key', '1', { in: 'prices' });
       await cluster.time.sleep(BOUND_MS + 100);
       for (const reading of [list, read]) expect((await reading(cluster, 'ap-1')).values).toEqual(['1']);

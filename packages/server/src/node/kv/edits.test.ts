@@ -1,3 +1,4 @@
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { describe, expect, it } from 'vitest';
@@ -78,7 +79,7 @@ describe('a counter in an eventual namespace', () => {
       await cluster.settle();
       cluster.wipe('us-1');
       // The new disk gets nothing from the others.
-      cluster.passes = (_from, to, message) => to !== 'us-1' || message[0] !== REPLICATION_BATCH;
+      cluster.passes = (_from, to, message) => to !== 'us-1' || message[KIND] !== REPLICATION_BATCH;
       await cluster.start('us-1');
       await cluster.time.sleep(2_000);
       const told = await edit(cluster, 'us-1', { kind: 'increment', by: 1 }, { timeoutMs: 5_000 });

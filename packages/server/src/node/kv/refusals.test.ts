@@ -1,3 +1,4 @@
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
@@ -18,7 +19,7 @@ async function sessionOf(refused: Promise<unknown>): Promise<string> {
 
 /** A question from eu, which ap has not heard of, and its answer from us. */
 async function askAndAnswer(cluster: TestCluster, answersIn: string): Promise<void> {
-  cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
+  cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
   const question = await cluster.put('eu-1', 'question', 'asked', { level: 'session' });
   const { session } = question.head;
   const options = optionsOf({ level: 'session', isDefaultLevel: true, session });

@@ -1,5 +1,5 @@
 import { MERGE } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -132,7 +132,7 @@ describe('an acknowledged change of a namespace', () => {
   it('fails if the request times out before a connected region has confirmed it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await createKnown(cluster);
-      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REQUEST && message[4][0] === MERGE);
+      cluster.passes = (_from, to, message) => !(to === 'ap-1' && carries(message, MERGE));
       const change = (timeoutMs: number) =>
         codeOf(
           cluster.node('eu-1').service.namespaces.put('eventual', { defaultTtlSeconds: 60 }, optionsOf({ timeoutMs })),

@@ -1,4 +1,5 @@
-import { ANSWER, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, PING, PONG, REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { asks } from '../strong/registers/register-messages.testing.ts';
@@ -36,7 +37,7 @@ describe('a namespace that was dropped and created again', () => {
       await cluster.settle();
       await makeAnew(cluster);
       await cluster.put('us-1', 'door', 'ours', { in: 'locks' });
-      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
       await cluster.start('ap-1');
       const body = { body: new Uint8Array(1), contentType: 'text/plain' };
       expect(
@@ -48,9 +49,9 @@ describe('a namespace that was dropped and created again', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       let questions = 0;
       cluster.passes = (from, to, message) => {
-        if (from === 'ap-1' && message[0] === REQUEST && asks(message[4], 'query')) questions += 1;
+        if (from === 'ap-1' && message[KIND] === REQUEST && asks(message[REQUEST_FIELD.call], 'query')) questions += 1;
         // Nothing of a definition reaches it.
-        return to !== 'ap-1' || message[0] === PING || message[0] === PONG || message[0] === ANSWER;
+        return to !== 'ap-1' || message[KIND] === PING || message[KIND] === PONG || message[KIND] === ANSWER;
       };
       await cluster.node('us-1').service.namespaces.put('unheard', {}, optionsOf({ timeoutMs: 5_000 }));
       await cluster.time.sleep(5_000);

@@ -1,6 +1,8 @@
 import type { Call } from '@meridian/core/protocol/calls';
 import { MERGE } from '@meridian/core/protocol/calls';
-import { ANSWER, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { asks } from '../strong/registers/register-messages.testing.ts';
@@ -59,7 +61,7 @@ describe('namespaces', () => {
   it('can be used through every node immediately, even before the definition has reached it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // Nothing streams: whoever is asked must ask itself.
-      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
       for (const mode of ['eventual', 'strong'] as const) {
         const placement = { us: 1, eu: 1 };
         await cluster.node('ap-1').service.namespaces.put(mode, { mode, placement }, optionsOf());
@@ -83,7 +85,7 @@ describe('namespaces', () => {
       await cluster.node('us-1').service.namespaces.put('shop', { mode: 'strong' }, optionsOf());
       await cluster.put('us-1', 'key', 'old', { in: 'shop' });
       await cluster.settle();
-      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
+      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
       await cluster.node('us-1').service.drops.drop('shop', optionsOf());
       await cluster.node('us-1').service.namespaces.put('shop', { mode: 'strong' }, optionsOf());
       await cluster.put('us-1', 'key', 'new', { in: 'shop' });
@@ -158,8 +160,8 @@ describe('namespaces', () => {
       // The proposal arrives, and every answer to it is lost.
       let isProposed = false;
       cluster.passes = (from, to, message) => {
-        if (isProposed && to === 'us-1' && message[0] === ANSWER) return false;
-        if (from === 'us-1' && message[0] === REQUEST && isAccept(message[4])) isProposed = true;
+        if (isProposed && to === 'us-1' && message[KIND] === ANSWER) return false;
+        if (from === 'us-1' && message[KIND] === REQUEST && isAccept(message[REQUEST_FIELD.call])) isProposed = true;
         return true;
       };
       const made = cluster.node('us-1').service.namespaces.put('shop', {}, optionsOf({ timeoutMs: 500 }));
@@ -276,7 +278,7 @@ describe('namespaces', () => {
       await cluster.settle();
       // ap-1 hears of no write, neither from a stream nor ahead of one.
       cluster.passes = (_from, to, message) =>
-        to !== 'ap-1' || !(message[0] === REPLICATION_BATCH || (message[0] === REQUEST && message[4][0] === MERGE));
+        to !== 'ap-1' || !(message[KIND] === REPLICATION_BATCH || carries(message, MERGE));
       cluster.split('us-1', 'eu-1');
       await cluster.put('us-1', 'key', 'one', { in: 'last' });
       await cluster.time.sleep(5);

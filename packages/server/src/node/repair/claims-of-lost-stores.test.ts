@@ -1,4 +1,5 @@
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { changeTo } from '../layout/rebalance/changing-cluster.testing.ts';
@@ -7,7 +8,7 @@ const MINUTE_MS = 60_000;
 
 /** From then on, only these nodes get the changes of us-1. */
 function streamOnlyTo(cluster: TestCluster, ...nodes: readonly string[]): void {
-  cluster.passes = (from, to, message) => from !== 'us-1' || nodes.includes(to) || message[0] !== REPLICATION_BATCH;
+  cluster.passes = (from, to, message) => from !== 'us-1' || nodes.includes(to) || message[KIND] !== REPLICATION_BATCH;
 }
 
 async function replaceDisk(cluster: TestCluster, node: string): Promise<void> {
@@ -44,7 +45,7 @@ describe('after a disk was lost', () => {
       await cluster.time.sleep(1_000);
       const isOfPair = (node: string) => node === 'eu-1' || node === 'ap-1';
       cluster.passes = (from, to, message) =>
-        message[0] !== REQUEST || message[2] !== 'compare' || (isOfPair(from) && isOfPair(to));
+        message[KIND] !== REQUEST || message[REQUEST_FIELD.requestId] !== 'compare' || (isOfPair(from) && isOfPair(to));
       await replaceDisk(cluster, 'us-1');
       await cluster.time.sleep(MINUTE_MS);
       cluster.passes = () => true;

@@ -1,5 +1,7 @@
 import { MERGE } from '@meridian/core/protocol/calls';
-import { ANSWER, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { GONE, portableRecord as record } from '../admin/portable-record.testing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -7,7 +9,7 @@ import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '.
 /** Gives one store writes of a lost store, which no other store has. */
 async function leaveWith(cluster: TestCluster, node: string, added: readonly string[]): Promise<void> {
   const { passes } = cluster;
-  cluster.passes = (_from, _to, message) => !(message[0] === REQUEST && message[4][0] === MERGE);
+  cluster.passes = (_from, _to, message) => !carries(message, MERGE);
   await codeOf(
     cluster.node(node).service.recordImport.importRecords(
       added.map((key, at) => record(key, GONE, at + 1)),
@@ -33,7 +35,7 @@ describe('a comparison of stores', () => {
 
   it('repairs both stores and counts the records sent each way', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, _to, message) => !(message[0] === REQUEST && message[4][0] === MERGE);
+      cluster.passes = (_from, _to, message) => !carries(message, MERGE);
       const away = (from: number, count: number) =>
         keys.slice(from, from + count).map((key, at) => record(key, GONE, from + at + 1));
       await codeOf(cluster.node('us-1').service.recordImport.importRecords(away(0, 3), optionsOf()));
@@ -68,7 +70,7 @@ describe('a comparison of stores', () => {
 
   it('compares with the other stores if one cannot be reached, and names that one', () =>
     onCluster({ us: 1, eu: 2, ap: 1 }, async (cluster) => {
-      cluster.passes = (_from, _to, message) => !(message[0] === REQUEST && message[4][0] === MERGE);
+      cluster.passes = (_from, _to, message) => !carries(message, MERGE);
       await codeOf(cluster.node('us-1').service.recordImport.importRecords([record('key', GONE, 1)], optionsOf()));
       cluster.passes = () => true;
       cluster.crash('eu-1');
@@ -91,7 +93,7 @@ describe('a comparison of stores', () => {
       await leaveWith(cluster, 'us-1', ['of-all']);
       const shown: string[] = [];
       cluster.passes = (_from, to, message) => {
-        if (to === 'eu-1' && message[0] === ANSWER) shown.push(JSON.stringify(message));
+        if (to === 'eu-1' && message[KIND] === ANSWER) shown.push(JSON.stringify(message));
         return true;
       };
       await cluster.node('eu-1').service.storeComparison.compareRegions(undefined, undefined, optionsOf());
@@ -113,7 +115,7 @@ describe('a comparison of stores', () => {
       const seen = new Set<string>();
       cluster.passes = (_from, _to, message) => {
         const text = JSON.stringify(message);
-        if (message[0] === ANSWER) for (const [key] of text.matchAll(/key-\d+|lost/g)) seen.add(key);
+        if (message[KIND] === ANSWER) for (const [key] of text.matchAll(/key-\d+|lost/g)) seen.add(key);
         return true;
       };
       await cluster.node('us-1').service.storeComparison.compareRegions(undefined, undefined, optionsOf());

@@ -1,4 +1,5 @@
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
@@ -18,7 +19,7 @@ async function leaveWithEuOnly(cluster: TestCluster, write: () => Promise<unknow
 function countComparisons(cluster: TestCluster): () => number {
   let count = 0;
   cluster.passes = (_from, _to, message) => {
-    if (message[0] === REQUEST && message[2] === 'compare') count += 1;
+    if (message[KIND] === REQUEST && message[REQUEST_FIELD.requestId] === 'compare') count += 1;
     return true;
   };
   return () => count;
@@ -47,7 +48,8 @@ describe('what only one region has of a region that stays down', () => {
 
   it('reaches the others: a write at level quorum that was never streamed', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (from, to, message) => !(from === 'us-1' && (message[0] === REPLICATION_BATCH || to === 'ap-1'));
+      cluster.passes = (from, to, message) =>
+        !(from === 'us-1' && (message[KIND] === REPLICATION_BATCH || to === 'ap-1'));
       await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
       cluster.crash('us-1');
       await cluster.time.sleep(2 * MINUTES_MS);

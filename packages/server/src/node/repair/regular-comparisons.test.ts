@@ -1,6 +1,8 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { DIGESTS, SCAN } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { DIGESTS, DIGESTS_FIELD, SCAN } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
@@ -14,7 +16,7 @@ const MINUTES_MS = 60_000;
 function watchComparisons(cluster: TestCluster): () => readonly string[] {
   const pairs = new Set<string>();
   cluster.passes = (from, to, message) => {
-    if (message[0] === REQUEST && message[2] === 'compare') pairs.add(`${from} ${to}`);
+    if (message[KIND] === REQUEST && message[REQUEST_FIELD.requestId] === 'compare') pairs.add(`${from} ${to}`);
     return true;
   };
   return () => {
@@ -62,9 +64,10 @@ describe('a store', () => {
       let scans = 0;
       let differences = 0;
       cluster.passes = (from, _to, message) => {
-        if (from !== 'us-1' || message[0] !== REQUEST || message[2] !== 'compare') return true;
-        if (message[4][0] === SCAN) scans += 1;
-        if (message[4][0] === DIGESTS && message[4][3] === CHUNK_KEYS) differences += 1;
+        if (from !== 'us-1' || message[KIND] !== REQUEST || message[REQUEST_FIELD.requestId] !== 'compare') return true;
+        if (carries(message, SCAN)) scans += 1;
+        if (carries(message, DIGESTS) && message[REQUEST_FIELD.call][DIGESTS_FIELD.keysPerDigest] === CHUNK_KEYS)
+          differences += 1;
         return true;
       };
       const compared = () => cluster.node('us-1').metrics().comparisons;

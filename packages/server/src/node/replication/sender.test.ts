@@ -1,5 +1,6 @@
 import type { NodeName, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { FOLLOW, type Message, REPLICATION_BATCH, type ReplicationBatch } from '@meridian/core/protocol/messages';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it } from 'vitest';
@@ -44,7 +45,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
     isUp: () => true,
     queuedBytes: () => 0,
     transfer: (_to: NodeName, message: Message): object | undefined => {
-      if (message[0] === REPLICATION_BATCH) batches.push(message);
+      if (message[KIND] === REPLICATION_BATCH) batches.push(message);
       return { cancel: () => false };
     },
   };

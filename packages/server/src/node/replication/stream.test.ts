@@ -1,5 +1,13 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import { APPLIED, FOLLOW, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import {
+  APPLIED,
+  FOLLOW,
+  type Message,
+  REPLICATION_BATCH,
+  REPLICATION_BATCH_FIELD,
+  REQUEST,
+} from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import {
@@ -27,7 +35,7 @@ function slowDown(cluster: TestCluster, from: string, to: string, batchMs: numbe
   let batches = 0;
   network.send = (sender, receiver, message) => {
     if (sender !== from || receiver !== to) return send(sender, receiver, message);
-    const isBatch = message[0] === REPLICATION_BATCH && message[6].length > 0;
+    const isBatch = message[KIND] === REPLICATION_BATCH && message[REPLICATION_BATCH_FIELD.rows].length > 0;
     if (isBatch) batches += 1;
     isFreeAtMs = Math.max(isFreeAtMs, cluster.time.nowMs) + (isBatch ? batchMs : 0);
     cluster.time.at(isFreeAtMs - cluster.time.nowMs, () => send(sender, receiver, message));
@@ -53,7 +61,7 @@ describe('replication', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       let count = 0;
       cluster.passes = (_from, to, message) =>
-        !(to === 'eu-1' && message[0] === REPLICATION_BATCH && ++count % 3 !== 1);
+        !(to === 'eu-1' && message[KIND] === REPLICATION_BATCH && ++count % 3 !== 1);
       for (const key of keys.slice(0, 10)) await cluster.put('us-1', key, 'value');
       cluster.passes = () => true;
       cluster.simulated.network.weather = { loss: 0, duplication: 1, reordering: 0, jitterMs: 1 };
@@ -117,7 +125,7 @@ describe('replication', () => {
 
   it('shows no lag after it is over, even if the last acknowledgement was lost', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (from, _to, message) => !(from === 'eu-1' && message[0] === APPLIED);
+      cluster.passes = (from, _to, message) => !(from === 'eu-1' && message[KIND] === APPLIED);
       await cluster.put('us-1', 'key', 'value');
       await cluster.time.sleep(2_000);
       expect(lagOf(cluster, 'us-1', 'eu-1')).toBe(0);
@@ -152,7 +160,7 @@ describe('replication', () => {
 
   it('keeps no more than its window in memory for a follower that acknowledges nothing', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (from, _to, message) => !(from === 'eu-1' && (message[0] === APPLIED || message[0] > 3));
+      cluster.passes = (from, _to, message) => !(from === 'eu-1' && (message[KIND] === APPLIED || message[KIND] > 3));
       for (const key of keys) await cluster.put('us-1', key, 'x'.repeat(500));
       expect(cluster.node('us-1').metrics().sender.inFlightBytes).toBeLessThan(3 * 3_000);
       cluster.passes = () => true;
@@ -201,7 +209,7 @@ describe('replication', () => {
       const { transport } = cluster.member('us-1').process ?? {};
       let sent = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] === REPLICATION_BATCH && message[7] === 9) sent += 1;
+        if (message[KIND] === REPLICATION_BATCH && message[REPLICATION_BATCH_FIELD.stream] === 9) sent += 1;
         return true;
       };
       const follow = [FOLLOW, cluster.storeId('us-1'), cluster.storeId('eu-1'), 0, 0, true, 9];
@@ -218,7 +226,8 @@ describe('replication', () => {
       const { transport } = cluster.member('us-1').process ?? {};
       let sent = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] === REPLICATION_BATCH && message[2].startsWith('other')) sent += 1;
+        if (message[KIND] === REPLICATION_BATCH && message[REPLICATION_BATCH_FIELD.follower].startsWith('other'))
+          sent += 1;
         return true;
       };
       const follow = [FOLLOW, cluster.storeId('us-1'), 'other-1.stranger', 0, 0, true, 1];

@@ -1,5 +1,7 @@
 import { WRITE } from '@meridian/core/protocol/calls';
-import { ANSWER, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { isAnswer } from '../strong/registers/register-messages.testing.ts';
@@ -9,7 +11,7 @@ import { EXACT, matching, onStrongCluster } from '../strong/registers/strong-clu
 function recordForwarded(cluster: TestCluster, passes: TestCluster['passes'] = () => true): string[] {
   const sentTo: string[] = [];
   cluster.passes = (from, to, message) => {
-    if (message[0] === REQUEST && message[4][0] === WRITE) sentTo.push(to);
+    if (carries(message, WRITE)) sentTo.push(to);
     return passes(from, to, message);
   };
   return sentTo;
@@ -22,7 +24,7 @@ describe('an eventual write without a local replica', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('ap-1').service.namespaces.put('west', WEST, optionsOf());
       await cluster.settle();
-      const sentTo = recordForwarded(cluster, (_from, to, message) => !(to === 'ap-1' && message[0] === ANSWER));
+      const sentTo = recordForwarded(cluster, (_from, to, message) => !(to === 'ap-1' && message[KIND] === ANSWER));
       expect(await codeOf(cluster.put('ap-1', 'key', 'value', { in: 'west', timeoutMs: 500 }))).toBe('OUTCOME_UNKNOWN');
       expect(sentTo).toHaveLength(1);
       await cluster.settle();

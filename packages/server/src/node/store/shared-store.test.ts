@@ -1,4 +1,11 @@
-import { COMMITTED, GREETING, type Message, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import {
+  COMMITTED,
+  GREETING,
+  type Message,
+  REPLICATION_BATCH,
+  REPLICATION_BATCH_FIELD,
+} from '@meridian/core/protocol/messages';
 import { describe, expect, it, vi } from 'vitest';
 import type { Process } from '../../../../../test/simulation/cluster/member.ts';
 import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
@@ -21,7 +28,7 @@ const sent = (cluster: TestCluster, node: string): number => cluster.node(node).
 function followerOf(cluster: TestCluster, origin: string): () => string {
   let follower = '';
   cluster.passes = (from, to, message) => {
-    if (from === origin && message[0] === REPLICATION_BATCH && to.startsWith('eu')) follower = to;
+    if (from === origin && message[KIND] === REPLICATION_BATCH && to.startsWith('eu')) follower = to;
     return true;
   };
   return () => follower;
@@ -129,7 +136,11 @@ describe('two nodes on one store', () => {
       const send = network.send.bind(network);
       let isFreeAtMs = 0;
       network.send = (from, to, message) => {
-        if (from !== 'us-1' || message[0] !== REPLICATION_BATCH || message[6].length === 0)
+        if (
+          from !== 'us-1' ||
+          message[KIND] !== REPLICATION_BATCH ||
+          message[REPLICATION_BATCH_FIELD.rows].length === 0
+        )
           return send(from, to, message);
         isFreeAtMs = Math.max(isFreeAtMs, cluster.time.nowMs) + 1_000;
         cluster.time.at(isFreeAtMs - cluster.time.nowMs, () => send(from, to, message));
@@ -358,7 +369,7 @@ describe('two nodes on one store', () => {
       const former = cluster.storeId('eu-1');
       let unheard = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] !== COMMITTED) return true;
+        if (message[KIND] !== COMMITTED) return true;
         unheard += 1;
         return false;
       };
@@ -432,7 +443,7 @@ describe('two nodes on one store', () => {
         const links = { toFirst: false, fromAp: false, toSecond: Number.POSITIVE_INFINITY };
         let batches = 0;
         cluster.passes = (from, to, message) => {
-          if (message[0] !== REPLICATION_BATCH) return true;
+          if (message[KIND] !== REPLICATION_BATCH) return true;
           if (from === 'us-1' && to === first) return links.toFirst;
           if (from === 'us-1' && to === second) return ++batches <= links.toSecond;
           return from === 'ap-1' && to === 'us-1' && links.fromAp;
@@ -493,7 +504,7 @@ describe('a database that is away', () => {
       await cluster.settle();
       await cluster.put('eu-2', 'young', 'one');
       await cluster.time.sleep(100);
-      cluster.passes = (_from, to, message) => !(to.startsWith('eu') && message[0] === REPLICATION_BATCH);
+      cluster.passes = (_from, to, message) => !(to.startsWith('eu') && message[KIND] === REPLICATION_BATCH);
       database(cluster).failOver();
       await cluster.time.sleep(5_000);
       expect(cluster.node('eu-1').metrics().isFilled).toBe(false);

@@ -1,6 +1,8 @@
 import { compareKeys } from '@meridian/core/base/ids';
 import { MERGE, READ, SCAN } from '@meridian/core/protocol/calls';
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
@@ -124,7 +126,7 @@ describe('a listing', () => {
       );
       let scans = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] === REQUEST && message[4][0] === SCAN) scans += 1;
+        if (carries(message, SCAN)) scans += 1;
         return true;
       };
       const page = await cluster.node('us-1').service.listing.list('far', { prefix: 'key', limit: 10 }, optionsOf());
@@ -175,7 +177,7 @@ describe('a listing', () => {
         await cluster.node('us-1').service.drops.drop(mode, optionsOf({ timeoutMs: 5_000 }));
         await cluster.node('us-1').service.namespaces.put(mode, { mode }, optionsOf({ timeoutMs: 5_000 }));
         await cluster.put('us-1', 'key', 'value', { in: mode, level: 'strong' });
-        cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[0] === REPLICATION_BATCH);
+        cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
         for (const level of ['quorum', 'strong'] as const) {
           const listed = cluster
             .node('ap-1')
@@ -224,18 +226,18 @@ describe('a listing', () => {
       await cluster.settle();
       const backup = cluster.disk('us-1').copy();
       cluster.split('us-1', 'ap-1');
-      cluster.passes = (_from, to, message) => !isUnheard(to, message[0]);
+      cluster.passes = (_from, to, message) => !isUnheard(to, message[KIND]);
       await cluster.put('us-1', 'key', 'new', { level: 'quorum' });
       await cluster.time.sleep(500);
       cluster.crash('us-1');
       cluster.member('us-1').disk = backup;
       // Only eu-1 knows that there was more, and it is not heard at first.
-      cluster.passes = (from, to, message) => from !== 'eu-1' && !isUnheard(to, message[0]);
+      cluster.passes = (from, to, message) => from !== 'eu-1' && !isUnheard(to, message[KIND]);
       cluster.heal();
       await cluster.start('us-1');
       await cluster.time.sleep(600);
       expect(await codeOf(list(300))).toBe('QUORUM_UNAVAILABLE');
-      cluster.passes = (_from, to, message) => !isUnheard(to, message[0]);
+      cluster.passes = (_from, to, message) => !isUnheard(to, message[KIND]);
       await cluster.settle();
       expect(await list(2_000)).toEqual(['new']);
     }),
@@ -281,8 +283,8 @@ describe('a listing', () => {
         let reads = 0;
         let scans = 0;
         cluster.passes = (from, _to, message) => {
-          if (from === 'eu-1' && message[0] === REQUEST && message[4][0] === READ) reads += 1;
-          if (from === 'eu-1' && message[0] === REQUEST && message[4][0] === SCAN) scans += 1;
+          if (from === 'eu-1' && carries(message, READ)) reads += 1;
+          if (from === 'eu-1' && carries(message, SCAN)) scans += 1;
           return true;
         };
         const { items, cursor } = await list('eu-1', { limit: 50 });
@@ -299,7 +301,7 @@ describe('a listing', () => {
       const { list, remove } = atLevelStrong(cluster);
       await cluster.put('us-1', 'gone', 'value', { level: 'strong' });
       await cluster.settle();
-      cluster.passes = (_from, _to, message) => message[0] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
       // Only its own store has these.
       await cluster.put('us-1', 'fresh', 'value');
       await remove('us-1', 'gone', 'eventual');
@@ -336,7 +338,7 @@ describe('a listing', () => {
   it('covers a session in a namespace that the store does not know yet', () =>
     onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
       cluster.passes = (_from, to, message) =>
-        to !== 'us-2' || !(message[0] === REPLICATION_BATCH || (message[0] === REQUEST && message[4][0] === MERGE));
+        to !== 'us-2' || !(message[KIND] === REPLICATION_BATCH || carries(message, MERGE));
       await cluster.node('eu-1').service.namespaces.put('young', {}, optionsOf({ timeoutMs: 5_000 }));
       let session: string | undefined;
       for (let at = 0; at < 8; at++) {

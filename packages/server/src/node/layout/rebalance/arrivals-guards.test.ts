@@ -1,6 +1,7 @@
 import { namespaceIdOf, type StoreId } from '@meridian/core/base/ids';
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
-import { FETCH, REMOVED } from '@meridian/core/protocol/calls';
+import { FETCH, REMOVED, SCAN_FIELD } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
@@ -53,9 +54,9 @@ function gaining(
     },
     calls: {
       call: async (node, _id, _timeout, call) => {
-        if (call[0] === REMOVED) return [node, [[[10, 3], []]]];
-        if (call[0] === FETCH) return [[KEY, BYTES]];
-        return [node, call[1] === storedKey('') ? [[KEY, new Uint8Array(8)]] : [], true];
+        if (call[KIND] === REMOVED) return [node, [[[10, 3], []]]];
+        if (call[KIND] === FETCH) return [[KEY, BYTES]];
+        return [node, call[SCAN_FIELD.from] === storedKey('') ? [[KEY, new Uint8Array(8)]] : [], true];
       },
     },
   });

@@ -1,5 +1,7 @@
-import { SCAN } from '@meridian/core/protocol/calls';
-import { type Message, PING, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { SCAN, SCAN_FIELD } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { type Message, PING, REPLICATION_BATCH, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../../test/simulation/ports/simulated-database.ts';
 import { layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
@@ -19,7 +21,7 @@ const REGIONS = { us: 2, eu: 1, ap: 1 };
 
 /** Whether us-1 asks for keys that it copies. */
 function isScan(from: string, message: Message): boolean {
-  return from === 'us-1' && message[0] === REQUEST && message[4][0] === SCAN;
+  return from === 'us-1' && carries(message, SCAN);
 }
 
 /** Holds these messages back. Call the result to send them. */
@@ -48,7 +50,7 @@ describe('a store that gains keys', () => {
       await Promise.all(keys.map((key) => cluster.put('us-2', key, 'x')));
       const starts: string[] = [];
       cluster.passes = (from, _to, message) => {
-        const start = isScan(from, message) ? String((message[4] as readonly unknown[])[1]) : '';
+        const start = from === 'us-1' && carries(message, SCAN) ? message[REQUEST_FIELD.call][SCAN_FIELD.from] : '';
         // The first request for the second page is lost.
         return !start.startsWith('default.') || starts.push(start) !== 2;
       };
@@ -88,7 +90,7 @@ describe('a store that gains keys', () => {
       const send = network.send.bind(network);
       let isBootstrappedAgain = false;
       network.send = (from, to, message) => {
-        const isReport = isBootstrappedAgain && from === 'eu-1' && to === 'us-1' && message[0] === PING;
+        const isReport = isBootstrappedAgain && from === 'eu-1' && to === 'us-1' && message[KIND] === PING;
         return send(from, to, isReport ? (message.with(4, false) as unknown as Message) : message);
       };
       let scans = 0;
@@ -98,7 +100,7 @@ describe('a store that gains keys', () => {
       isBootstrappedAgain = true;
       await cluster.time.sleep(1_000);
       // Only us-1 gets them now. It leaves them out, because eu-1 might have deleted data.
-      cluster.passes = (from, to, message) => from !== 'eu-1' || to === 'us-1' || message[0] !== REPLICATION_BATCH;
+      cluster.passes = (from, to, message) => from !== 'eu-1' || to === 'us-1' || message[KIND] !== REPLICATION_BATCH;
       await putAll(cluster, 'eu-1', ' two');
       await cluster.time.sleep(500);
       isBootstrappedAgain = false;

@@ -1,7 +1,8 @@
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
-import { MERGE, REGISTER } from '@meridian/core/protocol/calls';
-import { COMMITTED, type Message, REQUEST } from '@meridian/core/protocol/messages';
+import { MERGE, MERGE_FIELD, REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { COMMITTED, type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../../test/simulation/ports/simulated-database.ts';
 import { codeOf, layoutOf, onCluster, optionsOf } from '../../cluster.testing.ts';
@@ -12,17 +13,17 @@ const SHARED_EU = { us: 1, eu: { sharing: 2 } };
 
 /** Whether eu-2 could learn by this message how far the layout is. */
 function isNews(from: string, to: string, message: Message): boolean {
-  const call = message[0] === REQUEST ? message[4] : undefined;
-  if (to === 'eu-2') return message[0] === COMMITTED || call?.[0] === MERGE;
-  return from === 'eu-2' && call?.[0] === REGISTER && call[1].includes(definitionKey(LAYOUT_NAME));
+  const call = message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
+  if (to === 'eu-2') return message[KIND] === COMMITTED || call?.[KIND] === MERGE;
+  return from === 'eu-2' && call?.[KIND] === REGISTER && call[REGISTER_FIELD.keys].includes(definitionKey(LAYOUT_NAME));
 }
 
 it('a new phase is sent by the node that begins it, not by every node to all others', { tags: 'ci' }, () =>
   onCluster({ us: 2, eu: 2, ap: 2 }, async (cluster) => {
     let sent = 0;
     cluster.passes = (_from, _to, message) => {
-      const call = message[0] === REQUEST ? message[4] : undefined;
-      if (call?.[0] === MERGE && call[1].some(([key]) => key === definitionKey(LAYOUT_NAME))) sent++;
+      const call = message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
+      if (call?.[KIND] === MERGE && call[MERGE_FIELD.rows].some(([key]) => key === definitionKey(LAYOUT_NAME))) sent++;
       return true;
     };
     await changeTo(cluster, { us: 2, eu: 2, ap: 3 });

@@ -3,6 +3,7 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { type Layout, type LayoutRegion, layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import { GREETING, type Message, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
@@ -265,7 +266,7 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       // The catalog, which all five hold, may lack one of them; so may keys with four replicas.
       let silent = ['eu-1', 'ap-1', 'sa-1', 'af-1'];
       cluster.passes = (from, to, message) =>
-        !(silent.includes(from) && to === 'us-1' && message[0] === REPLICATION_BATCH);
+        !(silent.includes(from) && to === 'us-1' && message[KIND] === REPLICATION_BATCH);
       cluster.wipe('us-1');
       await cluster.start('us-1');
       // Only once all are connected do the others send their records.
@@ -516,7 +517,7 @@ describe('a store that is bootstrapped again', () => {
       await cluster.settle();
       const taken: Message[] = [];
       cluster.passes = (from, to, message) => {
-        if (from !== 'eu-1' || to !== 'ap-1' || message[0] !== REPLICATION_BATCH) return true;
+        if (from !== 'eu-1' || to !== 'ap-1' || message[KIND] !== REPLICATION_BATCH) return true;
         taken.push(message);
         return false;
       };

@@ -1,7 +1,8 @@
 import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import type { Question } from '@meridian/core/consensus/paxos/messages';
-import { REGISTER } from '@meridian/core/protocol/calls';
-import { PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
+import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
+import { PING, PONG, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { optionsOf, type Regions, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
 import { isAccept } from '../registers/register-messages.testing.ts';
@@ -27,8 +28,13 @@ function withAccounts(writer: string, play: (cluster: TestCluster) => Promise<vo
 function questionsFrom({ simulated }: TestCluster, node: string): readonly (readonly Question['kind'][])[] {
   const sent: Question['kind'][][] = [];
   simulated.network.inspect = (from, to, message) => {
-    if (from !== node || to !== 'eu-1' || message[0] !== REQUEST || message[4][0] !== REGISTER) return;
-    sent.push(decodeQuestions(message[4][2], message[4][1].length).map(({ kind }) => kind));
+    if (from !== node || to !== 'eu-1' || !carries(message, REGISTER)) return;
+    sent.push(
+      decodeQuestions(
+        message[REQUEST_FIELD.call][REGISTER_FIELD.questions],
+        message[REQUEST_FIELD.call][REGISTER_FIELD.keys].length,
+      ).map(({ kind }) => kind),
+    );
   };
   return sent;
 }
@@ -127,10 +133,16 @@ async function dieInTransfer(cluster: TestCluster, node: string, count: number):
   const send = network.send.bind(network);
   network.send = (from, to, message) => {
     if (from !== node) return send(from, to, message);
-    if (message[0] !== REQUEST || message[4][0] !== REGISTER || !isAccept(message)) return true;
-    const [, keys, bytes] = message[4];
+    if (!carries(message, REGISTER) || !isAccept(message)) return true;
+    const [, keys, bytes] = message[REQUEST_FIELD.call];
     const questions = encodeQuestions(decodeQuestions(bytes, keys.length).slice(0, count));
-    return send(from, to, [REQUEST, message[1], message[2], message[3], [REGISTER, keys.slice(0, count), questions]]);
+    return send(from, to, [
+      REQUEST,
+      message[REQUEST_FIELD.id],
+      message[REQUEST_FIELD.requestId],
+      message[REQUEST_FIELD.timeoutMs],
+      [REGISTER, keys.slice(0, count), questions],
+    ]);
   };
   transact(cluster, node, TRANSFER).catch(() => undefined);
   await cluster.time.sleep(200);

@@ -1,4 +1,5 @@
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { REPLICATION_BATCH, REPLICATION_BATCH_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { isAccept } from '../register-messages.testing.ts';
@@ -11,8 +12,8 @@ function watchStream(cluster: TestCluster, passes: typeof cluster.passes = () =>
   const seen: string[] = [];
   cluster.passes = (from, to, message) => {
     const isPassed = passes(from, to, message);
-    if (message[0] === REPLICATION_BATCH && isPassed)
-      for (const [key] of message[6]) seen.push(`${key.split('\0')[1]}: ${from} to ${to}`);
+    if (message[KIND] === REPLICATION_BATCH && isPassed)
+      for (const [key] of message[REPLICATION_BATCH_FIELD.rows]) seen.push(`${key.split('\0')[1]}: ${from} to ${to}`);
     return isPassed;
   };
   return seen;

@@ -4,7 +4,8 @@ import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/r
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER, type Proposal, type RegisterState } from '@meridian/core/consensus/paxos/register';
 import { EXTRA, extraOf, toldUnstreamed } from '@meridian/core/protocol/extra-fields';
-import { PING, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { PING, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
 import { until } from '../../../../../../../test/simulation/scenarios/staging.testing.ts';
@@ -158,8 +159,8 @@ describe('a node that finishes the proposal of another', () => {
   async function warns(cluster: TestCluster): Promise<boolean> {
     let hasWarned = false;
     cluster.passes = (from, _to, message) => {
-      if (from === 'eu-1' && message[0] === PING)
-        hasWarned ||= extraOf(message, EXTRA.unstreamed, toldUnstreamed)?.[1] === true;
+      if (from === 'eu-1' && message[KIND] === PING)
+        hasWarned ||= extraOf(message, EXTRA.unstreamed, toldUnstreamed)?.[toldUnstreamed.field.registers] === true;
       return true;
     };
     await cluster.time.sleep(10_000);
@@ -281,7 +282,7 @@ describe('a register whose proposer lives', () => {
       await cluster.settle();
       let questions = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[0] === REQUEST && message[2] === 'settle') questions += 1;
+        if (message[KIND] === REQUEST && message[REQUEST_FIELD.requestId] === 'settle') questions += 1;
         return true;
       };
       await cluster.settle();

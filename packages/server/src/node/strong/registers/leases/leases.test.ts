@@ -1,5 +1,5 @@
 import { LEASE } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
 import type { SimulatedServer } from '../../../../../../../test/simulation/ports/simulated-database.ts';
@@ -53,7 +53,7 @@ describe('a strong namespace with local reads', () => {
       await cluster.settle();
       let asked = 0;
       cluster.simulated.network.inspect = (_from, _to, message) => {
-        asked += Number(message[0] === REQUEST && message[4][0] === LEASE);
+        asked += Number(carries(message, LEASE));
       };
       await cluster.settle();
       expect([await readsByLease(clients, 'eu-1'), asked]).toEqual([false, 0]);
