@@ -43,7 +43,12 @@ function gaining(
   const context = stub<NodeContext>({
     self: { store: 'us' },
     bootstrap: { isBootstrapped: () => true },
-    localStore: { merge, readAllBytes: async () => [], removedNotes: { after: () => new Map() } },
+    localStore: {
+      merge,
+      readAllBytes: async () => [],
+      removedNotes: { after: () => new Map() },
+      removedRegisters: { forget: () => {} },
+    },
     peers: { otherStores: () => [['eu']], ofStore: () => eu, isLive: () => true, isStoreServing: () => true },
     catalog: {
       layout,
