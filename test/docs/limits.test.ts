@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { JSON_DEPTH_MAX } from '@meridian/core/base/json/scanner';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/cluster/placement/layout';
+import { TTL_SECONDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import { RESTORED_REQUESTS_MAX } from '@meridian/core/consensus/paxos/restored-requests';
@@ -105,6 +106,7 @@ const constants = new Map([
     SCANNED_BYTES_MAX,
     COMPRESSED_FROM_BYTES,
     PARTITIONS,
+    TTL_SECONDS_MAX,
     PATCH_FIELDS_MAX,
     PLAN_PATHS_LENGTH_MAX,
     REPLICAS_PER_REGION_MAX,

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
+import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodePast } from '@meridian/core/consensus/codec/past-codec';
-import { changeOf } from '@meridian/server/http/routes/namespaces/namespaces';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import { planRestore, type Wanted } from '@meridian/server/restore/plan-restore';
 import { type BackupSource, readBackup } from '@meridian/server/restore/read-backup';
@@ -138,7 +138,7 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
         cluster,
         service.backupRestore.prepare(
           name,
-          changeOf(settings as Parameters<typeof changeOf>[0]),
+          fromApi(settings),
           { generation, versionBase, ids: formerIds as NamespaceId[] | undefined },
           options(),
         ),

@@ -75,8 +75,6 @@ export const RECORDS_MAX = 1000;
 export const RECORD_PARTS_MAX = 50_000;
 /** All concurrent values of a key come in one request, as base64, and a megabyte of other keys with them. */
 export const RESTORE_BYTES_MAX = 132 * 1024 * 1024;
-/** A hundred years. For longer, leave out the `ttl`. */
-export const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
 
 /** Space in an envelope for everything but the value. */
 const ENVELOPE_BYTES = 64 * 1024;

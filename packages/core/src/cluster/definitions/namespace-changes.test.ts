@@ -8,6 +8,7 @@ import {
   versionByClock,
   withFilling,
   withoutExpired,
+  withSettings,
   withVersionsAbove,
 } from './namespace-changes.ts';
 import { DEFAULT_DEFINITION, type Definition, type KeptDrop } from './namespace-definition.ts';
@@ -28,6 +29,37 @@ const SHOP: Definition = { ...DEFAULT_DEFINITION, ...SETTINGS, versionBase: 7, f
 /** A version from a clock that was ahead. */
 const AHEAD = versionByClock(1e12);
 const oldestIn = ({ kept = [] }: Definition) => kept[0] as KeptDrop;
+
+it('stores the fields of a definition in the order of earlier releases', () => {
+  const fieldsOf = (stored: object) => Object.keys(JSON.parse(JSON.stringify(stored))).join(' ');
+  const seconds = 'defaultTtlSeconds ledgerKeepSeconds';
+  expect(fieldsOf(withSettings(undefined, { ...SETTINGS, conflict: 'siblings' }))).toBe(
+    `generation isDropped mode conflict placement ${seconds} partitionBy keepDeletedSeconds atomicOnly quotaBytes localReads`,
+  );
+  const hidden = `generation mode conflict partitionBy placement ${seconds} quotaBytes`;
+  expect(fieldsOf(oldestIn(dropped(SHOP, 100, 50)))).toBe(
+    `${hidden} localReads keepDeletedSeconds atomicOnly versionBase formerIds droppedAtMs keptUntilMs`,
+  );
+  expect(fieldsOf(oldestIn(withFilling(SHOP, {}, { generation: 1 }, 100, 50)))).toBe(
+    `${hidden} keepDeletedSeconds atomicOnly droppedAtMs keptUntilMs isFilling localReads versionBase`,
+  );
+});
+
+it('changes only the settings that are named and can be replaced', () => {
+  const change = {
+    placement: 'all',
+    partitionBy: 'key',
+    defaultTtlSeconds: null,
+    quotaBytes: null,
+    localReads: 'none',
+  } as const;
+  expect(withSettings(SHOP, change)).toEqual({
+    ...SHOP,
+    defaultTtlSeconds: null,
+    quotaBytes: undefined,
+    localReads: undefined,
+  });
+});
 
 describe('a dropped namespace', () => {
   const gone = dropped(SHOP, 100, 50);

@@ -1,17 +1,18 @@
+import { MeridianError } from '../../base/errors.ts';
 import type { NamespaceId } from '../../base/ids.ts';
-import type { LocalReads } from '../placement/namespace.ts';
+import { beginningWith, type NamespaceChange, settingsOf, storedValues } from '../placement/namespace-settings.ts';
 import {
   DEFAULT_DEFINITION,
   type Definition,
   type DroppedNamespace,
+  definedIn,
   type KeptDrop,
   lastGenerationOf,
   namespaceIdFor,
-  settingsOf,
 } from './namespace-definition.ts';
 
 /**
- * Computes how a namespace's definition changes when the namespace is dropped, is restored, or reaches the end of its retention.
+ * Computes how a namespace's definition changes when the namespace gets other settings, is dropped, is restored, or reaches the end of its retention.
  *
  * A restore must find either all of a dropped namespace's data, or no namespace to restore. So no store deletes that data by its own clock.
  * Stores keep and replicate it for as long as the definition lists it, and consensus orders all changes of the definition.
@@ -23,6 +24,9 @@ const KEPT_MAX = 50;
 const VERSIONS_PER_MS = 1_000;
 /** If the clock is behind a known base, the next one is this far above it: a day at ten thousand changes a second. */
 const BASE_STEP = 1_000_000_000;
+/** The order in which a change adds settings to a definition. */
+const ADDED = beginningWith('partitionBy', 'keepDeletedSeconds', 'atomicOnly');
+const REPLACEABLE = ADDED.filter(({ changes }) => changes === undefined);
 
 /** What a backup says of the namespace that it has. */
 export interface Former {
@@ -55,11 +59,34 @@ export function withVersionsAbove(definition: Definition, mark: number, nowMs: n
   return { ...definition, versionBase, kept: kept.map((drop) => ({ ...drop, versionBase })) };
 }
 
+/**
+ * The definition after a change of its settings, or that of a new namespace if `former` is missing or dropped. An existing namespace keeps
+ * the settings that cannot simply be replaced.
+ * @throws INVALID_NAMESPACE for a setting that its mode does not have
+ */
+export function withSettings(former: Definition | undefined, change: NamespaceChange): Definition {
+  const isNew = !former || former.isDropped;
+  const isStrong = (isNew ? change.mode : former.mode) === 'strong';
+  if (isStrong && change.conflict === 'lww')
+    throw new MeridianError(
+      'INVALID_NAMESPACE',
+      'A strong namespace has no concurrent writes, so "conflict" cannot be set. Leave it out.',
+    );
+  if (!isStrong && change.localReads !== undefined && change.localReads !== 'none')
+    throw new MeridianError(
+      'INVALID_NAMESPACE',
+      '"localReads" is for namespaces of mode strong. An eventual one is read locally anyway.',
+      { field: 'localReads' },
+    );
+  const before = former?.isDropped ? recreated(former) : (former ?? DEFAULT_DEFINITION);
+  return { ...before, ...storedValues(change, isNew ? ADDED : REPLACEABLE) };
+}
+
 /** The definition after its namespace is dropped. The data can be restored for `keepMs`; with 0 it is removed at once. */
 export function dropped(definition: Definition, nowMs: number, keepMs: number): Definition {
   if (keepMs <= 0) return { ...definition, isDropped: true };
   const { generation } = definition;
-  const drop: KeptDrop = { generation, ...settingsOf(definition), droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
+  const drop: KeptDrop = { generation, ...definedIn(definition), droppedAtMs: nowMs, keptUntilMs: nowMs + keepMs };
   return { ...definition, isDropped: true, kept: [...(definition.kept ?? []), drop].slice(-KEPT_MAX) };
 }
 
@@ -71,47 +98,24 @@ export function dropped(definition: Definition, nowMs: number, keepMs: number): 
  */
 export function withFilling(
   definition: Definition | undefined,
-  settings: {
-    readonly [Name in keyof Omit<Definition, 'quotaBytes' | 'localReads'>]?: Definition[Name] | undefined;
-  } & {
-    /** `null` means no quota, and `undefined` keeps the quota of the existing definition. */
-    readonly quotaBytes?: number | null | undefined;
-    readonly localReads?: LocalReads | 'none' | undefined;
-  },
+  change: NamespaceChange,
   inBackup: Former,
   nowMs: number,
   keepMs: number,
 ): Definition {
   const former = definition ?? { ...DEFAULT_DEFINITION, generation: 0, isDropped: true };
-  const {
-    mode = former.mode,
-    conflict = former.conflict,
-    partitionBy = former.partitionBy,
-    placement = former.placement,
-    defaultTtlSeconds = former.defaultTtlSeconds,
-    ledgerKeepSeconds = former.ledgerKeepSeconds,
-    quotaBytes = former.quotaBytes,
-    localReads = former.localReads,
-    keepDeletedSeconds = former.keepDeletedSeconds,
-  } = settings;
+  const { localReads, ...settings } = { ...settingsOf(former), ...storedValues(change) };
+  const isStrong = settings.mode === 'strong';
   const generation = Math.max(lastGenerationOf(former), inBackup.generation) + 1;
   const filling: KeptDrop = {
     generation,
-    mode,
-    conflict,
-    partitionBy,
-    placement,
-    defaultTtlSeconds,
-    ledgerKeepSeconds,
-    quotaBytes: quotaBytes ?? undefined,
-    keepDeletedSeconds,
-    atomicOnly: settings.atomicOnly ?? former.atomicOnly,
+    ...settings,
     droppedAtMs: nowMs,
     keptUntilMs: nowMs + keepMs,
     isFilling: true,
-    localReads: localReads === 'none' || mode !== 'strong' ? undefined : localReads,
+    localReads: isStrong ? localReads : undefined,
     versionBase: nextVersionBase([inBackup, former, ...(former.kept ?? [])], nowMs),
-    formerIds: mode === 'strong' ? inBackup.ids : undefined,
+    formerIds: isStrong ? inBackup.ids : undefined,
   };
   return { ...former, kept: [...(former.kept ?? []), filling], lastGeneration: generation };
 }

@@ -1,5 +1,6 @@
 import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
-import { LEDGER_KEEP_SECONDS_DEFAULT, type Namespace } from '../placement/namespace.ts';
+import type { Namespace } from '../placement/namespace.ts';
+import { DEFAULT_SETTINGS, settingsOf } from '../placement/namespace-settings.ts';
 
 /**
  * The catalog: an internal namespace that every store holds. Its registers have the definitions of all namespaces, the tokens and
@@ -7,14 +8,15 @@ import { LEDGER_KEEP_SECONDS_DEFAULT, type Namespace } from '../placement/namesp
  */
 export const CATALOG_NAMESPACE = '_catalog.1' as NamespaceId;
 
-type Settings = Omit<Namespace, 'id' | 'name'>;
+/** The settings of a namespace, and what it has inherited from earlier ones of its name. */
+type Defined = Omit<Namespace, 'id' | 'name'>;
 
 /**
  * The catalog's entry for one namespace name. Each namespace that is created under the name gets a higher `generation` number, and the
  * entry stays after a drop so that no number is reused. Nodes of earlier releases do not know the fields `kept` and `lastGeneration`, and
  * remove a dropped namespace at once.
  */
-export interface Definition extends Settings {
+export interface Definition extends Defined {
   readonly generation: number;
   readonly isDropped: boolean;
   /** The hidden namespaces of this name, oldest first: dropped ones that can be restored, and those that a restore is filling. */
@@ -26,7 +28,7 @@ export interface Definition extends Settings {
   readonly lastGeneration?: number;
 }
 
-export interface KeptDrop extends Settings {
+export interface KeptDrop extends Defined {
   readonly generation: number;
   /** When the namespace was dropped. Like `keptUntilMs`, it is by the cluster's clock. */
   readonly droppedAtMs: number;
@@ -35,15 +37,7 @@ export interface KeptDrop extends Settings {
   readonly isFilling?: boolean;
 }
 
-export const DEFAULT_DEFINITION: Definition = {
-  generation: 1,
-  isDropped: false,
-  mode: 'eventual',
-  conflict: 'siblings',
-  placement: 'all',
-  defaultTtlSeconds: null,
-  ledgerKeepSeconds: LEDGER_KEEP_SECONDS_DEFAULT,
-};
+export const DEFAULT_DEFINITION: Definition = { generation: 1, isDropped: false, ...DEFAULT_SETTINGS };
 
 export function isInCatalog(key: RecordKey): boolean {
   return namespaceIdOf(key) === CATALOG_NAMESPACE;
@@ -69,27 +63,12 @@ export function namespaceNameOf(id: NamespaceId): string {
 
 /** Builds the `Namespace` object from the stored settings of a live namespace, or of a dropped one that can still be restored. */
 export function namespaceOf(name: string, definition: Definition | KeptDrop): Namespace {
-  return { id: namespaceIdFor(name, definition.generation), name, ...settingsOf(definition) };
+  return { id: namespaceIdFor(name, definition.generation), name, ...definedIn(definition) };
 }
 
-/** Takes the settings of a namespace from an object that has other fields too. */
-export function settingsOf(of: Settings): Settings {
-  const { mode, conflict, placement, defaultTtlSeconds, ledgerKeepSeconds } = of;
-  const { partitionBy, quotaBytes, localReads, keepDeletedSeconds, atomicOnly, versionBase, formerIds } = of;
-  return {
-    mode,
-    conflict,
-    partitionBy,
-    placement,
-    defaultTtlSeconds,
-    ledgerKeepSeconds,
-    quotaBytes,
-    localReads,
-    keepDeletedSeconds,
-    atomicOnly,
-    versionBase,
-    formerIds,
-  };
+/** Leaves out the fields that belong to the catalog's entry. */
+export function definedIn(entry: Defined): Defined {
+  return { ...settingsOf(entry), versionBase: entry.versionBase, formerIds: entry.formerIds };
 }
 
 export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {

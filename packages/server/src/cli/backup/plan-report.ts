@@ -1,5 +1,6 @@
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
 import { isSamePlacement } from '@meridian/core/cluster/placement/layout';
+import { ALL_SETTINGS } from '@meridian/core/cluster/placement/namespace-settings';
 import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan-restore.ts';
 import type { SettingChange } from '../../restore/restored-settings.ts';
 import type { Output } from '../dependencies.ts';
@@ -71,6 +72,8 @@ function valueText(setting: SettingChange['setting'], value: unknown): string {
   if (value === null) return 'none';
   if (setting === 'placement') return placementText(value as Placement);
   if (setting === 'ledger') return durationText((value as { keepSeconds: number }).keepSeconds * 1_000);
-  if (typeof value === 'number') return setting === 'quotaBytes' ? bytesText(value) : durationText(value * 1_000);
+  const unit = ALL_SETTINGS.find(({ apiName }) => apiName === setting)?.check?.unit;
+  if (unit === 'bytes') return bytesText(value as number);
+  if (unit === 'seconds') return durationText((value as number) * 1_000);
   return typeof value === 'string' ? value : JSON.stringify(value);
 }

@@ -1,9 +1,7 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { bytes } from '../../config/setting-kinds.ts';
+import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addClientOptions, examples } from '../input/options.ts';
-import { placementOf } from '../input/placement.ts';
-import { seconds } from '../input/ttl.ts';
+import { SETTING_OPTIONS } from './setting-flags.ts';
 
 export function addNamespaceCommands(root: Command, dependencies: Dependencies): void {
   const group = root
@@ -23,58 +21,13 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
   const command = (name: string, summary: string, description: string): Command =>
     addClientOptions(group.command(name).summary(summary).description(description));
 
-  command(
+  const create = command(
     'create',
     'create a namespace',
     'Creates a namespace. By default it is eventually consistent, keeps concurrent writes as siblings, has one replica in each region, and its values never expire.',
-  )
-    .argument('<NAME>', '1 to 63 characters of a-z, 0-9, - and _')
-    .addOption(
-      new Option('--mode <MODE>', 'eventual, or strong: consensus on each key').choices(['eventual', 'strong']),
-    )
-    .addOption(
-      new Option('--conflict <RULE>', 'after concurrent writes, keep all values or the last one').choices([
-        'siblings',
-        'lww',
-      ]),
-    )
-    .option(
-      '--placement <REGIONS>',
-      'replicas in each region, such as us-east=1,eu-central=2, or all for one in each',
-      placementOf,
-    )
-    .addOption(
-      new Option(
-        '--partition-by <PART>',
-        'which keys stay on one store of a region: those with the same {tag} (default), the whole namespace, or none. It cannot be changed',
-      ).choices(['tag', 'namespace', 'key']),
-    )
-    .option(
-      '--default-ttl <SECONDS>',
-      'expire values after this time if a write sets no other: seconds, or 5m, 12h, 7d; null for never',
-      ttl,
-    )
-    .option(
-      '--ledger-keep <SECONDS>',
-      'how long values that lost a last-writer-wins conflict stay readable: seconds, or 12h, 7d',
-      seconds,
-    )
-    .option(
-      '--keep-deleted <SECONDS>',
-      'how long deleted and expired keys stay on the disks, so that watchers can be away that long: seconds, or 10m, 1d (default: 30)',
-      (text: string) => (text === '0' ? 0 : seconds(text)),
-    )
-    .option(
-      '--quota <SIZE>',
-      'refuse writes once keys and values take this much, each counted once: bytes, KiB, MiB or GiB; null for no quota',
-      quota,
-    )
-    .option(
-      '--local-reads <REGIONS>',
-      'in mode strong, read without a round trip in these regions: all, none, us-east,eu-central, or home for the one that wrote a key last. Writes wait for them',
-    )
-    .option('--atomic-only', 'refuse a Redis command, such as MULTI or MSET, if it cannot be atomic')
-    .option('--no-atomic-only', 'run such a command in parts, as by default')
+  ).argument('<NAME>', '1 to 63 characters of a-z, 0-9, - and _');
+  for (const option of SETTING_OPTIONS) create.addOption(option);
+  create
     .option('--update', 'if the namespace exists, change its settings (without this flag, exit code 4)')
     .addHelpText(
       'after',
@@ -122,17 +75,4 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
       examples('meridian namespace restore orders', 'meridian namespace restore orders --id orders.1'),
     )
     .action(async (name: string, flags) => (await import('./namespace.ts')).restore(name, flags, dependencies));
-}
-
-/** `null` stays a string, because commander treats a parsed `null` as a missing value. */
-function ttl(text: string): number | 'null' {
-  return text === 'null' ? text : seconds(text);
-}
-
-const SIZE = bytes(1, Number.MAX_SAFE_INTEGER);
-
-function quota(text: string): number | 'null' {
-  const size = text === 'null' ? text : SIZE.parse(text);
-  if (size === undefined) throw new InvalidArgumentError('Expected a size such as 500MiB or 20GiB, or null.');
-  return size;
 }

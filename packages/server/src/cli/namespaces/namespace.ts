@@ -3,26 +3,18 @@ import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { bytesText, durationText, momentText } from '@meridian/client/reports/figures';
 import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
+import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
 import { type ClientFlags, clientOf, endpointOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { confirm } from '../input/confirm.ts';
-import { localReadsOf, placementText } from '../input/placement.ts';
+import { placementText } from '../input/placement.ts';
 import { askLatency, latencyLines } from '../layout/latency.ts';
 import { survivalOf } from '../layout/survival.ts';
 import { printAll, printOutcome } from '../output/answers.ts';
 import { printLine, styles } from '../output/print.ts';
 import type { Column } from '../output/table.ts';
-
-interface CreateFlags extends ClientFlags, Pick<NamespaceSettings, 'mode' | 'conflict' | 'placement' | 'atomicOnly'> {
-  readonly defaultTtl?: number | 'null';
-  readonly partitionBy?: NamespaceSettings['partitionBy'];
-  readonly ledgerKeep?: number;
-  readonly keepDeleted?: number;
-  readonly quota?: number | 'null';
-  readonly localReads?: string;
-  readonly update?: boolean;
-}
+import { settingsIn } from './setting-flags.ts';
 
 const COLUMNS: readonly Column[] = [
   { title: 'NAME' },
@@ -39,21 +31,13 @@ const DROPPED_COLUMNS: readonly Column[] = [
   { title: 'RESTORABLE UNTIL' },
 ];
 
-export async function create(name: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
+export async function create(
+  name: string,
+  flags: ClientFlags & { update?: boolean },
+  dependencies: Dependencies,
+): Promise<void> {
   const client = clientOf(flags, dependencies);
-  const { mode, conflict, placement, partitionBy, defaultTtl, ledgerKeep, keepDeleted, quota, localReads } = flags;
-  const settings: NamespaceSettings = {
-    ...(mode === undefined ? {} : { mode }),
-    ...(conflict === undefined ? {} : { conflict }),
-    ...(placement === undefined ? {} : { placement }),
-    ...(partitionBy === undefined ? {} : { partitionBy }),
-    ...(defaultTtl === undefined ? {} : { defaultTtl: defaultTtl === 'null' ? null : defaultTtl }),
-    ...(ledgerKeep === undefined ? {} : { ledger: { keepSeconds: ledgerKeep } }),
-    ...(keepDeleted === undefined ? {} : { keepDeletedSeconds: keepDeleted }),
-    ...(quota === undefined ? {} : { quotaBytes: quota === 'null' ? null : quota }),
-    ...(localReads === undefined ? {} : { localReads: await localReadsIn(client, localReads) }),
-    ...(flags.atomicOnly === undefined ? {} : { atomicOnly: flags.atomicOnly }),
-  };
+  const settings = await settingsIn(flags, client);
   const before = flags.update ? await findNamespace(client, name) : undefined;
   const after = await (flags.update ? client.putNamespace(name, settings) : createNew(client, name, settings));
   const isMoving = before && !isDeepStrictEqual(before.placement, after.placement);
@@ -70,12 +54,6 @@ export async function create(name: string, flags: CreateFlags, dependencies: Dep
     ...latency.flatMap((one) => latencyLines(one, styles(dependencies).err)),
   ];
   await printLine(dependencies.stderr, notes.join('\n'));
-}
-
-/** In a cluster with a region of that name, `home` means this region, as it did in release 0.7.0. */
-async function localReadsIn(client: MeridianClient, text: string): Promise<ReturnType<typeof localReadsOf>> {
-  const layout = text === 'home' ? await client.layout().catch(() => undefined) : undefined;
-  return layout?.regions.some(({ name }) => name === text) ? [text] : localReadsOf(text);
 }
 
 async function createNew(client: MeridianClient, name: string, settings: NamespaceSettings): Promise<NamespaceInfo> {
@@ -107,14 +85,11 @@ export async function list(flags: ClientFlags & { dropped?: boolean }, dependenc
 export async function show(name: string, flags: ClientFlags, dependencies: Dependencies): Promise<void> {
   const found = await clientOf(flags, dependencies).namespace(name);
   const { out } = styles(dependencies);
-  const values = [...rowOf(found), durationText((found.ledger?.keepSeconds ?? 0) * 1_000)];
-  const titles = [...COLUMNS.map(({ title }) => title.toLowerCase()), 'ledger'];
-  const lines = titles.map((title, at) => `${out('dim', title.padEnd(12))}${values[at]}`);
-  if (found.partitionBy) lines.push(`${out('dim', 'partitions  ')}by ${found.partitionBy}`);
-  if (found.localReads) lines.push(`${out('dim', 'local reads ')}${[found.localReads].flat().join(',')}`);
-  if (found.atomicOnly) lines.push(`${out('dim', 'atomic only ')}yes`);
-  if (found.keepDeletedSeconds !== undefined)
-    lines.push(`${out('dim', 'deleted keys')} stay for ${durationText(found.keepDeletedSeconds * 1_000)}`);
+  const row = rowOf(found);
+  const lines = [
+    ...COLUMNS.map(({ title }, at) => [title.toLowerCase(), row[at]] as const),
+    ...Object.values(detailsOf(found)),
+  ].flatMap(([title, text]) => (text ? `${out('dim', title.padEnd(12))}${text}` : []));
   await printOutcome(lines.join('\n'), found, flags, dependencies);
 }
 
@@ -161,6 +136,29 @@ function rowOf({
   const ttl = defaultTtl === null ? 'none' : durationText(defaultTtl * 1_000);
   const quota = quotaBytes === null ? 'none' : bytesText(quotaBytes);
   return [name, mode, mode === 'strong' ? '–' : conflict, placementText(placement), ttl, quota];
+}
+
+/** The title and text of each setting that has no column. */
+function detailsOf({
+  ledger,
+  partitionBy,
+  localReads,
+  atomicOnly,
+  keepDeletedSeconds,
+}: NamespaceInfo): Record<
+  Exclude<ApiName, 'mode' | 'conflict' | 'placement' | 'defaultTtl' | 'quotaBytes'>,
+  readonly [title: string, text: string | false | undefined]
+> {
+  return {
+    ledger: ['ledger', durationText((ledger?.keepSeconds ?? 0) * 1_000)],
+    partitionBy: ['partitions', partitionBy && `by ${partitionBy}`],
+    localReads: ['local reads', localReads && [localReads].flat().join(',')],
+    atomicOnly: ['atomic only', atomicOnly && 'yes'],
+    keepDeletedSeconds: [
+      'deleted keys',
+      keepDeletedSeconds !== undefined && ` stay for ${durationText(keepDeletedSeconds * 1_000)}`,
+    ],
+  };
 }
 
 function droppedRow({ name, id, droppedAt, restorableUntil }: DroppedNamespace): string[] {

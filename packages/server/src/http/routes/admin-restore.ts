@@ -2,6 +2,7 @@ import { MalformedBytes } from '@meridian/core/base/bytes';
 import { invalidBody } from '@meridian/core/base/errors';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
+import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodePast, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
 import type { RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
@@ -18,7 +19,7 @@ import { SIBLINGS_MAX } from '../request/body-shapes.ts';
 import { namespaceOf } from '../request/call.ts';
 import { decodeBase64 } from '../request/envelope.ts';
 import { jsonHandler } from '../response/handler.ts';
-import { changeOf, NamespaceBody } from './namespaces/namespaces.ts';
+import { NamespaceBody } from './namespaces/namespaces.ts';
 import { decodeValue, Vector } from './portable-records.ts';
 import { jsonAnswer, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
@@ -136,7 +137,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
         versionBase: formerVersionBase,
         ids: formerIds as NamespaceId[] | undefined,
       };
-      const id = await service.backupRestore.prepare(name, changeOf(settings), inBackup, options);
+      const id = await service.backupRestore.prepare(name, fromApi(settings), inBackup, options);
       return { status: 201, body: { id } };
     }),
   });

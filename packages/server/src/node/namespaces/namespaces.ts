@@ -2,7 +2,7 @@ import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { ACCESS_NAME } from '@meridian/core/cluster/definitions/access-definition';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
-import { recreated, withVersionsAbove } from '@meridian/core/cluster/definitions/namespace-changes';
+import { withSettings, withVersionsAbove } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
   CATALOG_NAMESPACE,
   DEFAULT_DEFINITION,
@@ -12,6 +12,7 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
+import { ALL_SETTINGS, checkSettings } from '@meridian/core/cluster/placement/namespace-settings';
 import type { NamespaceChange, NamespaceService, NonAtomic } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { NotAtomic } from '../service/several-keys.ts';
@@ -23,9 +24,6 @@ import { ensureKnownToAll } from './new-settings.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'>;
-
-/** The longest default TTL and ledger retention: 100 years, the same limit as for the TTL of a single value. */
-const TTL_SECONDS_MAX = 100 * 366 * 24 * 3600;
 
 export type MoveNamespace = (namespace: Namespace, placement: Placement, options: RequestOptions) => Promise<void>;
 
@@ -146,7 +144,7 @@ export class Namespaces implements NamespaceService {
       isNew = !former || former.isDropped;
       if (!former || former.isDropped) return this.#created(former, change);
       refuseMove(catalog.placed(namespaceOf(name, former)), change);
-      return changed(former, change);
+      return withSettings(former, change);
     });
     return { namespace: catalog.placed(namespaceOf(name, definition)), isNew };
   }
@@ -154,10 +152,7 @@ export class Namespaces implements NamespaceService {
   async #check(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
     if (!isNamespaceName(name)) throw invalidName(name);
     if (change.placement !== undefined) ensurePlacement(change.placement, this.#context);
-    checkSeconds('defaultTtl', change.defaultTtlSeconds);
-    checkSeconds('ledger.keepSeconds', change.ledgerKeepSeconds);
-    checkSeconds('keepDeletedSeconds', change.keepDeletedSeconds, 0);
-    checkQuota(change.quotaBytes);
+    checkSettings(change);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureRegions(change.localReads, this.#context);
     await ensureKnownToAll(change, this.#context, options);
@@ -165,7 +160,7 @@ export class Namespaces implements NamespaceService {
 
   /** The definition of a new namespace. `dropped` is that of the last one with this name. */
   #created(dropped: Definition | undefined, settings: NamespaceChange): Definition {
-    const definition = changed(dropped, {
+    const definition = withSettings(dropped, {
       ...settings,
       partitionBy: settings.partitionBy === 'key' ? undefined : (settings.partitionBy ?? 'tag'),
       placement: settings.placement ?? this.#default.placement,
@@ -209,41 +204,6 @@ export class Namespaces implements NamespaceService {
   }
 }
 
-function changed(former: Definition | undefined, change: NamespaceChange): Definition {
-  const isNew = !former || former.isDropped;
-  if ((isNew ? change.mode : former.mode) === 'strong' && change.conflict === 'lww')
-    throw new MeridianError(
-      'INVALID_NAMESPACE',
-      'A strong namespace has no concurrent writes, so "conflict" cannot be set. Leave it out.',
-    );
-  if (
-    change.localReads !== undefined &&
-    change.localReads !== 'none' &&
-    (isNew ? change.mode : former.mode) !== 'strong'
-  )
-    throw new MeridianError(
-      'INVALID_NAMESPACE',
-      '"localReads" is for namespaces of mode strong. An eventual one is read locally anyway.',
-      { field: 'localReads' },
-    );
-  const before = former?.isDropped ? recreated(former) : (former ?? DEFAULT_DEFINITION);
-  return {
-    ...before,
-    ...(change.mode === undefined || !isNew ? {} : { mode: change.mode }),
-    ...(change.partitionBy === undefined || !isNew ? {} : { partitionBy: change.partitionBy }),
-    ...(change.conflict === undefined ? {} : { conflict: change.conflict }),
-    ...(change.placement === undefined || !isNew ? {} : { placement: change.placement }),
-    ...(change.defaultTtlSeconds === undefined ? {} : { defaultTtlSeconds: change.defaultTtlSeconds }),
-    ...(change.ledgerKeepSeconds === undefined ? {} : { ledgerKeepSeconds: change.ledgerKeepSeconds }),
-    ...(change.keepDeletedSeconds === undefined ? {} : { keepDeletedSeconds: change.keepDeletedSeconds }),
-    ...(change.atomicOnly === undefined ? {} : { atomicOnly: change.atomicOnly }),
-    ...(change.quotaBytes === undefined ? {} : { quotaBytes: change.quotaBytes ?? undefined }),
-    ...(change.localReads === undefined
-      ? {}
-      : { localReads: change.localReads === 'none' ? undefined : change.localReads }),
-  };
-}
-
 function refuseMove(namespace: Namespace, change: NamespaceChange): void {
   const { placement } = change;
   refuseFixedSettings(namespace, change);
@@ -255,36 +215,17 @@ function refuseMove(namespace: Namespace, change: NamespaceChange): void {
   );
 }
 
-function refuseFixedSettings({ name, mode, partitionBy = 'key' }: Namespace, change: NamespaceChange): void {
-  const refusal = (what: string, figures: Figures) =>
-    new MeridianError(
+function refuseFixedSettings(namespace: Namespace, change: NamespaceChange): void {
+  for (const { name, apiName, byDefault, changes } of ALL_SETTINGS) {
+    const value = namespace[name] ?? byDefault;
+    if (changes !== 'never' || (change[name] ?? value) === value) continue;
+    const what = name === 'mode' ? 'The mode' : `The setting "${apiName}"`;
+    throw new MeridianError(
       'NAMESPACE_CONFLICT',
       `${what} of a namespace cannot be changed. Create another namespace and copy the data.`,
-      { namespace: name, ...figures },
-    );
-  if ((change.mode ?? mode) !== mode) throw refusal('The mode', { mode });
-  if ((change.partitionBy ?? partitionBy) !== partitionBy) throw refusal('The setting "partitionBy"', { partitionBy });
-}
-
-function checkSeconds(field: string, seconds: number | null | undefined, min = 1): void {
-  if (seconds === undefined || seconds === null) return;
-  if (!Number.isInteger(seconds) || seconds < min || seconds > TTL_SECONDS_MAX) {
-    throw new MeridianError(
-      'INVALID_NAMESPACE',
-      `"${field}" must be a whole number of seconds from ${min} to ${TTL_SECONDS_MAX}.`,
-      { field },
+      { namespace: namespace.name, [apiName]: value } as Figures,
     );
   }
-}
-
-function checkQuota(bytes: number | null | undefined): void {
-  if (bytes === undefined || bytes === null) return;
-  if (!Number.isSafeInteger(bytes) || bytes < 1)
-    throw new MeridianError(
-      'INVALID_NAMESPACE',
-      '"quotaBytes" must be a whole number of bytes above 0, or null for no quota.',
-      { field: 'quotaBytes' },
-    );
 }
 
 /** The error keeps its class and its code, by which clients decide. It is not changed in place, because requests share some errors. */

@@ -1,10 +1,11 @@
-import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
-import type { Placement } from '@meridian/core/cluster/placement/layout';
-import type { ConflictRule, LocalReads, Namespace, NamespaceMode } from '@meridian/core/cluster/placement/namespace';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
 import type { SeenValue, WriteAnswer } from './key-values.ts';
 import type { Caller, RequestOptions } from './request.ts';
 import { ofSeenNamespaces, onCluster, onKey, onNamespace, type Rights } from './rights.ts';
+
+export type { NamespaceChange };
 
 export interface NamespaceService {
   all(): readonly Namespace[];
@@ -88,37 +89,6 @@ export const LEDGER_RIGHTS: Rights<LedgerService> = {
   // Needs `read` as well, because the answer says whether the ledger has the value.
   restore: onKey('read', 'write'),
 };
-
-export interface NamespaceChange {
-  readonly mode?: NamespaceMode | undefined;
-  readonly conflict?: ConflictRule | undefined;
-  readonly partitionBy?: PartitionBy | undefined;
-  readonly placement?: Placement | undefined;
-  readonly defaultTtlSeconds?: number | null | undefined;
-  readonly ledgerKeepSeconds?: number | undefined;
-  /** The limit on the namespace's size, or `null` for no limit. */
-  readonly quotaBytes?: number | null | undefined;
-  readonly keepDeletedSeconds?: number | undefined;
-  readonly atomicOnly?: boolean | undefined;
-  readonly localReads?: LocalReads | 'none' | undefined;
-}
-
-/** The change that creates a namespace like this one. The type makes the compiler ask for every setting, also for a new one. */
-export function settingsOf(namespace: Namespace): Required<NamespaceChange> {
-  return {
-    mode: namespace.mode,
-    conflict: namespace.conflict,
-    // Without it, a new namespace is partitioned by tag.
-    partitionBy: namespace.partitionBy ?? 'key',
-    placement: namespace.placement,
-    defaultTtlSeconds: namespace.defaultTtlSeconds,
-    ledgerKeepSeconds: namespace.ledgerKeepSeconds,
-    quotaBytes: namespace.quotaBytes,
-    keepDeletedSeconds: namespace.keepDeletedSeconds,
-    atomicOnly: namespace.atomicOnly,
-    localReads: namespace.localReads,
-  };
-}
 
 export interface LedgerItem {
   /** Identifies the value for `restore`. */

@@ -1,5 +1,5 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
-import { settingsOf } from '../../node/service/namespaces.ts';
+import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
 import { type Client, DATABASES } from '../client.ts';
 import { hasCode, OK, RedisError, type Reply, refusal, Status } from '../replies.ts';
 import { copyOf } from '../values.ts';
@@ -140,7 +140,7 @@ async function ensureDatabase(client: Client): Promise<Reply> {
       throw thrown;
     try {
       const like = await service.namespaces.find(client.user, options);
-      await service.namespaces.put(name, settingsOf(like), options);
+      await service.namespaces.put(name, changeLike(like), options);
       return OK;
     } catch (refusal) {
       throw hasCode(refusal, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : refusal;

@@ -1,7 +1,7 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
+import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import type { FastifyRequest } from 'fastify';
 import { type Static, Type } from 'typebox';
-import type { NamespaceChange } from '../../../node/service/namespaces.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
@@ -9,34 +9,12 @@ import { allowNoBody } from '../../request/body-parser.ts';
 import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
 import { jsonHandler, type Outcome } from '../../response/handler.ts';
 import { jsonAnswer, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
-import { model, NamespaceParams, NoQuery, OptionsHeaders, oneOf, strictModel, strictObject } from '../schemas.ts';
-import {
-  AtomicOnly,
-  DefaultTtl,
-  DroppedJson,
-  KeepDeletedSeconds,
-  KeepSeconds,
-  LocalReads,
-  NamespaceJson,
-  PartitionBy,
-  Placement,
-  QuotaBytes,
-  renderDropped,
-  renderNamespace,
-} from './render-namespace.ts';
+import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
+import { DroppedJson, NamespaceJson, renderDropped, renderNamespace, SETTING_FIELDS } from './render-namespace.ts';
 
 export const NamespaceBody = strictModel('NamespaceChange', {
   name: Type.Optional(Type.String({ description: 'Must be the name in the path.' })),
-  mode: Type.Optional(oneOf(['eventual', 'strong'], { description: 'Cannot be changed later.' })),
-  conflict: Type.Optional(oneOf(['siblings', 'lww'])),
-  placement: Type.Optional(Placement),
-  partitionBy: Type.Optional(PartitionBy),
-  defaultTtl: Type.Optional(DefaultTtl),
-  ledger: Type.Optional(strictModel('LedgerSettingsChange', { keepSeconds: Type.Optional(KeepSeconds) })),
-  quotaBytes: Type.Optional(QuotaBytes),
-  localReads: Type.Optional(LocalReads),
-  keepDeletedSeconds: Type.Optional(KeepDeletedSeconds),
-  atomicOnly: Type.Optional(AtomicOnly),
+  ...SETTING_FIELDS,
 });
 
 const PutHeaders = Type.Object({
@@ -133,8 +111,8 @@ async function putNamespace(service: Service, options: RequestOptions, request: 
     throw invalidBody(detail, { name });
   }
   if (createsOnly(request))
-    return { status: 201, body: renderNamespace(await service.namespaces.create(name, changeOf(sent), options)) };
-  const { namespace, isNew } = await service.namespaces.put(name, changeOf(sent), options);
+    return { status: 201, body: renderNamespace(await service.namespaces.create(name, fromApi(sent), options)) };
+  const { namespace, isNew } = await service.namespaces.put(name, fromApi(sent), options);
   return { status: isNew ? 201 : 200, body: renderNamespace(namespace) };
 }
 
@@ -143,19 +121,4 @@ function createsOnly({ headers: { 'if-none-match': tags } }: FastifyRequest): bo
   if (tags === undefined || tags === '*') return tags === '*';
   const detail = 'A namespace has no entity tags, so "If-None-Match" can only be "*". Nothing was changed.';
   throw new MeridianError('INVALID_PARAMETER', detail, { parameter: 'If-None-Match' });
-}
-
-export function changeOf(sent: Static<typeof NamespaceBody>): NamespaceChange {
-  return {
-    mode: sent.mode,
-    conflict: sent.conflict,
-    placement: sent.placement,
-    partitionBy: sent.partitionBy,
-    defaultTtlSeconds: sent.defaultTtl,
-    ledgerKeepSeconds: sent.ledger?.keepSeconds,
-    quotaBytes: sent.quotaBytes,
-    localReads: sent.localReads,
-    keepDeletedSeconds: sent.keepDeletedSeconds,
-    atomicOnly: sent.atomicOnly,
-  };
 }

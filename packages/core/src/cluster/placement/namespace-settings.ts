@@ -1,0 +1,102 @@
+// Checks, copies and translates the settings of namespaces. All of it follows from the table `SETTINGS`.
+
+import { MeridianError } from '../../base/errors.ts';
+import { type GivenValue, SETTINGS, type Setting, type SettingName, type Settings } from './namespace.ts';
+
+/** The settings to give a namespace. Those that it does not name keep their values. */
+export type NamespaceChange = { readonly [Name in SettingName]?: GivenValue<Name> | undefined };
+
+type ApiNameOf<Name extends SettingName> = (typeof SETTINGS)[Name]['apiName'];
+type ApiValue<Name extends SettingName> = (typeof SETTINGS)[Name] extends { apiField: infer Field extends string }
+  ? Readonly<Record<Field, GivenValue<Name>>>
+  : GivenValue<Name>;
+
+/** A front end that needs something for each setting keeps a `Record` of these names, so that it cannot forget one. */
+export type ApiName = ApiNameOf<SettingName>;
+/** The settings with their names and forms in the API. */
+export type ApiSettings = { readonly [Name in SettingName as ApiNameOf<Name>]?: ApiValue<Name> };
+
+export type NamedSetting = Setting & { readonly name: SettingName };
+
+/** In the order in which the API shows them. */
+export const ALL_SETTINGS: readonly NamedSetting[] = Object.entries<Setting>(SETTINGS).map(
+  ([name, setting]): NamedSetting => ({ ...setting, name: name as SettingName }),
+);
+
+/** All settings, with these first. Definitions are stored as JSON, and so their bytes depend on the order of their fields. */
+export function beginningWith(...names: readonly SettingName[]): readonly NamedSetting[] {
+  const first = names.flatMap((wanted) => ALL_SETTINGS.filter(({ name }) => name === wanted));
+  return [...new Set([...first, ...ALL_SETTINGS])];
+}
+
+const STORED_ORDER = beginningWith('mode', 'conflict', 'partitionBy');
+
+function eachOf(settings: readonly NamedSetting[], value: (setting: NamedSetting) => unknown): object {
+  return Object.fromEntries(settings.map((setting) => [setting.name, value(setting)]));
+}
+
+/** The settings of a definition in which none was chosen. */
+export const DEFAULT_SETTINGS = eachOf(
+  ALL_SETTINGS.filter(({ presence }) => presence === 'always'),
+  ({ byDefault }) => byDefault,
+) as Settings;
+
+/** What each setting is if an answer of the API does not name it. */
+export const API_DEFAULTS = toApi(eachOf(ALL_SETTINGS, ({ byDefault }) => byDefault)) as Required<ApiSettings>;
+
+/** Takes the settings from an object that has other fields too. */
+export function settingsOf(from: Settings): Settings {
+  return eachOf(STORED_ORDER, ({ name }) => from[name]) as Settings;
+}
+
+/** The change that creates a namespace like this one. */
+export function changeLike(model: Settings): NamespaceChange {
+  // Without it, a new namespace is partitioned by tag.
+  return { ...settingsOf(model), partitionBy: model.partitionBy ?? 'key' };
+}
+
+/** Those of `settings` that the change names, as a definition stores them. One that the change unsets is there as `undefined`. */
+export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<Settings> {
+  const named = settings.filter(({ name }) => change[name] !== undefined);
+  return eachOf(named, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
+}
+
+/**
+ * Makes the checks that need no knowledge of the cluster.
+ * @throws INVALID_NAMESPACE
+ */
+export function checkSettings(change: NamespaceChange): void {
+  for (const { name, apiName, apiField, check } of ALL_SETTINGS) {
+    const value = change[name];
+    if (!check || value === undefined || value === null) continue;
+    const { minimum, maximum } = check.range;
+    if (typeof value === 'number' && Number.isInteger(value) && value >= minimum && value <= maximum) continue;
+    const field = apiField ? `${apiName}.${apiField}` : apiName;
+    const detail = `"${field}" must be a whole number of ${check.unit} ${check.rangeText}.`;
+    throw new MeridianError('INVALID_NAMESPACE', detail, { field });
+  }
+}
+
+/** Leaves out the settings that are `undefined`. */
+export function toApi(change: NamespaceChange): ApiSettings {
+  return Object.fromEntries(
+    ALL_SETTINGS.filter(({ name }) => change[name] !== undefined).map(({ name, apiName, apiField }) => [
+      apiName,
+      apiField ? { [apiField]: change[name] } : change[name],
+    ]),
+  );
+}
+
+export function fromApi(sent: { readonly [Name in ApiName]?: Partial<ApiSettings[Name]> }): NamespaceChange {
+  return eachOf(ALL_SETTINGS, ({ apiName, apiField }) => {
+    const value: unknown = sent[apiName as ApiName];
+    return apiField ? (value as Record<string, unknown> | undefined)?.[apiField] : value;
+  });
+}
+
+/** The settings of a namespace as the API shows them. */
+export function shownSettings(settings: Settings): ApiSettings {
+  const shown = ({ name, presence, byDefault }: NamedSetting): unknown =>
+    presence === 'in-answers' ? (settings[name] ?? byDefault) : settings[name];
+  return toApi(eachOf(ALL_SETTINGS, shown));
+}

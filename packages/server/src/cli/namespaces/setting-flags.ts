@@ -1,0 +1,115 @@
+import type { MeridianClient } from '@meridian/client/client';
+import type { NamespaceSettings } from '@meridian/client/types';
+import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
+import { InvalidArgumentError, Option } from 'commander';
+import { bytes } from '../../config/setting-kinds.ts';
+import { localReadsOf, placementOf } from '../input/placement.ts';
+import { seconds } from '../input/ttl.ts';
+
+const SIZE = bytes(1, Number.MAX_SAFE_INTEGER);
+
+interface SettingFlag<Value> {
+  readonly option: Option;
+  /** The option that turns a switch off. */
+  readonly opposite?: Option;
+  /** Needed if the option's parser does not return the setting's value in the API. */
+  readonly toSetting?: (parsed: never, client: MeridianClient) => Value | Promise<Value>;
+}
+
+/** The flag of each setting of a namespace, in the order of the help. A setting that the client's type lacks fails to compile here. */
+const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> } = {
+  mode: {
+    option: new Option('--mode <MODE>', 'eventual, or strong: consensus on each key').choices(['eventual', 'strong']),
+  },
+  conflict: {
+    option: new Option('--conflict <RULE>', 'after concurrent writes, keep all values or the last one').choices([
+      'siblings',
+      'lww',
+    ]),
+  },
+  placement: {
+    option: new Option(
+      '--placement <REGIONS>',
+      'replicas in each region, such as us-east=1,eu-central=2, or all for one in each',
+    ).argParser(placementOf),
+  },
+  partitionBy: {
+    option: new Option(
+      '--partition-by <PART>',
+      'which keys stay on one store of a region: those with the same {tag} (default), the whole namespace, or none. It cannot be changed',
+    ).choices(['tag', 'namespace', 'key']),
+  },
+  defaultTtl: {
+    option: new Option(
+      '--default-ttl <SECONDS>',
+      'expire values after this time if a write sets no other: seconds, or 5m, 12h, 7d; null for never',
+    ).argParser(ttl),
+    toSetting: numberOrNull,
+  },
+  ledger: {
+    option: new Option(
+      '--ledger-keep <SECONDS>',
+      'how long values that lost a last-writer-wins conflict stay readable: seconds, or 12h, 7d',
+    ).argParser(seconds),
+    toSetting: (keepSeconds: number) => ({ keepSeconds }),
+  },
+  keepDeletedSeconds: {
+    option: new Option(
+      '--keep-deleted <SECONDS>',
+      'how long deleted and expired keys stay on the disks, so that watchers can be away that long: seconds, or 10m, 1d (default: 30)',
+    ).argParser((text) => (text === '0' ? 0 : seconds(text))),
+  },
+  quotaBytes: {
+    option: new Option(
+      '--quota <SIZE>',
+      'refuse writes once keys and values take this much, each counted once: bytes, KiB, MiB or GiB; null for no quota',
+    ).argParser(quota),
+    toSetting: numberOrNull,
+  },
+  localReads: {
+    option: new Option(
+      '--local-reads <REGIONS>',
+      'in mode strong, read without a round trip in these regions: all, none, us-east,eu-central, or home for the one that wrote a key last. Writes wait for them',
+    ),
+    toSetting: localReadsIn,
+  },
+  atomicOnly: {
+    option: new Option('--atomic-only', 'refuse a Redis command, such as MULTI or MSET, if it cannot be atomic'),
+    opposite: new Option('--no-atomic-only', 'run such a command in parts, as by default'),
+  },
+};
+
+export const SETTING_OPTIONS = Object.values(FLAGS).flatMap(({ option, opposite }) =>
+  opposite ? [option, opposite] : [option],
+);
+
+/** The settings that the parsed flags of a command name. */
+export async function settingsIn(flags: object, client: MeridianClient): Promise<NamespaceSettings> {
+  const settings: Record<string, unknown> = {};
+  for (const [name, { option, toSetting }] of Object.entries(FLAGS)) {
+    const parsed: unknown = Reflect.get(flags, option.attributeName());
+    if (parsed !== undefined) settings[name] = toSetting ? await toSetting(parsed as never, client) : parsed;
+  }
+  return settings;
+}
+
+/** In a cluster with a region of that name, `home` means this region, as it did in release 0.7.0. */
+async function localReadsIn(text: string, client: MeridianClient): Promise<ReturnType<typeof localReadsOf>> {
+  const layout = text === 'home' ? await client.layout().catch(() => undefined) : undefined;
+  return layout?.regions.some(({ name }) => name === text) ? [text] : localReadsOf(text);
+}
+
+function numberOrNull(parsed: number | 'null'): number | null {
+  return parsed === 'null' ? null : parsed;
+}
+
+/** `null` stays a string, because commander treats a parsed `null` as a missing value. */
+function ttl(text: string): number | 'null' {
+  return text === 'null' ? text : seconds(text);
+}
+
+function quota(text: string): number | 'null' {
+  const size = text === 'null' ? text : SIZE.parse(text);
+  if (size === undefined) throw new InvalidArgumentError('Expected a size such as 500MiB or 20GiB, or null.');
+  return size;
+}
