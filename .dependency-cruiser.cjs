@@ -40,8 +40,8 @@ const LAYERS = {
     `${S}/node`,
     [
       ...['service', 'runtime', 'rate-limits', 'links', 'cluster', 'store', 'routing', 'eventual', 'strong'],
-      ...['namespaces', 'access', 'replication', 'backup', 'gc', 'repair', 'layout'],
-      ...['kv', 'admin', 'watch', 'pubsub', 'wiring'],
+      ...['namespaces', 'access', 'replication', 'backup', 'repair', 'gc', 'layout'],
+      ...['kv', 'admin', 'watch', 'pubsub', 'heartbeat', 'dispatch', 'wiring'],
     ],
   ],
   strong: [`${S}/node/strong`, ['busy-keys', 'registers', 'transactions']],

@@ -18,7 +18,7 @@ const LAYERS = [
   [
     'node',
     NODE,
-    'service runtime rate-limits links cluster store routing eventual strong namespaces access replication backup gc repair layout kv admin watch pubsub wiring',
+    'service runtime rate-limits links cluster store routing eventual strong namespaces access replication backup repair gc layout kv admin watch pubsub heartbeat dispatch wiring',
   ],
   ['record', 'packages/core/src/record', 'values causality entries legacy merge objects view codec edits write'],
   ['strong', `${NODE}/strong`, 'busy-keys registers transactions'],

@@ -10,7 +10,7 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'filled-across-files': {
     rule: 'a store is not bootstrapped by nodes that place keys otherwise',
-    edits: [{ file: `${NODE}/wiring/heartbeat.ts`, find: 'this.#placesOtherwise(peer)', replacement: 'false' }],
+    edits: [{ file: `${NODE}/heartbeat/heartbeat.ts`, find: 'this.#placesOtherwise(peer)', replacement: 'false' }],
     foundBy: scenario('cluster-files', 'allNodesGetAnotherFileInTurn'),
   },
   'lost-majority-unnoticed': {
@@ -35,7 +35,7 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'loss-not-passed-on': {
     rule: 'a store that is bootstrapped later hears of the loss',
-    edits: [{ file: `${NODE}/wiring/heartbeat.ts`, find: 'this.#learnLosses(ping);', replacement: '' }],
+    edits: [{ file: `${NODE}/heartbeat/heartbeat.ts`, find: 'this.#learnLosses(ping);', replacement: '' }],
     foundBy: scenario('lost-majority', 'emptyStoresFillInTurn'),
   },
   'lost-disk-let-in': {

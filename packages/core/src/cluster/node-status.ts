@@ -262,7 +262,7 @@ class NodeStatus {
    * - The value defines a namespace that the running layout change would leave without replicas.
    * - Another node asks after this one has begun to shut its parts down, which is the last step of `stopping`.
    *
-   * A proposal meets these checks on its way from `node/wiring/peer-messages.ts` through `peer-calls.ts` and `DurableAcceptor` to the store.
+   * A proposal meets these checks on its way from `node/dispatch/peer-messages.ts` through `peer-calls.ts` and `DurableAcceptor` to the store.
    */
   get mayVote(): boolean {
     return this.#isInNone(NO_VOTES);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../server/src/adapters/system/xxh3-hashes.ts';
+import { CurrentPlacement } from '../../../server/src/node/cluster/current-placement.ts';
 import { layoutOf } from '../../../server/src/node/cluster.testing.ts';
-import { CurrentPlacement } from '../../../server/src/node/layout/current-placement.ts';
 import type { Sequence, StoreId, StoreName } from '../base/ids.ts';
 import type { Placement } from '../cluster/placement/layout.ts';
 import { PlacementTable } from '../cluster/placement/placement-table.ts';

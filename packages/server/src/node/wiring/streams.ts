@@ -2,6 +2,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import type { Peer } from '../cluster/peer.ts';
 import { AwaitedClaims } from '../eventual/awaited-claims.ts';
 import { WriterBrake } from '../gc/writer-brake.ts';
+import { Heartbeat } from '../heartbeat/heartbeat.ts';
 import { LinkOwner } from '../replication/link-owner.ts';
 import { StreamReceiver } from '../replication/receiver.ts';
 import { StreamSender } from '../replication/sender.ts';
@@ -10,7 +11,6 @@ import type { NodeContext } from '../store/context.ts';
 import { StoreIdentity } from '../store/identity.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import type { Strong } from '../strong/strong.ts';
-import { Heartbeat } from './heartbeat.ts';
 import type { NodeOptions } from './node-options.ts';
 
 /** Builds the replication streams, the heartbeat, and the check of this store's id, on which both depend. */

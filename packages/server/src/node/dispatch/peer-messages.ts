@@ -5,6 +5,7 @@ import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { Refusal, TransportHandler } from '../../ports/transport.ts';
 import { AWAY } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
+import type { Heartbeat } from '../heartbeat/heartbeat.ts';
 import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
 import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
 import type { Channels } from '../pubsub/channels.ts';
@@ -14,7 +15,6 @@ import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { onCommitted } from '../store/shared-store-nodes.ts';
 import type { Strong } from '../strong/strong.ts';
-import type { Heartbeat } from './heartbeat.ts';
 
 const LEARN_MS = 2_000;
 

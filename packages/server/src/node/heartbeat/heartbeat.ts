@@ -17,7 +17,6 @@ import {
 } from '@meridian/core/protocol/extra-fields';
 import { GREETING, type Greeting, PING, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
 import { vectorEntries } from '@meridian/core/protocol/vector-entries';
-import { ClaimExchange } from '../cluster/claim-exchange.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { troubledLinks } from '../cluster/troubled-links.ts';
 import type { WriterBrake } from '../gc/writer-brake.ts';
@@ -31,6 +30,7 @@ import { notedPromise } from '../store/promise-note.ts';
 import { lacksFormerData } from '../store/readiness.ts';
 import { reportOthersProgress } from '../store/shared-store-nodes.ts';
 import { gradesFor } from '../store/slow-parts.ts';
+import { ClaimExchange } from './claim-exchange.ts';
 
 /** How many unanswered pings are remembered for each peer: those of ten seconds. */
 const PINGS_UNANSWERED_MAX = 20;

@@ -3,10 +3,10 @@ import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
 import { PING, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
+import type { Peer } from '../cluster/peer.ts';
 import { onCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import { ClaimExchange } from './claim-exchange.ts';
-import type { Peer } from './peer.ts';
 
 const STORE = 'us-1.aaaa' as StoreId;
 const PEER = { applied: EMPTY_VECTOR } as Peer;

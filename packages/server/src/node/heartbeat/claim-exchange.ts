@@ -3,7 +3,7 @@ import { confirmedClaims, EXTRA, type Extras, extraOf, toldClaims } from '@merid
 import { PING_FIELD, type Ping, type Pong } from '@meridian/core/protocol/messages';
 import { vectorSince } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { Peer } from './peer.ts';
+import type { Peer } from '../cluster/peer.ts';
 
 /**
  * Exchanges claims (how far a store has merged the writes of each other store) with the peers, in pings. Once a peer has confirmed an
