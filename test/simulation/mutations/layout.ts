@@ -33,7 +33,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store copies what it gains before anybody asks it',
     edits: [
       {
-        file: 'packages/server/src/node/wiring/layout.ts',
+        file: 'packages/server/src/node/layout/layout.ts',
         find: '(await arrivals.copy(running))',
         replacement: 'true',
       },
@@ -66,8 +66,8 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a register is proposed to its new replicas before they decide alone',
     edits: [
       {
-        file: 'packages/server/src/node/wiring/layout.ts',
-        find: 'await rewriteMoved(context, registers);',
+        file: 'packages/server/src/node/layout/layout.ts',
+        find: 'await rewriteMoved(context, proposer);',
         replacement: '',
       },
     ],

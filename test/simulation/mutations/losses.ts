@@ -35,7 +35,7 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'loss-not-passed-on': {
     rule: 'a store that is bootstrapped later hears of the loss',
-    edits: [{ file: `${NODE}/heartbeat/heartbeat.ts`, find: 'this.#learnLosses(ping);', replacement: '' }],
+    edits: [{ file: `${NODE}/heartbeat/heartbeat.ts`, find: 'learnLosses(this.#context, ping);', replacement: '' }],
     foundBy: scenario('lost-majority', 'emptyStoresFillInTurn'),
   },
   'lost-disk-let-in': {
@@ -50,7 +50,7 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'record-of-retired-kept': {
     rule: 'a new disk keeps no deleted record that it has copied from a retired store',
-    edits: [{ file: `${NODE}/wiring/upkeep.ts`, find: ' || mayHaveCopiedDeleted', replacement: '' }],
+    edits: [{ file: `${NODE}/gc/gc.ts`, find: ' || mayHaveCopiedDeleted', replacement: '' }],
     foundBy: scenario('retirement', 'secondDiskIsLostBesideRetiredStore'),
   },
   'register-of-retired-kept': {

@@ -6,7 +6,6 @@ import type { TokenEnd } from '../ports/machine.ts';
 import type { Commit } from '../ports/store.ts';
 import { VersionGate } from './cluster/version-gate.ts';
 import type { Demand } from './kv/demand.ts';
-import { backUpRepairedStore } from './repair/repaired-store.ts';
 import type { BackgroundTask } from './runtime/background-task.ts';
 import { Job } from './runtime/job.ts';
 import { PING_MS } from './runtime/limits.ts';
@@ -52,13 +51,15 @@ export class MeridianNode {
 
   async start(): Promise<void> {
     const { store, clock } = this.#options;
-    const { context, identity, purge, peerMessages } = this.#parts;
+    const { context, replication, layout, repair, purge, peerMessages } = this.#parts;
+    const { identity, sender } = replication;
     const { catalog, bootstrap, lifecycle } = context;
-    catalog.listen(
-      (namespace) => this.#onPlacementChange(namespace),
-      (id) => lifecycle.isStarted && purge.add(id),
-      (definition) => this.#parts.closedAccess?.learn(definition),
-    );
+    catalog.listen({
+      onLayoutChange: (running) => peerMessages.onPeersChange(layout.follow(running)),
+      onPlacementChange: (namespace) => this.#onPlacementChange(namespace),
+      onDrop: (id) => lifecycle.isStarted && purge.add(id),
+      onAccessChange: (definition) => this.#parts.closedAccess?.learn(definition),
+    });
     // Listen before the catalog is read, because another node of this store may commit meanwhile.
     context.storeChunks.start();
     store.onCommit(this.#onCommit);
@@ -67,11 +68,11 @@ export class MeridianNode {
     shareCommits(context);
     await context.upgrade.start();
     identity.start();
-    await this.#parts.damagedStore.beginBootstrap();
+    await repair.damagedStore.beginBootstrap();
     await bootstrap.start();
-    inBackground(context.log, 'noting that the repaired store needs a new backup', backUpRepairedStore(context));
+    inBackground(context.log, 'noting that the repaired store needs a new backup', repair.backUpRepairedStore());
     lifecycle.startedAtMs = clock.monotonicMs();
-    await context.links.open(peerMessages);
+    await context.links.open(peerMessages, (node) => sender.onRoom(node));
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
@@ -82,7 +83,7 @@ export class MeridianNode {
   }
 
   operationsByNamespace(): ReturnType<Demand['byNamespace']> {
-    return this.#parts.demand.byNamespace();
+    return this.#parts.kv.demand.byNamespace();
   }
 
   /** Makes the node report that it is not ready. It serves until `stop`. */
@@ -93,10 +94,10 @@ export class MeridianNode {
   /** Sends the last durable writes to the peers, then closes the connections and the store. */
   async stop(): Promise<void> {
     this.drain();
-    const { context, identity, heartbeat } = this.#parts;
+    const { context, replication, heartbeat } = this.#parts;
     context.lifecycle.isStopping = true;
     // Refuse blocked writes, and tell peers to send new requests elsewhere. Requests in flight are still answered.
-    identity.stop();
+    replication.identity.stop();
     heartbeat.leave();
     for (const task of this.#tasks.toReversed()) {
       const stopping = task.stop?.();
@@ -111,21 +112,21 @@ export class MeridianNode {
   }
 
   readonly #onCommit = (commit: Commit): void => {
-    const { context, sender, strong } = this.#parts;
+    const { context, replication, strong } = this.#parts;
     const { rows } = commit;
     context.catalog.onRows(rows);
     context.localStore.replaced.onCommit(rows);
-    sender.onCommit(strong.onCommit(commit));
+    replication.sender.onCommit(strong.onCommit(commit));
     context.coverage.onProgress();
     this.#parts.watches.onCommit(commit);
   };
 
   #onPlacementChange(namespace: Namespace): void {
-    const { context, receiver } = this.#parts;
+    const { context, replication } = this.#parts;
     if (!context.lifecycle.isStarted) return;
     const begun = context.bootstrap
       .begin(`the placement of ${namespace.name} has changed`)
-      .then(() => receiver.followAllAgain());
+      .then(() => replication.receiver.followAllAgain());
     inBackground(context.log, 'filling', begun);
   }
 
@@ -141,7 +142,7 @@ export class MeridianNode {
 
   /** Changes the layout while the cluster runs. The simulator calls this, without the checks of `LayoutRequests.change`. */
   applyLayout(regions: readonly LayoutRegion[], version: number, options: RequestOptions): Promise<LayoutDefinition> {
-    return this.#parts.layoutChanges.apply(regions, version, options);
+    return this.#parts.layout.changes.apply(regions, version, options);
   }
 
   /** The clock by which values expire. */
@@ -166,34 +167,34 @@ export class MeridianNode {
   /** Whether this node has lost the rest of its region. Front ends then close connections, so that a load balancer can move them. */
   readonly isCutOff = (): boolean => this.#parts.context.absence.isCutOff;
 
-  get layoutProgress(): ReturnType<NodeParts['layoutChanges']['progress']> {
-    return this.#parts.layoutChanges.progress();
+  get layoutProgress(): ReturnType<NodeParts['layout']['changes']['progress']> {
+    return this.#parts.layout.changes.progress();
   }
 
   /** Figures for monitoring and for the simulator. */
   metrics() {
-    const { context, sender, receiver, service } = this.#parts;
+    const { context, replication, strong, gc, backups, service } = this.#parts;
     const isMember = service.status.isMember();
     return {
       ...context.metrics,
       compressedBytes: context.valueCompressor.bytes,
-      sender: sender.metrics(),
-      receiver: receiver.metrics(),
+      sender: replication.sender.metrics(),
+      receiver: replication.receiver.metrics(),
       callsPending: context.calls.pendingCount,
       stalenessMs: stalenessMs(context),
       isMember,
       // Report no peers while this node is outside the layout. They refuse its connections, and would wrongly appear to be down.
       peers: isMember ? service.status.peersHealth() : [],
       sequence: this.#options.store.sequence,
-      unsettled: this.#parts.strong.unfinished.count,
-      traced: this.#parts.strong.traceSweep.count,
+      unsettled: strong.unfinished.count,
+      traced: strong.traceSweep.count,
       jobs: this.#jobs,
-      removal: this.#parts.removal.metrics(),
+      removal: gc.removal.metrics(),
       watch: this.#parts.watches.metrics(),
       channels: this.#parts.channels.metrics(),
-      backups: this.#parts.backups.checks.health(),
-      lateBackups: this.#parts.backups.checks.late(),
-      namespacesWithoutBackup: this.#parts.backups.checks.uncovered(),
+      backups: backups.checks.health(),
+      lateBackups: backups.checks.late(),
+      namespacesWithoutBackup: backups.checks.uncovered(),
       version: this.#options.version,
       ofStore: () => service.status.storeMetrics(),
       isFilled: this.isBootstrapped,
@@ -202,9 +203,7 @@ export class MeridianNode {
       quotas: context.quotas.usage(),
       leases: context.catalog
         .all()
-        .flatMap(({ id, name, localReads }) =>
-          localReads ? { name, held: this.#parts.strong.heldLeases.in(id).length } : [],
-        ),
+        .flatMap(({ id, name, localReads }) => (localReads ? { name, held: strong.heldLeases.in(id).length } : [])),
       isWritable: context.status.isStoreWorking,
       slow: slowParts(context),
       isDamaged: context.status.isDamaged,

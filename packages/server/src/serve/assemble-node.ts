@@ -19,7 +19,7 @@ import { layoutOf, nodesOfOtherCache } from '../config/cluster-layout.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { linkName } from '../config/wan-places.ts';
 import { createHttpServer } from '../http/server.ts';
-import { leaveFormerCluster } from '../node/layout/former-cluster.ts';
+import { leaveFormerCluster } from '../node/layout/layout.ts';
 import { MeridianNode } from '../node/node.ts';
 import type { AlertMetrics } from '../observability/alerts/figure-memory.ts';
 import { History } from '../observability/history/history.ts';

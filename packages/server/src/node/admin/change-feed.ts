@@ -4,7 +4,7 @@ import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/id
 import { plainBytesIn } from '@meridian/core/record/view/key-parts';
 import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
-import type { RemovedKeys } from '../gc/removed-keys.ts';
+import type { Gc } from '../gc/gc.ts';
 import { defaultUnknown, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { ChangeService, ChangesAnswer } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -28,14 +28,14 @@ const READERS_MAX = 10_000;
  */
 export class ChangeFeed implements ChangeService {
   readonly #context: Dependencies;
-  readonly #removedKeys: RemovedKeys;
+  readonly #removedKeys: Gc['removedKeys'];
   /**
    * The readers of the feed, each identified by the sequence that it has reached. The value is the time at which the reader began or last
    * caught up. It needs to hear only of keys that were removed after that time.
    */
   readonly #readers = new Map<Sequence, number>();
 
-  constructor(context: Dependencies, removedKeys: RemovedKeys) {
+  constructor(context: Dependencies, removedKeys: Gc['removedKeys']) {
     this.#context = context;
     this.#removedKeys = removedKeys;
   }

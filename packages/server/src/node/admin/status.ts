@@ -6,9 +6,10 @@ import { STATUS, statusResult } from '@meridian/core/protocol/calls';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
 import { CallFailed } from '../cluster/calls.ts';
+import type { CallHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { troubledLinks } from '../cluster/troubled-links.ts';
-import type { LayoutAgreement } from '../layout/layout-agreement.ts';
+import type { LayoutManager } from '../layout/layout.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { StreamSender } from '../replication/sender.ts';
 import { roundMs, within } from '../runtime/timing.ts';
@@ -64,7 +65,7 @@ const NEAR_QUOTA = 0.8;
 export interface StatusParts {
   readonly sender: StreamSender;
   readonly namespaces: Namespaces;
-  readonly layoutAgreement: LayoutAgreement;
+  readonly layoutAgreement: LayoutManager['agreement'];
   readonly removal: () => GcHealth;
   readonly localReads: () => Health['localReads'];
   readonly backups: () => readonly BackupHealth[];
@@ -74,6 +75,7 @@ export interface StatusParts {
 
 /** Answers /health, /regions and /ring, for operators and load balancers. */
 export class Status implements StatusService {
+  readonly calls: CallHandlers<typeof STATUS> = { [STATUS]: () => this.onStatus() };
   readonly #context: Dependencies;
   readonly #parts: StatusParts;
   readonly #version: string;

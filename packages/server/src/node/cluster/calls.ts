@@ -33,6 +33,7 @@ import type { WritePermit } from '../runtime/deadline.ts';
 import { CALLS_PENDING_MAX, SUSPECT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 import type { Traffic } from '../service/status.ts';
+import type { MessageHandlers } from './handlers.ts';
 import { WritePermits } from './write-permits.ts';
 
 /** A call to a peer got no answer. `wasSent` is false only if the peer cannot have received the call, and so did not execute it. */
@@ -120,6 +121,11 @@ export type CallHandler = (from: NodeName, request: Request, permit?: WritePermi
  * - A forwarded write that may have arrived fails only after its permit has ended (`WritePermits`).
  */
 export class Calls {
+  readonly messages: MessageHandlers<typeof REQUEST | typeof ANSWER | typeof CANCEL> = {
+    [REQUEST]: (request, peer) => this.onRequest(peer.node, request),
+    [ANSWER]: (answer, peer) => this.onAnswer(peer.node, answer),
+    [CANCEL]: ([, id], peer) => this.onCancel(peer.node, id),
+  };
   readonly #links: Links;
   readonly #clock: Clock;
   readonly #sleeps: Sleeps;

@@ -2,6 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import {
+  allCalls,
   BACKUP,
   FETCH,
   MERGE,
@@ -19,6 +20,7 @@ import {
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { codeOf } from '../cluster.testing.ts';
+import { rowCalls } from '../replication/row-calls.ts';
 import { givenUp } from '../runtime/errors.ts';
 import { PeerCalls } from './peer-calls.ts';
 
@@ -49,8 +51,12 @@ function outcomeOf(call: readonly unknown[], changes: Partial<typeof USUAL> = {}
     catalog: { layout: facts, knows: () => true, learnRows() {}, isHeldHere: () => facts.isHeld },
     localStore: { merge: async () => ({ changed: [] }), readAllBytes: async () => [] },
   };
-  const part: object = new Proxy({}, { get: (_own, name) => (name === 'calls' ? part : async () => {}) });
-  const calls = new PeerCalls(context as never, new Proxy({}, { get: () => part }) as never);
+  const layoutNews = { fitOf: () => 'behind', tell() {} };
+  const handlers = {
+    ...Object.fromEntries(allCalls.map((_call, kind) => [kind, async () => {}])),
+    ...rowCalls(context as never, {} as never, {} as never),
+  };
+  const calls = new PeerCalls(context as never, { layoutNews } as never, handlers as never);
   return codeOf(calls.onCall('eu-1' as NodeName, [REQUEST, 1, 'test', 1_000, call] as never));
 }
 

@@ -3,50 +3,22 @@ import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/bas
 import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as asked from '@meridian/core/protocol/calls';
-import { changedKeys, EXTRA, extraOf, heldRows, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
-import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import { EXTRA, extraOf, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
 import type * as wire from '@meridian/core/protocol/messages';
-import { isReadable } from '@meridian/core/replication/stored-record';
-import type { Status } from '../admin/status.ts';
-import type { Backups } from '../backup/backups.ts';
 import { isForwardedWrite } from '../cluster/calls.ts';
-import type { CallHandler } from '../cluster/handlers.ts';
-import type { AbsentRecords } from '../eventual/absent-records.ts';
-import type { DecidedReads } from '../eventual/decided-reads.ts';
-import type { RecordReads } from '../eventual/record-reads.ts';
-import type { RecordWrites } from '../eventual/record-writes.ts';
-import { answerRemoved } from '../gc/removed-elsewhere.ts';
-import type { TombstoneQuestions } from '../gc/tombstone-questions.ts';
-import type { Listing } from '../kv/listing/listing.ts';
-import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
+import type { CallHandler, CallHandlers } from '../cluster/handlers.ts';
+import type { LayoutManager } from '../layout/layout.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
-import type { Channels } from '../pubsub/channels.ts';
-import { answerDigests } from '../repair/digest-comparison.ts';
-import { differencesOf, fetchDifferences } from '../replication/fetch-differences.ts';
-import type { StreamSender } from '../replication/sender.ts';
 import { Deadline, type WritePermit } from '../runtime/deadline.ts';
 import { givenUp } from '../runtime/errors.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { answerLatest } from '../store/shared-store-nodes.ts';
-import type { Strong } from '../strong/strong.ts';
-import type { Watches } from '../watch/watches.ts';
 
-export interface CallTargets {
-  readonly recordReads: RecordReads;
-  readonly decidedReads: DecidedReads;
-  readonly recordWrites: RecordWrites;
-  readonly sender: StreamSender;
-  readonly listing: Listing;
-  readonly status: Status;
-  readonly namespaces: Namespaces;
-  readonly absentRecords: AbsentRecords;
-  readonly layoutNews: LayoutNews;
-  readonly tombstoneQuestions: TombstoneQuestions;
-  readonly backups: Backups;
-  readonly watches: Watches;
-  readonly channels: Channels;
-  readonly strong: Strong;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'lifecycle' | 'peers' | 'self' | 'sleeps'>;
+
+interface Parts {
+  readonly layoutNews: LayoutManager['news'];
+  readonly namespaces: Pick<Namespaces, 'learnOf'>;
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
@@ -62,16 +34,18 @@ function dependsOnLayout(call: asked.Call): boolean {
 }
 
 /**
- * Dispatches the remote calls of other nodes to the parts that answer them. It first refuses calls that would be unsafe to answer: from a
+ * Dispatches the remote calls of other nodes to the subsystems that answer them. It first refuses calls that would be unsafe to answer: from a
  * retired store, from an incompatible layout, or too late. A failure is returned to the caller with its error code.
  */
 export class PeerCalls {
-  readonly #context: NodeContext;
-  readonly #targets: CallTargets;
+  readonly #context: Dependencies;
+  readonly #parts: Parts;
+  readonly #handlers: CallHandlers;
 
-  constructor(context: NodeContext, targets: CallTargets) {
+  constructor(context: Dependencies, parts: Parts, handlers: CallHandlers) {
     this.#context = context;
-    this.#targets = targets;
+    this.#parts = parts;
+    this.#handlers = handlers;
   }
 
   onCall(from: NodeName, request: wire.Request, permit?: WritePermit): Promise<unknown> {
@@ -121,7 +95,7 @@ export class PeerCalls {
    * refused, because it may take the wrong replicas for a majority.
    */
   async #onOtherEpoch(from: NodeName, request: wire.Request, epoch: number, permit?: WritePermit): Promise<unknown> {
-    const { layoutNews } = this.#targets;
+    const { layoutNews } = this.#parts;
     // If the caller is in a later phase of the layout change, learn that phase first, because this store must know a phase before it makes
     // Paxos promises or reports anything in that phase.
     if (layoutNews.fitOf(from, epoch) === 'ahead') await layoutNews.learnFrom(from, request[3]).catch(() => undefined);
@@ -138,16 +112,17 @@ export class PeerCalls {
     const [, , requestId, timeoutMs, call] = request;
     const unknown = this.#unknownKeysOf(call);
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
-    if (unknown.length === 0) return this.#answer(from, request, deadline);
+    const answer = (this.#handlers[call[0]] as CallHandler | undefined) ?? this.#refuseUnknown;
+    if (unknown.length === 0) return answer(call, from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would wrongly answer that it has
     // nothing.
     const isMany = call[0] === asked.REGISTER;
     const learned = unknown.map((key) => {
-      const learning = this.#targets.namespaces.learnOf(key, requestId, timeoutMs);
+      const learning = this.#parts.namespaces.learnOf(key, requestId, timeoutMs);
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
       return isMany ? learning.catch(() => undefined) : learning;
     });
-    return Promise.all(learned).then(() => this.#answer(from, request, deadline));
+    return Promise.all(learned).then(() => answer(call, from, request, deadline));
   }
 
   /** The keys of a call whose namespace this node does not know. */
@@ -196,94 +171,7 @@ export class PeerCalls {
     return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);
   }
 
-  #answer(from: NodeName, request: wire.Request, deadline: Deadline): Promise<unknown> {
-    const [, , requestId, , call] = request;
-    const { recordReads, recordWrites, listing, status, strong, absentRecords } = this.#targets;
-    switch (call[0]) {
-      case asked.READ:
-        return recordReads.onCall(call, deadline);
-      case asked.READ_MANY:
-        return recordReads.onManyCall(call[1]);
-      case asked.WRITE_MANY:
-        return recordWrites.onManyCall(request, call, deadline);
-      case asked.READ_STEP:
-        return this.#targets.decidedReads.onCall(from, call, requestId, deadline);
-      case asked.WRITE_STEP:
-        return recordWrites.onStepCall(from, request, call, deadline);
-      case asked.MERGE: {
-        const changed = extraOf(request, EXTRA.changed, changedKeys);
-        if (!changed) return this.#onMerge(call[1]);
-        return fetchDifferences(this.#context, from, changed, null).then((rows) => this.#onMerge(rows));
-      }
-      case asked.WRITE:
-        return recordWrites.onCall(from, request, call, deadline);
-      case asked.SCAN:
-        return listing.onCall(request, call, deadline);
-      case asked.SCAN_BACK:
-        return listing.onBackCall(call, deadline);
-      case asked.STATUS:
-        return status.onStatus();
-      case asked.FETCH:
-        return extraOf(request, EXTRA.isDeciding, flag)
-          ? recordWrites.handover.onAnnounced(from, call[1]).then(() => this.#onFetch(from, request, call[1]))
-          : this.#onFetch(from, request, call[1]);
-      case asked.REGISTER:
-      case asked.CHANGE:
-      case asked.CONSULT:
-      case asked.LEASE:
-      case asked.END_LEASE:
-      case asked.TRANSACT:
-      case asked.INSPECT:
-      case asked.RESOLVE:
-        return (strong.calls[call[0]] as CallHandler)(call, from, request, deadline);
-      case asked.LATEST:
-        return answerLatest(this.#context);
-      case asked.ABSENT:
-        return absentRecords.onCall(call);
-      case asked.DIGESTS:
-        return answerDigests(this.#context, from, call);
-      case asked.TOMBSTONES:
-        return this.#targets.tombstoneQuestions.onTombstones(call);
-      case asked.REMOVED:
-        return answerRemoved(this.#context, call);
-      case asked.BACKUP:
-        return Promise.resolve(this.#targets.backups.onCall(call));
-      case asked.CUT:
-        return this.#targets.backups.cuts.onCall(from, call);
-      case asked.WATCH:
-        return this.#targets.watches.onCall(call);
-      case asked.SUBSCRIBERS:
-        return Promise.resolve().then(() => this.#targets.channels.onCall(call));
-      default:
-        // A newer release may send kinds of calls that this one does not know.
-        return Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));
-    }
-  }
-
-  async #onMerge(rows: RowEntries): Promise<readonly unknown[]> {
-    const { catalog, localStore, store } = this.#context;
-    // Learn new definitions before writing them. Even if the disk turns out to be full, this node must stop using the old ones.
-    catalog.learnRows(rows);
-    const held = rows.filter(([key]) => catalog.isHeldHere(key));
-    if (held.length < rows.length)
-      throw new MeridianError(
-        'REPLICA_UNAVAILABLE',
-        'This node holds no replica of one of the keys, or does not know its namespace yet. Try again in a moment.',
-      );
-    const { changed } = await localStore.merge(held.map(([key, bytes]) => ({ key, bytes })));
-    return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
-  }
-
-  async #onFetch(from: NodeName, request: wire.Request, keys: readonly RecordKey[]): Promise<RowEntries> {
-    const found = await this.#context.localStore.readAllBytes(keys);
-    const rows = keys.flatMap((key, at) => {
-      const bytes = found[at];
-      // Leave out a damaged record, because the caller would fail to decode it.
-      return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
-    });
-    const held = extraOf(request, EXTRA.held, heldRows);
-    if (!held) return rows;
-    this.#targets.sender.onFetched(from, held[0], rows);
-    return differencesOf(this.#context, keys, held, rows);
-  }
+  /** A newer release may send kinds of calls that this one does not know. */
+  readonly #refuseUnknown: CallHandler = () =>
+    Promise.reject(new MeridianError('NOT_BUILT', `${this.#context.self.node} does not know this call.`));
 }

@@ -10,11 +10,16 @@ function handledWith(changes: Partial<typeof USUAL>): readonly string[] {
   const facts = { ...USUAL, ...changes };
   const handled: string[] = [];
   const part = new Proxy(
-    { fitOf: () => facts.fit, notices: { onReturn() {} } },
+    { fitOf: () => facts.fit, onReturn() {} },
     { get: (own, name: string) => Reflect.get(own, name) ?? (async () => handled.push(name)) },
   );
   const context = { log: part, peers: { onMessage: () => facts.isInLayout && facts } };
-  const messages = new PeerMessages(context as never, new Proxy({}, { get: () => part }) as never);
+  const handlers = {
+    [GREETING]: () => handled.push('onGreeting'),
+    [FOLLOW]: () => handled.push('onFollow'),
+    [REPLICATION_BATCH]: () => handled.push('onChanges'),
+  };
+  const messages = new PeerMessages(context as never, { layoutNews: part, notices: part } as never, handlers as never);
   for (const kind of [GREETING, FOLLOW, REPLICATION_BATCH]) messages.onMessage('eu-1' as NodeName, [kind] as never);
   return handled;
 }

@@ -1,43 +1,38 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
 import * as wire from '@meridian/core/protocol/messages';
-import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { Refusal, TransportHandler } from '../../ports/transport.ts';
 import { AWAY } from '../cluster/grade.ts';
+import type { MessageHandler, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Heartbeat } from '../heartbeat/heartbeat.ts';
-import type { LayoutNews } from '../layout/rebalance/layout-news.ts';
-import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
-import type { Channels } from '../pubsub/channels.ts';
-import type { StreamReceiver } from '../replication/receiver.ts';
-import type { StreamSender } from '../replication/sender.ts';
+import type { LayoutManager } from '../layout/layout.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { onCommitted } from '../store/shared-store-nodes.ts';
 import type { Strong } from '../strong/strong.ts';
+
+type Dependencies = Pick<NodeContext, 'calls' | 'lifecycle' | 'log' | 'peers' | 'refusals'>;
+
+interface Parts {
+  readonly heartbeat: Pick<Heartbeat, 'onUp' | 'onDown'>;
+  readonly layoutNews: LayoutManager['news'];
+  readonly notices: Strong['notices'];
+}
 
 const LEARN_MS = 2_000;
 
-export interface MessageTargets {
-  readonly heartbeat: Heartbeat;
-  readonly sender: StreamSender;
-  readonly receiver: StreamReceiver;
-  readonly strong: Strong;
-  readonly channels: Channels;
-  readonly catalogWatch: CatalogWatch;
-  readonly layoutNews: LayoutNews;
-}
-
-/** Passes each message of a peer to the part that handles it. An error there is logged, and never reaches the transport. */
+/** Passes each message of a peer to the subsystem that handles it. An error there is logged, and never reaches the transport. */
 export class PeerMessages implements TransportHandler {
-  readonly #context: NodeContext;
-  readonly #targets: MessageTargets;
+  readonly #context: Dependencies;
+  readonly #parts: Parts;
+  readonly #handlers: Partial<Readonly<Record<wire.Message[0], MessageHandler>>>;
   /** Connected nodes that are in no layout that this node knows, with the versions of their protocols. */
   readonly #strangers = new Map<NodeName, number>();
 
-  constructor(context: NodeContext, targets: MessageTargets) {
+  constructor(context: Dependencies, parts: Parts, handlers: MessageHandlers) {
     this.#context = context;
-    this.#targets = targets;
+    this.#parts = parts;
+    this.#handlers = handlers as Readonly<Record<keyof MessageHandlers, MessageHandler>>;
   }
 
   onUp(node: NodeName, protocol: number): void {
@@ -52,8 +47,8 @@ export class PeerMessages implements TransportHandler {
       return;
     }
     this.#context.refusals.forget(peer);
-    this.#targets.strong.notices.onReturn();
-    this.#targets.heartbeat.onUp(peer, protocol);
+    this.#parts.notices.onReturn();
+    this.#parts.heartbeat.onUp(peer, protocol);
   }
 
   /**
@@ -75,7 +70,7 @@ export class PeerMessages implements TransportHandler {
     const peer = this.#context.peers.get(node);
     this.#context.calls.onDown(node);
     this.#strangers.delete(node);
-    if (peer) this.#targets.heartbeat.onDown(peer, reason, this.#context.lifecycle.isStopping);
+    if (peer) this.#parts.heartbeat.onDown(peer, reason, this.#context.lifecycle.isStopping);
   }
 
   onRefused(node: NodeName, refusal: Refusal | undefined): void {
@@ -108,7 +103,7 @@ export class PeerMessages implements TransportHandler {
    * leave out keys that the peer holds, and the peer would still count their writes as received. A peer that is refused asks again.
    */
   #mayFollow(from: NodeName, message: wire.Follow): boolean {
-    const { layoutNews } = this.#targets;
+    const { layoutNews } = this.#parts;
     const fit = layoutNews.fitOf(from, extraOf(message, EXTRA.epoch, requestEpoch) ?? 0);
     if (fit === 'behind') layoutNews.tell(from);
     if (fit === 'ahead') inBackground(this.#context.log, 'learning the layout', layoutNews.learnFrom(from, LEARN_MS));
@@ -116,8 +111,7 @@ export class PeerMessages implements TransportHandler {
   }
 
   #dispatch(from: NodeName, message: wire.Message): void {
-    const { peers, calls, store } = this.#context;
-    const { heartbeat, sender, receiver, strong, catalogWatch } = this.#targets;
+    const { peers, calls } = this.#context;
     const peer = peers.onMessage(from);
     if (!peer) {
       // From a node outside the layout, accept only answers to calls. A node that was removed from the layout sends such an answer to
@@ -127,54 +121,13 @@ export class PeerMessages implements TransportHandler {
     }
     if (peer.isShutOut && !isHeartbeat(message[0])) return;
     if (isReply(message[0])) peers.replied(peer);
-    switch (message[0]) {
-      case wire.GREETING:
-        heartbeat.onGreeting(peer, message);
-        break;
-      case wire.FOLLOW:
-        strong.notices.onReturn();
-        if (this.#mayFollow(from, message) && !peer.placesOtherwise) sender.onFollow(from, peer.storeName, message);
-        break;
-      case wire.UNFOLLOW:
-        sender.onUnfollow(from, message);
-        break;
-      case wire.REPLICATION_BATCH:
-        // The sender may not know yet that the cluster files differ.
-        if (!peer.placesOtherwise) receiver.onChanges(from, message);
-        break;
-      case wire.APPLIED:
-        sender.onApplied(from, message);
-        break;
-      case wire.PING:
-        heartbeat.onPing(peer, message);
-        sender.onClaim(from, message[2], sequenceIn(peer.applied, store.id));
-        catalogWatch.onPing(peer, message[6]);
-        break;
-      case wire.PONG:
-        heartbeat.onPong(peer, message);
-        break;
-      case wire.REQUEST:
-        calls.onRequest(from, message);
-        break;
-      case wire.ANSWER:
-        calls.onAnswer(from, message);
-        break;
-      case wire.CANCEL:
-        calls.onCancel(from, message[1]);
-        break;
-      case wire.CHOSEN:
-        strong.messages[wire.CHOSEN](message, peer);
-        break;
-      case wire.DECIDED:
-        strong.messages[wire.DECIDED](message, peer);
-        break;
-      case wire.PUBLISHED:
-        this.#targets.channels.onPublished(from, message);
-        break;
-      case wire.COMMITTED:
-        if (peers.sharesStore(peer)) onCommitted(this.#context, message);
-        break;
+    if (message[0] === wire.FOLLOW) {
+      this.#parts.notices.onReturn();
+      if (!this.#mayFollow(from, message) || peer.placesOtherwise) return;
     }
+    // The sender may not know yet that the cluster files differ.
+    if (message[0] === wire.REPLICATION_BATCH && peer.placesOtherwise) return;
+    this.#handlers[message[0]]?.(message, peer);
   }
 }
 

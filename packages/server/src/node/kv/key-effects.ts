@@ -1,7 +1,7 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { createsKey } from '@meridian/core/record/edits/edit';
 import type { WallClock } from '../../ports/clock.ts';
-import type { KeyEffect } from '../gc/brake-period.ts';
+import type { KeyEffect } from '../gc/gc.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { Commit } from './commit.ts';
 import { withTtl } from './ttl.ts';

@@ -5,7 +5,7 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { countsAllRegions, type RecordWrites } from '../eventual/record-writes.ts';
-import type { WriterBrake } from '../gc/writer-brake.ts';
+import type { Gc } from '../gc/gc.ts';
 import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { WriteOutcome } from '../routing/outcomes.ts';
@@ -30,7 +30,7 @@ import type { Tokens } from './tokens.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'upgrade' | 'sleeps'>;
 
 export interface WriteParts {
-  readonly brake: WriterBrake;
+  readonly brake: Gc['brake'];
   readonly catalogWatch: CatalogWatch;
   readonly namespaces: Namespaces;
   readonly preparer: Preparer;

@@ -29,6 +29,14 @@ export function isStranded(id: NamespaceId, defined: Placement, running: Running
   return !hasReplicas(placement, after) || (!AFTER_ONLY.has(phase) && !hasReplicas(movingFrom, before));
 }
 
+/** Returns the check that an acceptor makes of each value. It refuses a namespace that the running change would strand. */
+export function strandsNothingIn(catalog: Catalog): (key: RecordKey, value: RegisterValue | null) => boolean {
+  return (key, value) => {
+    const { isChanging, latest } = catalog.layout;
+    return !isChanging || !latest?.running || !definesStranded(key, value, latest.running);
+  };
+}
+
 /** Whether this entry of the catalog defines a namespace that the running change of the layout would leave without replicas. */
 export function definesStranded(key: RecordKey, value: RegisterValue | null, running: RunningLayout): boolean {
   if (!value?.body || !isNamespaceKey(key)) return false;

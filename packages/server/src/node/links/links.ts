@@ -73,8 +73,6 @@ export class Links {
   readonly #parts: LinkParts;
   readonly #counts = new Map<NodeName, Counts>();
   readonly #bulk = new Map<NodeName, Bulk>();
-  /** Called when less of the stream waits for this peer than before. */
-  onStreamMoved: (node: NodeName) => void = () => {};
 
   constructor(parts: LinkParts) {
     this.#parts = parts;
@@ -84,11 +82,17 @@ export class Links {
     return this.#parts.limits;
   }
 
-  /** Starts the transport. The handler gets whole messages, and none of those that only serve the lanes. */
-  open(handler: TransportHandler): Promise<void> {
+  /**
+   * Starts the transport. The handler gets whole messages, and none of those that only serve the lanes. `onStreamMoved` is called when less
+   * of the stream waits for a peer than before.
+   */
+  open(handler: TransportHandler, onStreamMoved: (node: NodeName) => void): Promise<void> {
     return this.#parts.transport.start({
       onUp: (node, version) => {
-        this.#bulk.set(node, this.#newBulk(node));
+        this.#bulk.set(
+          node,
+          this.#newBulk(node, () => onStreamMoved(node)),
+        );
         handler.onUp(node, version);
       },
       onDown: (node, reason) => {
@@ -200,7 +204,7 @@ export class Links {
     }
   }
 
-  #newBulk(node: NodeName): Bulk {
+  #newBulk(node: NodeName, onStreamMoved: () => void): Bulk {
     const { clock, codec, limits } = this.#parts;
     const isFar = this.#parts.isFar(node);
     const sender = new BulkSender({
@@ -211,7 +215,7 @@ export class Links {
         isFar && limits.bulkBytesPerSecondMax ? limits.bulkBytesPerSecondMax / 1_000 : Number.POSITIVE_INFINITY,
       send: (message, lane, traffic, bytes = messageBytes(message)) =>
         this.#sendNow(node, message, lane, traffic, bytes),
-      onStreamMoved: () => this.onStreamMoved(node),
+      onStreamMoved,
     });
     return {
       sender,

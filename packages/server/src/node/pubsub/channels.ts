@@ -9,10 +9,11 @@ import {
 } from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
 import { vector } from '@meridian/core/protocol/message-fields';
-import { PUBLISHED_FIELD, type Published } from '@meridian/core/protocol/messages';
+import { PUBLISHED, PUBLISHED_FIELD, type Published } from '@meridian/core/protocol/messages';
 import { vectorOf } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { CallFailed } from '../cluster/calls.ts';
+import type { CallHandlers, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
@@ -38,6 +39,12 @@ type Dependencies = Pick<
  * namespace. So a subscription gets messages from all regions as soon as it is confirmed, and no shared state needs repair after a crash.
  */
 export class Channels implements ChannelService {
+  readonly calls: CallHandlers<typeof SUBSCRIBERS> = {
+    [SUBSCRIBERS]: (call) => Promise.resolve().then(() => this.onCall(call)),
+  };
+  readonly messages: MessageHandlers<typeof PUBLISHED> = {
+    [PUBLISHED]: (message, peer) => this.onPublished(peer.node, message),
+  };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   readonly #relay: Relay;

@@ -44,10 +44,7 @@ function newCatalog(self = 'us-1') {
   );
   const moved: string[] = [];
   const dropped: string[] = [];
-  catalog.listen(
-    ({ id }) => moved.push(id),
-    (id) => dropped.push(id),
-  );
+  catalog.listen({ onPlacementChange: ({ id }) => moved.push(id), onDrop: (id) => dropped.push(id) });
   let version = 0;
   const learnRow = (name: string, state: RegisterState) =>
     catalog.onRows([{ key: definitionKey(name), sequence: ++version as Sequence, record: encodeRegister(state) }]);

@@ -55,6 +55,17 @@ interface Name {
   readonly dropped: readonly DroppedNamespace[];
 }
 
+/** The events that the catalog sends. */
+export interface CatalogListener {
+  /** The layout has entered a new epoch, as in each phase of a change. This is called before any other part sees the new layout. */
+  onLayoutChange(layout: RunningLayout): void;
+  onPlacementChange(namespace: Namespace): void;
+  /** The data of the namespace is to be deleted. */
+  onDrop(id: NamespaceId): void;
+  /** There are new tokens or roles. */
+  onAccessChange(access: AccessDefinition): void;
+}
+
 /**
  * This node's in-memory copy of the cluster's definitions: namespaces, access tokens, roles and the layout. It learns only definitions
  * that consensus has chosen, and never goes back to an older version of one. It may lag behind other nodes.
@@ -77,36 +88,19 @@ export class KnownDefinitions {
   isDefaultWithheld = false;
   /** How many rows this node's store has for the definition of `default`. */
   rowsOfDefault = 0;
-  #onPlacementChange: (namespace: Namespace) => void = () => {};
-  #onDrop: (id: NamespaceId) => void = () => {};
+  #listener: Partial<CatalogListener> = {};
   /** The layout that the nodes agreed on, and the retired stores. */
   readonly layout = new KnownLayout();
   /** The tokens and roles that were created while the cluster ran. */
   access = NO_ACCESS_DEFINITION;
-  #onAccessChange: (access: AccessDefinition) => void = () => {};
-  /**
-   * Called when the layout enters a new epoch, which each phase of a layout change does. It runs before any other part sees the new
-   * layout.
-   */
-  onLayoutChange: (layout: RunningLayout) => void = () => {};
 
   constructor(hashes: Hashes) {
     this.#hashes = hashes;
     this.#set(DEFAULT_NAMESPACE, DEFAULT_DEFINITION);
   }
 
-  /**
-   * Registers the listeners for a namespace whose placement has changed, for one whose data is to be deleted, and for new tokens or
-   * roles.
-   */
-  listen(
-    onPlacementChange: (namespace: Namespace) => void,
-    onDrop: (id: NamespaceId) => void,
-    onAccessChange: (access: AccessDefinition) => void = () => {},
-  ): void {
-    this.#onPlacementChange = onPlacementChange;
-    this.#onDrop = onDrop;
-    this.#onAccessChange = onAccessChange;
+  listen(listener: Partial<CatalogListener>): void {
+    this.#listener = listener;
   }
 
   /** Recomputes the placement of every namespace after the layout has changed. */
@@ -163,14 +157,14 @@ export class KnownDefinitions {
     this.fingerprint = (this.fingerprint + added) >>> 0;
     if (name === ACCESS_NAME) {
       this.access = definitionIn<AccessDefinition>(record) ?? NO_ACCESS_DEFINITION;
-      this.#onAccessChange(this.access);
+      this.#listener.onAccessChange?.(this.access);
       return;
     }
     if (name === LAYOUT_NAME) {
       const { epoch } = this.layout;
       this.layout.learn(definitionIn<LayoutDefinition>(record));
       const running = this.layout.latest?.running;
-      if (running && running.epoch > epoch) this.onLayoutChange(running);
+      if (running && running.epoch > epoch) this.#listener.onLayoutChange?.(running);
       return;
     }
     const definition = definitionIn(record);
@@ -204,7 +198,8 @@ export class KnownDefinitions {
       past.push(namespaceIdFor(name, next));
     for (const id of past) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
     const now = this.#byName.get(name);
-    if (former && now && former.id === now.id && !this.placesAlike(former, now)) this.#onPlacementChange(now);
+    if (former && now && former.id === now.id && !this.placesAlike(former, now))
+      this.#listener.onPlacementChange?.(now);
   }
 
   protected placesAlike(one: Namespace, other: Namespace): boolean {
@@ -214,7 +209,7 @@ export class KnownDefinitions {
   #drop(id: NamespaceId): void {
     const was = this.#byId.get(id);
     this.#byId.set(id, 'dropped');
-    if (was !== 'dropped') this.#onDrop(id);
+    if (was !== 'dropped') this.#listener.onDrop?.(id);
   }
 
   get(name: string): Namespace | undefined {

@@ -5,7 +5,7 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { CHANGE, CONSULT, END_LEASE, INSPECT, LEASE, REGISTER, RESOLVE, TRANSACT } from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, knownValues, leaseScope } from '@meridian/core/protocol/extra-fields';
-import { CHOSEN, DECIDED } from '@meridian/core/protocol/messages';
+import { CHOSEN, DECIDED, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';
 import type { Commit } from '../../ports/store.ts';
 import type { CallHandlers, MessageHandlers } from '../cluster/handlers.ts';
@@ -208,8 +208,10 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
         Promise.resolve(grants.onLease(from, call, extraOf(request, EXTRA.scope, leaseScope) ?? 'all')),
       [END_LEASE]: (call) => grants.onEnd(call),
       [TRANSACT]: (call, from, request, deadline) => transactions.onCall(from, request, call, deadline),
-      [INSPECT]: (call, _from, request, deadline) => tracedReads.onInspect(call, request[2], deadline),
-      [RESOLVE]: (call, _from, request, deadline) => intentResolver.onResolve(call, request[2], deadline),
+      [INSPECT]: (call, _from, request, deadline) =>
+        tracedReads.onInspect(call, request[REQUEST_FIELD.requestId], deadline),
+      [RESOLVE]: (call, _from, request, deadline) =>
+        intentResolver.onResolve(call, request[REQUEST_FIELD.requestId], deadline),
     },
     messages: {
       [CHOSEN]: (message, peer) => notices.onChosen(peer, message, proposer),

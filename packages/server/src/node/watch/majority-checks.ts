@@ -2,7 +2,7 @@ import type { NamespaceId } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Peer } from '../cluster/peer.ts';
 import { quorumProblem } from '../kv/listing/listed-stores.ts';
-import type { StoreComparison } from '../repair/compare-stores.ts';
+import type { Repair } from '../repair/repair.ts';
 import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { replicasPerRegion } from '../store/catalog.ts';
@@ -27,13 +27,13 @@ interface Checked {
  */
 export class MajorityChecks {
   readonly #context: MajorityContext;
-  readonly #comparison: StoreComparison;
+  readonly #comparison: Repair['comparison'];
   /** What was found holds only for one id of this store, and one layout. */
   #basis = '';
   readonly #checked = new Map<NamespaceId, Checked>();
   #running = 0;
 
-  constructor(context: MajorityContext, comparison: StoreComparison) {
+  constructor(context: MajorityContext, comparison: Repair['comparison']) {
     this.#context = context;
     this.#comparison = comparison;
   }

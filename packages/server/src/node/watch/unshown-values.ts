@@ -2,7 +2,7 @@ import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
-import type { StoreComparison } from '../repair/compare-stores.ts';
+import type { Repair } from '../repair/repair.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { stalenessMs } from '../store/staleness.ts';
 import type { Strong } from '../strong/strong.ts';
@@ -19,7 +19,7 @@ const UNKNOWN = Number.NEGATIVE_INFINITY;
 
 export interface UnshownParts {
   readonly strong: Pick<Strong, 'chosenFlags' | 'knowsAllPending' | 'pendingKeys'>;
-  readonly storeComparison: StoreComparison;
+  readonly storeComparison: Repair['comparison'];
 }
 
 /** A key whose row may lag behind an acknowledged write. */

@@ -1,7 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
-import type { WatchCall, WatchResult } from '@meridian/core/protocol/calls';
+import { WATCH } from '@meridian/core/protocol/calls';
 import type { Commit } from '../../ports/store.ts';
+import type { CallHandlers } from '../cluster/handlers.ts';
 import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
@@ -57,6 +58,9 @@ interface WatchParts extends UnshownParts {
  * The pages come from `WatchSource`, at this node or at another. docs/internals/watch.md has the rules.
  */
 export class Watches implements WatchService {
+  readonly calls: CallHandlers<typeof WATCH> = {
+    [WATCH]: async (call) => resultOf(await this.#source.page(requestIn(call))),
+  };
   readonly #context: Dependencies;
   readonly #parts: WatchParts;
   readonly #limits: WatchLimits;
@@ -219,10 +223,6 @@ export class Watches implements WatchService {
       if (error instanceof MeridianError) return false;
       throw error;
     }
-  }
-
-  async onCall(call: WatchCall): Promise<WatchResult> {
-    return resultOf(await this.#source.page(requestIn(call)));
   }
 
   onCommit(commit: Commit): void {

@@ -42,7 +42,7 @@ const FLUSH_MS = 1_000;
  * - `admission/` notices pauses of the process, and `http/` and `redis/` watch their connections.
  */
 export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
-  const { context, strong, purge, identity, backups } = parts;
+  const { context, strong, replication, layout, repair, gc, purge, backups } = parts;
   const { catalog, bootstrap, upgrade, requestLimits } = context;
   const purgeDropped = (): void => {
     for (const id of catalog.dropped()) purge.add(id);
@@ -51,7 +51,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     // The disk.
     { start: purgeDropped }, // Resumes the purges that a stop has interrupted.
     purge.job, // Deletes the rows of dropped namespaces.
-    parts.leftoverBytes.job, // Erases data that has left the region from the files.
+    layout.tasks.leftoverBytes, // Erases data that has left the region from the files.
 
     // The health of this node and its peers.
     context.sleeps, // Notices that the machine has slept.
@@ -63,7 +63,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     { onTick: () => gradeParts(context) }, // Grades the disk and the links.
     parts.catalogWatch, // Rereads the namespaces after the process was suspended.
     parts.writeProbe.job, // Makes test writes to a store that fails or is slow.
-    parts.damagedStore.job, // Recovers from damaged files.
+    repair.tasks.damagedFiles, // Recovers from damaged files.
     parts.clockWatch, // Reports a wrong clock.
     { onTick: () => upgrade.onTick() }, // Follows a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Keeps the books of the rate limits.
@@ -72,20 +72,20 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.service.drops.job, // Ends the retention of dropped namespaces.
     parts.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
     parts.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
-    parts.layoutAgreement.job, // Proposes the layout of the cluster file.
-    parts.returnedStore.job, // Brings this store back after it was retired.
-    parts.layoutNews, // Sends the layout to nodes that are behind.
-    parts.layoutConnections, // Disconnects from nodes that have left.
-    parts.storeSteps.job, // Rebalances: does this store's share of a layout change.
-    parts.layoutChanges.job, // Begins the next phase of a layout change.
+    layout.tasks.agreement, // Proposes the layout of the cluster file.
+    layout.tasks.storeReturn, // Brings this store back after it was retired.
+    layout.tasks.news, // Sends the layout to nodes that are behind.
+    layout.tasks.connections, // Disconnects from nodes that have left.
+    layout.tasks.rebalancing, // Rebalances: does this store's share of a layout change.
+    layout.tasks.phases, // Begins the next phase of a layout change.
 
     // Replication.
-    { onTick: () => identity.onTick() }, // Writes the metadata by which an older copy of a disk is detected.
+    { onTick: () => replication.identity.onTick() }, // Writes the metadata by which an older copy of a disk is detected.
     parts.heartbeat, // Pings the peers with this node's reports, and gives up calls to silent ones.
-    parts.claimReports, // Notes how far the other stores have merged.
-    parts.expiryPromises.job, // Promises the other stores not to prolong expired values, so that they can be removed.
-    parts.sender, // Streams this store's changes to the others.
-    parts.receiver, // Merges their streams, and asks again for those that have stopped.
+    gc.tasks.claimReports, // Notes how far the other stores have merged.
+    gc.tasks.expiryPromises, // Promises the other stores not to prolong expired values, so that they can be removed.
+    replication.sender, // Streams this store's changes to the others.
+    replication.receiver, // Merges their streams, and asks again for those that have stopped.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
     context.calls, // Forgets answers that have been sent.
     context.coverage, // At the stop, ends the waits for the writes of a session.
@@ -110,12 +110,12 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     strong.tasks.heldLeases, // Renews this node's read leases.
 
     // Upkeep of the store.
-    parts.pendingComparisons.job, // Repairs: compares this store with the others.
-    parts.damagedRecords.job, // Replaces damaged records from other replicas.
-    { stop: () => parts.backgroundScan.saveSizes() }, // Saves the scanned sizes for the next start.
-    parts.backgroundScan.job, // Scans changed chunks for their digests and sizes.
-    parts.removal.job, // Removes deleted and expired keys.
-    parts.erasure.job, // Carries out `meridian erase`.
+    repair.tasks.comparisons, // Repairs: compares this store with the others.
+    repair.tasks.damagedRecords, // Replaces damaged records from other replicas.
+    repair.tasks.scannedSizes, // Saves the scanned sizes for the next start.
+    repair.tasks.scan, // Scans changed chunks for their digests and sizes.
+    gc.tasks.removal, // Removes deleted and expired keys.
+    gc.tasks.erasure, // Carries out `meridian erase`.
     { start: () => backups.onStart(), stop: () => backups.stop() }, // At the stop, copies the last writes.
     ...backups.jobs, // For each target: copies new writes, renews the full copy, and prunes.
   ];
@@ -130,8 +130,9 @@ function onWake({ context, closedAccess }: NodeParts, sleptMs: number): void {
   closedAccess?.onWake();
 }
 
-async function flush({ context, sender, strong: { chosenFlags }, heartbeat }: NodeParts): Promise<void> {
+async function flush({ context, replication, strong, heartbeat }: NodeParts): Promise<void> {
   const { clock, calls, links, peers } = context;
+  const [{ sender }, { chosenFlags }] = [replication, strong];
   const deadline = new Deadline(clock, FLUSH_MS);
   chosenFlags.hurry();
   // The end of the main connection could overtake what is still on its way in the bulk lane.

@@ -1,99 +1,150 @@
-import { Calls } from '../cluster/calls.ts';
+import { Backups } from '../backup/backups.ts';
 import { ClockWatch } from '../cluster/clock-watch.ts';
 import { CurrentPlacement } from '../cluster/current-placement.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
 import { PeerCalls } from '../dispatch/peer-calls.ts';
 import { PeerMessages } from '../dispatch/peer-messages.ts';
-import { AbsentRecords } from '../eventual/absent-records.ts';
-import { definesStranded } from '../layout/stranded-namespaces.ts';
-import { Links } from '../links/links.ts';
-import { noteLostMajority } from '../repair/lost-majority.ts';
-import { LINK_LIMITS } from '../runtime/limits.ts';
-import { Sleeps } from '../runtime/sleeps.ts';
+import { buildEventual } from '../eventual/eventual.ts';
+import { buildGc } from '../gc/gc.ts';
+import { Heartbeat } from '../heartbeat/heartbeat.ts';
+import { buildKv } from '../kv/kv.ts';
+import { buildLayout, strandsNothingIn } from '../layout/layout.ts';
+import { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import { DefaultNamespace } from '../namespaces/default-namespace.ts';
+import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
+import { Namespaces } from '../namespaces/namespaces.ts';
+import { Purge } from '../namespaces/purge.ts';
+import { Channels } from '../pubsub/channels.ts';
+import { Relay } from '../pubsub/relay.ts';
+import { buildRepair } from '../repair/repair.ts';
+import { buildReplication } from '../replication/replication.ts';
+import { rowCalls } from '../replication/row-calls.ts';
+import { WATCH_LIMITS } from '../runtime/limits.ts';
 import type { JobStatus } from '../service/jobs.ts';
 import { WriteGate } from '../store/write-gate.ts';
+import { WriteProbe } from '../store/write-probe.ts';
 import { buildStrong } from '../strong/strong.ts';
+import { Watches } from '../watch/watches.ts';
 import { buildContext } from './context.ts';
-import { connectLayout } from './layout.ts';
 import type { NodeOptions } from './node-options.ts';
 import { connectService } from './service.ts';
-import { connectStreams } from './streams.ts';
-import { connectUpkeep } from './upkeep.ts';
 
 /**
- * Builds the parts (components) of a node and wires them together. No part does anything before `MeridianNode.start`, so a callback here
- * may refer to a part that is built further down.
+ * Builds the subsystems of a node, each from those before it. Only the context and `greet` refer to later ones. That is safe, because no part
+ * does anything before `MeridianNode.start`.
  */
 export function connectParts(options: NodeOptions, jobs: () => readonly JobStatus[]) {
-  const { transport, clock, random, log } = options;
+  const { transport, clock, random, meter } = options;
   const placement = new CurrentPlacement(options.placement, options.hashes.text);
   const gate = new WriteGate();
-  const links: Links = new Links({
-    transport,
-    clock,
-    log,
-    codec: options.messageCodec,
-    limits: { ...LINK_LIMITS, ...options.linkLimits },
-    isFar: (node) => placement.node(node)?.region !== options.region,
-  });
-  const sleeps = new Sleeps(clock);
-  const calls = new Calls(
-    links,
-    clock,
-    sleeps,
-    random.uint32() * 2 ** 16,
-    (...call) => peerCalls.onCall(...call),
-    () => context.catalog.layout.epoch,
-  );
-  const adapterProblems = () => [...(options.adapterProblems?.() ?? []), ...upkeep.backups.checks.problems()];
-  const context = buildContext({ ...options, placement, adapterProblems }, { links, calls, sleeps }, gate, {
+  const context = buildContext({ ...options, placement }, gate, {
+    onCall: (...call) => peerCalls.onCall(...call),
     addChosen: (key, state) => strong.chosenFlags.withChosen(key, state),
-    onOwnWriteMissing: (sequence) => streams.identity.takeNewIdIfBehind(sequence),
-    onDamaged: (key) => upkeep.damagedRecords.onDamaged(key),
-    hasMetOthers: (): boolean => streams.identity.hasMetOthers,
+    onOwnWriteMissing: (sequence) => replication.identity.takeNewIdIfBehind(sequence),
+    hasMetOthers: (): boolean => replication.identity.hasMetOthers,
+    inheritedClaims: () => replication.receiver.inheritedClaims(),
     mayLack: (key) => layout.arrivals.mayLack(key),
-    hasPendingComparisons: () => upkeep.pendingComparisons.hasAny,
+    onDamaged: (key) => repair.damagedRecords.onDamaged(key),
+    hasPendingComparisons: () => repair.pending.hasAny,
+    noteLosses: (): Promise<void> => repair.noteLostMajority(),
+    backupProblems: () => backups.checks.problems(),
+    removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),
     unstreamed: (): Unstreamed => ({
-      records: upkeep.pendingComparisons.hasAny || answering.recordImport.isSpreading,
+      records: repair.pending.hasAny || front.unguarded.recordImport.isSpreading,
       registers: strong.learner.isOverdue,
     }),
-    inheritedClaims: () => streams.receiver.inheritedClaims(),
-    noteLosses: (): Promise<void> => noteLostMajority(context),
-    removeAbsent: (heldData, mayLack) => upkeep.removeAbsent(heldData, mayLack),
   });
-  const strong = buildStrong(context, {
+
+  // The two modes of namespaces, and the streams between stores.
+  const strong = buildStrong(context, { random, mayAccept: strandsNothingIn(context.catalog) });
+  const replication = buildReplication(context, {
     random,
-    mayAccept: (key, value) => {
-      const { isChanging, latest } = context.catalog.layout;
-      return !isChanging || !latest?.running || !definesStranded(key, value, latest.running);
-    },
+    limits: options.streamLimits,
+    gate,
+    knownStores: strong.knownStores,
+    greet: (peer) => heartbeat.greet(peer),
   });
-  const absentRecords = new AbsentRecords(context);
-  const streams = connectStreams(context, options, gate, strong.knownStores, (...replaced) =>
-    upkeep.pendingComparisons.onStoreReplaced(...replaced),
+  const { linkOwner, awaitedClaims } = replication;
+  const eventual = buildEventual(context, { awaitedClaims, view: strong.view });
+  const { absentRecords, decidedReads } = eventual;
+
+  // What the nodes agree on.
+  const definitions = new DefinitionRegisters(context, strong.proposer);
+  const defaultNamespace = new DefaultNamespace(context, definitions, options.keepsOldDefaults);
+  const layout = buildLayout(context, {
+    placement,
+    transport,
+    strong,
+    replication,
+    absentRecords,
+    definitions,
+    defaultNamespace,
+  });
+  const namespaces = new Namespaces(context, definitions, defaultNamespace, (...move) => layout.requests.move(...move));
+  const catalogWatch = new CatalogWatch(context, namespaces);
+
+  // Upkeep of the store.
+  const repair = buildRepair(context, { namespaces, absentRecords, linkOwner }, options);
+  const backups = new Backups(context, linkOwner, options);
+  const purge = new Purge(context);
+  const { leftoverBytes } = layout;
+  const gc = buildGc(
+    context,
+    { strong, repair, linkOwner, backedUpTo: backups.copiedUpTo, purge, leftoverBytes },
+    options,
   );
-  const layout = connectLayout(context, options, streams, strong, absentRecords);
-  const upkeep = connectUpkeep(context, options, streams, strong, absentRecords, layout);
-  const answering = connectService(context, options, streams, strong, absentRecords, layout, upkeep, jobs);
-  const parts = { ...streams, strong, absentRecords, ...layout, ...upkeep, ...answering };
-  const peerCalls = new PeerCalls(context, { ...parts, status: answering.service.status });
-  const peerMessages = new PeerMessages(context, parts);
-  context.catalog.onLayoutChange = (running) => {
-    const { catalog, bootstrap, storeChunks, peers, self } = context;
-    placement.follow(running);
-    catalog.placeBy(placement.change);
-    bootstrap.followRunning();
-    storeChunks.onLayoutChange();
-    strong.proposer.onLayoutChange();
-    if (context.lifecycle.isStarted)
-      parts.sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.ofStore(name) ? [] : name)));
-    const nodes = placement.layout.regions.flatMap((region) => region.nodes);
-    const gone = peers.follow(nodes, self.node);
-    parts.layoutConnections.follow(running);
-    peerMessages.onPeersChange(gone);
+
+  // Clients.
+  const kv = buildKv(context, { eventual, strong, namespaces, catalogWatch, brake: gc.brake, random, meter });
+  const { keyValues, tokens } = kv;
+  const watches = new Watches(
+    context,
+    { namespaces, keyValues, strong, decidedReads, tokens, storeComparison: repair.comparison },
+    { ...WATCH_LIMITS, ...options.watchLimits },
+  );
+  const channels = new Channels(context, namespaces, new Relay(context.links, clock, random));
+  const subsystems = { strong, replication, eventual, layout, repair, backups, gc, kv, watches, channels };
+  const front = connectService(context, options, { ...subsystems, definitions, namespaces }, jobs);
+
+  // Peers. The compiler checks that each kind of call and message has a handler.
+  const heartbeat: Heartbeat = new Heartbeat(context, { replication, repair, layout, catalogWatch, brake: gc.brake });
+  const peerCalls: PeerCalls = new PeerCalls(
+    context,
+    { layoutNews: layout.news, namespaces },
+    {
+      ...strong.calls,
+      ...eventual.calls,
+      ...rowCalls(context, replication.sender, eventual.recordWrites.handover),
+      ...repair.calls,
+      ...backups.calls,
+      ...gc.calls,
+      ...kv.calls,
+      ...watches.calls,
+      ...channels.calls,
+      ...front.service.status.calls,
+    },
+  );
+  const peerMessages = new PeerMessages(
+    context,
+    { heartbeat, layoutNews: layout.news, notices: strong.notices },
+    {
+      ...context.calls.messages,
+      ...strong.messages,
+      ...replication.messages,
+      ...channels.messages,
+      ...heartbeat.messages,
+    },
+  );
+
+  const tasks = {
+    defaultNamespace,
+    catalogWatch,
+    purge,
+    writeProbe: new WriteProbe(context),
+    clockWatch: new ClockWatch(context),
   };
-  return { ...parts, context, clockWatch: new ClockWatch(context), peerMessages };
+  return { context, ...subsystems, ...front, ...tasks, heartbeat, peerMessages };
 }
 
-/** All parts of a node. */
+/** The subsystems of a node, and the few parts that belong to none. */
 export type NodeParts = ReturnType<typeof connectParts>;

@@ -2,15 +2,19 @@ import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { statusOf } from '@meridian/core/cluster/node-status';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
 import { Peers } from '../cluster/peers.ts';
 import { Refusals } from '../cluster/refusals.ts';
 import { sharedCallsOf } from '../cluster/shared-calls.ts';
 import { Upgrade } from '../cluster/upgrade.ts';
+import type { PeerCalls } from '../dispatch/peer-calls.ts';
+import { Links } from '../links/links.ts';
 import { RequestLimits } from '../rate-limits/request-limits.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
-import { CACHE_LIMITS, GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { CACHE_LIMITS, GREETINGS_OF_COPY_MS, LINK_LIMITS } from '../runtime/limits.ts';
+import { Sleeps } from '../runtime/sleeps.ts';
 import { sleep } from '../runtime/timing.ts';
 import { Absence } from '../store/absence.ts';
 import { Bootstrap, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
@@ -28,8 +32,10 @@ import { ValueCompressor } from '../store/value-compressor.ts';
 import type { WriteGate } from '../store/write-gate.ts';
 import type { NodeOptions } from './node-options.ts';
 
-/** What the first parts of a node need from parts that are built after them. */
-export interface LaterParts extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onDamaged'> {
+/** The events that the context sends to the subsystems above it, and the questions that it asks them. */
+interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onDamaged'> {
+  readonly onCall: PeerCalls['onCall'];
+  readonly backupProblems: () => readonly string[];
   readonly hasMetOthers: () => boolean;
   readonly mayLack: (key: RecordKey) => boolean;
   readonly hasPendingComparisons: () => boolean;
@@ -40,16 +46,21 @@ export interface LaterParts extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWr
 }
 
 /** Builds the `NodeContext`: the store, peers, catalog and clocks that nearly every part of the node uses. */
-export function buildContext(
-  options: NodeOptions,
-  { links, calls, sleeps }: Pick<NodeContext, 'links' | 'calls' | 'sleeps'>,
-  gate: WriteGate,
-  later: LaterParts,
-): NodeContext {
-  const { node, region, storeName, placement, clock, seal, hashes, log } = options;
+export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcalls): NodeContext {
+  const { node, region, storeName, placement, clock, random, seal, hashes, log } = options;
+  const catalog = new Catalog(placement, hashes, storeName, above.mayLack);
+  const links = new Links({
+    transport: options.transport,
+    clock,
+    log,
+    codec: options.messageCodec,
+    limits: { ...LINK_LIMITS, ...options.linkLimits },
+    isFar: (name) => placement.node(name)?.region !== region,
+  });
+  const sleeps = new Sleeps(clock);
+  const calls = new Calls(links, clock, sleeps, random.uint32() * 2 ** 16, above.onCall, () => catalog.layout.epoch);
   const layoutNodes = placement.layout.regions.flatMap(({ nodes }) => nodes);
   const peers = new Peers(layoutNodes, node, clock, (id) => catalog.layout.isRetired(id));
-  const catalog = new Catalog(placement, hashes, storeName, later.mayLack);
   const lostKeys = new LostKeys({
     store: options.store,
     catalog,
@@ -61,11 +72,11 @@ export function buildContext(
   const clusterClock = new ClusterClock(clock, peers);
   const fingerprint = layoutFingerprint(placement.layout);
   const fileHash = Number(BigInt.asUintN(32, hashes.text(fingerprint)));
-  const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onDamaged: later.onDamaged });
+  const storeChunks = new StoreChunks({ ...options, catalog, clusterClock, onDamaged: above.onDamaged });
   const isRetired = (name: StoreName): boolean => catalog.layout.isWithout(name);
   const upgrade = new Upgrade({ ...options, peers, isRetired, program: options.version });
   const valueCompressor = new ValueCompressor(options.compressor);
-  const { inheritedClaims, noteLosses, removeAbsent } = later;
+  const { inheritedClaims, noteLosses, removeAbsent } = above;
   const bootstrap: Bootstrap = new Bootstrap(
     { ...options, peers, catalog, inheritedClaims, noteLosses, removeAbsent },
     fingerprint,
@@ -82,9 +93,9 @@ export function buildContext(
       store.shared && !status.mayReplicate
         ? untilWritable({ askToWrite: gate.wait }, new Deadline(clock, GREETINGS_OF_COPY_MS), notReadyToWrite)
         : undefined,
-    addChosen: later.addChosen,
-    onOwnWriteMissing: later.onOwnWriteMissing,
-    onDamaged: later.onDamaged,
+    addChosen: above.addChosen,
+    onOwnWriteMissing: above.onOwnWriteMissing,
+    onDamaged: above.onDamaged,
     deltasFromBytes: links.limits.deltasFromBytes,
     monotonicMs: () => clock.monotonicMs(),
     pause: (ms) => sleep(clock, ms),
@@ -109,7 +120,7 @@ export function buildContext(
       catalog,
       peers,
       clock,
-      () => bootstrap.isBootstrapped() && !later.hasPendingComparisons(),
+      () => bootstrap.isBootstrapped() && !above.hasPendingComparisons(),
     ),
     bootstrap,
     peers,
@@ -131,10 +142,10 @@ export function buildContext(
     log,
     metrics,
     alertNews: options.alertNews,
-    adapterProblems: options.adapterProblems ?? (() => []),
-    unstreamed: later.unstreamed,
+    adapterProblems: () => [...(options.adapterProblems?.() ?? []), ...above.backupProblems()],
+    unstreamed: above.unstreamed,
     askToWrite: gate.wait,
   };
-  const status = statusOf(new LiveFacts({ ...parts, gate, hasMetOthers: later.hasMetOthers }));
+  const status = statusOf(new LiveFacts({ ...parts, gate, hasMetOthers: above.hasMetOthers }));
   return { ...parts, status };
 }

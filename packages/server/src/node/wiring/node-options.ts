@@ -15,11 +15,13 @@ import type { Seal } from '../../ports/seal.ts';
 import type { Store } from '../../ports/store.ts';
 import type { MessageCodec, Transport } from '../../ports/transport.ts';
 import type { BackupOptions } from '../backup/backups.ts';
+import type { GcOptions } from '../gc/gc.ts';
+import type { RepairOptions } from '../repair/repair.ts';
 import type { CacheLimits, LinkLimits, StreamLimits, WatchLimits } from '../runtime/limits.ts';
 import type { LoadShedding } from '../runtime/load-window.ts';
 
 /** What a node is built from. `serve/assemble-node.ts` chooses the adapters; the simulator passes its own. */
-export interface NodeOptions extends BackupOptions {
+export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly node: NodeName;
   readonly region: RegionName;
   readonly storeName: StoreName;
@@ -45,23 +47,10 @@ export interface NodeOptions extends BackupOptions {
   readonly version: string;
   /** Lists problems of the adapters for operators, such as a certificate that is about to expire. */
   readonly adapterProblems?: () => readonly string[];
-  /**
-   * Called when the store is damaged and can be repaired from other stores. The caller must then stop the node, reopen the store (which
-   * salvages it), and start a new node.
-   */
-  readonly onStoreDamaged: () => void;
   /** Makes clusters and namespaces as release 0.5.0 did, with one copy in each region. The simulator plays old clusters with it. */
   readonly keepsOldDefaults?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */
   readonly dropRetentionMs?: number;
-  /** How often deleted and expired records are removed. Default: `REMOVE_EVERY_MS`. */
-  readonly removeEveryMs?: number;
-  /** The interval of anti-entropy comparisons with each other store. Default: `COMPARE_EVERY_MS`. */
-  readonly compareEveryMs?: number;
-  /** The minimum time for which tombstones of strong namespaces are kept. Default: `TOMBSTONES_KEPT_MS`. */
-  readonly tombstonesKeptMs?: number;
-  /** How long deleted and expired keys stay in namespaces that do not say. Default: `KEEP_DELETED_SECONDS_DEFAULT`. */
-  readonly keepDeletedMs?: number;
   /** How many watchers the node takes, and the sizes of their pages. Default: `WATCH_LIMITS`. */
   readonly watchLimits?: Partial<WatchLimits>;
   /** The batch and window sizes of replication streams. Default: `STREAM_LIMITS`. */

@@ -19,7 +19,7 @@ import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from '../../cluster/peer.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
-import { takeOverFloors } from '../../gc/removed-elsewhere.ts';
+import { takeOverFloors } from '../../gc/gc.ts';
 import { withoutPromises } from '../../namespaces/chosen-rows.ts';
 import { inParallel } from '../../runtime/timing.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';

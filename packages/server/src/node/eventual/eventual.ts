@@ -1,0 +1,66 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { ABSENT, READ, READ_MANY, READ_STEP, WRITE, WRITE_MANY, WRITE_STEP } from '@meridian/core/protocol/calls';
+import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import type { CallHandlers } from '../cluster/handlers.ts';
+import type { NodeContext } from '../store/context.ts';
+import { AbsentRecords } from './absent-records.ts';
+import type { AwaitedClaims } from './awaited-claims.ts';
+import { DecidedReads } from './decided-reads.ts';
+import { KeyTurns } from './key-turns.ts';
+import { ReadBeforeWrite } from './read-before-write.ts';
+import { RecordReads } from './record-reads.ts';
+import { RecordWrites } from './record-writes.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  // The store, and what it may lack.
+  | ('store' | 'localStore' | 'storeChunks' | 'askToWrite')
+  | ('bootstrap' | 'coverage' | 'absence' | 'lostKeys' | 'status')
+  // The other replicas, and the ways to them.
+  | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'sharedCalls')
+  // The process.
+  | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'hashes' | 'log' | 'metrics')
+>;
+
+interface Needs {
+  readonly awaitedClaims: AwaitedClaims;
+  /** What a row shows to a peer that reads it. That of a strong key may show a value that is chosen only in memory. */
+  readonly view: { ofBytes(key: RecordKey, bytes: Uint8Array): Uint8Array };
+}
+
+export interface Eventual {
+  readonly recordReads: RecordReads;
+  readonly decidedReads: DecidedReads;
+  readonly recordWrites: RecordWrites;
+  readonly absentRecords: AbsentRecords;
+  readonly calls: CallHandlers<
+    | (typeof READ | typeof READ_MANY | typeof READ_STEP | typeof ABSENT)
+    | (typeof WRITE | typeof WRITE_MANY | typeof WRITE_STEP)
+  >;
+}
+
+/** Builds the parts that read and write the records of eventual namespaces. */
+export function buildEventual(context: Dependencies, { awaitedClaims, view }: Needs): Eventual {
+  const absentRecords = new AbsentRecords(context);
+  const recordReads = new RecordReads(context, absentRecords, (key, bytes) => view.ofBytes(key, bytes));
+  const turns = new KeyTurns(context);
+  const decidedReads = new DecidedReads(context, recordReads, turns);
+  const readBeforeWrite = new ReadBeforeWrite(context, recordReads, absentRecords);
+  const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, turns);
+  return {
+    recordReads,
+    decidedReads,
+    recordWrites,
+    absentRecords,
+    calls: {
+      [READ]: (call, _from, _request, deadline) => recordReads.onCall(call, deadline),
+      [READ_MANY]: ([, keys]) => recordReads.onManyCall(keys),
+      [READ_STEP]: (call, from, request, deadline) =>
+        decidedReads.onCall(from, call, request[REQUEST_FIELD.requestId], deadline),
+      [ABSENT]: (call) => absentRecords.onCall(call),
+      [WRITE]: (call, from, request, deadline) => recordWrites.onCall(from, request, call, deadline),
+      [WRITE_MANY]: (call, _from, request, deadline) => recordWrites.onManyCall(request, call, deadline),
+      [WRITE_STEP]: (call, from, request, deadline) => recordWrites.onStepCall(from, request, call, deadline),
+    },
+  };
+}

@@ -1,0 +1,117 @@
+// The entry of gc/: the removal of deleted and expired keys, and erasure. Other folders import only this file.
+
+import type { Sequence } from '@meridian/core/base/ids';
+import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
+import { REMOVED, TOMBSTONES } from '@meridian/core/protocol/calls';
+import type { CallHandlers } from '../cluster/handlers.ts';
+import type { Purge } from '../namespaces/purge.ts';
+import type { Repair } from '../repair/repair.ts';
+import type { LinkOwner } from '../replication/link-owner.ts';
+import type { BackgroundTask } from '../runtime/background-task.ts';
+import { REMOVE_EVERY_MS, TOMBSTONES_KEPT_MS } from '../runtime/limits.ts';
+import type { RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { Strong } from '../strong/strong.ts';
+import { ClaimReports } from './claim-reports.ts';
+import { Erasure } from './erasure.ts';
+import { ExpiryPromises } from './expiry-promises.ts';
+import { GarbageCollector } from './garbage-collector.ts';
+import { KeptRows } from './kept-rows.ts';
+import { RegisterGc } from './register-gc.ts';
+import { answerRemoved, learnRemovals } from './removed-elsewhere.ts';
+import { RemovedKeys } from './removed-keys.ts';
+import { TombstoneQuestions } from './tombstone-questions.ts';
+import { WriterBrake } from './writer-brake.ts';
+
+export type { KeyEffect } from './brake-period.ts';
+export { takeOverFloors } from './removed-elsewhere.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  // The store, and what it may lack.
+  | ('store' | 'localStore' | 'storeChunks' | 'valueCompressor')
+  | ('bootstrap' | 'coverage' | 'losses' | 'lostKeys' | 'status')
+  // The other replicas.
+  | ('self' | 'catalog' | 'peers' | 'links' | 'calls')
+  // The process.
+  | ('clock' | 'clusterClock' | 'lifecycle' | 'log')
+>;
+
+export interface GcOptions {
+  /** How often deleted and expired records are removed. Default: `REMOVE_EVERY_MS`. */
+  readonly removeEveryMs?: number;
+  /** The minimum time for which tombstones of strong namespaces are kept. Default: `TOMBSTONES_KEPT_MS`. */
+  readonly tombstonesKeptMs?: number;
+  /** How long deleted and expired keys stay in namespaces that do not say. Default: `KEEP_DELETED_SECONDS_DEFAULT`. */
+  readonly keepDeletedMs?: number;
+}
+
+interface Needs {
+  readonly strong: Pick<Strong, 'proposer' | 'chosenFlags' | 'traceSweep' | 'knownStores'>;
+  readonly repair: Pick<Repair, 'pending' | 'lostClaims' | 'compareInBootstrap'>;
+  readonly linkOwner: LinkOwner;
+  /** The sequence up to which all backups have copied the store. They need the later tombstones. */
+  readonly backedUpTo: () => Sequence;
+  readonly purge: Purge;
+  readonly leftoverBytes: { eraseNow(): Promise<void> };
+}
+
+export interface Gc {
+  readonly erasure: Pick<Erasure, 'begin' | 'status'>;
+  readonly removal: Pick<GarbageCollector, 'metrics'>;
+  /** Slows the writers of new keys while removal is behind. Heartbeats carry its reports. */
+  readonly brake: Pick<WriterBrake, 'holds' | 'placesToLimit' | 'take' | 'giveBack' | 'report' | 'onReport'>;
+  /** The keys that were removed lately, for the change feed. */
+  readonly removedKeys: Pick<RemovedKeys, 'now' | 'after' | 'noticed'>;
+  readonly removeAbsent: RemoveAbsent;
+  readonly calls: CallHandlers<typeof TOMBSTONES | typeof REMOVED>;
+  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  readonly tasks: Readonly<Record<'claimReports' | 'expiryPromises' | 'removal' | 'erasure', BackgroundTask>>;
+}
+
+export function buildGc(context: Dependencies, needs: Needs, options: GcOptions): Gc {
+  const { catalog, clock, peers } = context;
+  const { repair, linkOwner, purge, leftoverBytes } = needs;
+  const { proposer: registers, chosenFlags, traceSweep, knownStores } = needs.strong;
+  const { removeEveryMs: everyMs = REMOVE_EVERY_MS, tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
+  const brake = new WriterBrake(clock);
+  const promises = new ExpiryPromises(context);
+  const reports = new ClaimReports(context, {
+    comparedAt: repair.lostClaims.comparedAt,
+    pendingStores: () => repair.pending.pendingStores(),
+  });
+  const removedKeys = new RemovedKeys(clock);
+  const questions = new TombstoneQuestions(context, knownStores);
+  const registerGc = new RegisterGc(context, { brake, registers, chosenFlags, questions, removedKeys, keptMs });
+  const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
+  const removal = new GarbageCollector(context, {
+    brake,
+    reports,
+    promises,
+    removedKeys,
+    keptRows,
+    registerGc,
+    linkOwner,
+    mayRemoveUpTo: needs.backedUpTo,
+    everyMs,
+  });
+  const erasure = new Erasure(context, { keptRows, removal, traceSweep, chosenFlags, purge, leftoverBytes });
+  return {
+    erasure,
+    removal,
+    brake,
+    removedKeys,
+    async removeAbsent(heldData, mayLack) {
+      // An empty disk may have copied deleted values from a store that was retired.
+      const mayHaveCopiedDeleted = [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName));
+      if (heldData || mayHaveCopiedDeleted) await repair.compareInBootstrap();
+      await learnRemovals(context, mayLack);
+      await promises.takeOver();
+    },
+    calls: {
+      [TOMBSTONES]: (call) => questions.onTombstones(call),
+      [REMOVED]: (call) => answerRemoved(context, call),
+    },
+    tasks: { claimReports: reports, expiryPromises: promises.job, removal: removal.job, erasure: erasure.job },
+  };
+}

@@ -1,0 +1,66 @@
+import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { Greeting } from '@meridian/core/protocol/messages';
+import type { Peer } from '../cluster/peer.ts';
+import type { Repair } from '../repair/repair.ts';
+import type { Replication } from '../replication/replication.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'log' | 'losses' | 'peers' | 'store'>;
+
+export interface GreetingParts {
+  readonly replication: Pick<Replication, 'identity' | 'receiver'>;
+  readonly repair: Pick<Repair, 'pending'>;
+}
+
+/** Acts on the greeting of a peer, which names its store: subscribes to that store's changes, and notices if it is on another disk. */
+export class Greetings {
+  readonly #context: Dependencies;
+  readonly #parts: GreetingParts;
+  readonly #misplaced = new Set<NodeName>();
+
+  constructor(context: Dependencies, parts: GreetingParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  onGreeting(peer: Peer, greeting: Greeting): void {
+    const { peers } = this.#context;
+    const { identity, receiver } = this.#parts.replication;
+    const [, storeName] = greeting;
+    if (storeName !== peer.storeName) {
+      this.#reportMisplaced(peer, storeName);
+      return;
+    }
+    const isFirst = !peers.isAnyGreeted;
+    const formerId = peers.greeted(peer, greeting) ?? this.#formerIdOf(peer);
+    if (this.shutOutIfLost(peer)) return;
+    identity.compareWith(peer);
+    if (!peers.sharesStore(peer)) {
+      receiver.follow(peer);
+      // The peer's disk was lost, or was older than its peers remembered.
+      if (formerId !== undefined) this.#parts.repair.pending.onStoreReplaced(peer, formerId);
+    }
+    identity.onMet(isFirst);
+  }
+
+  /** Shuts the peer out if the loss of its disk, or of this store's, was accepted. Returns whether it is shut out. */
+  shutOutIfLost(peer: Peer): boolean {
+    const { losses } = this.#context;
+    peer.isShutOut = losses.isOwnDiskShutOut || losses.shutsOut(peer.storeId);
+    return peer.isShutOut;
+  }
+
+  #reportMisplaced({ node, storeName }: Peer, theirs: StoreName): void {
+    if (this.#misplaced.has(node)) return;
+    this.#misplaced.add(node);
+    const figures = { peer: node, theirs, ours: storeName };
+    this.#context.log.error(figures, 'a peer uses another store than the cluster file of this node says');
+  }
+
+  /** If the peer's store has a new id, returns the former id under which this store replicated from it. */
+  #formerIdOf(peer: Peer): StoreId | undefined {
+    const { positions } = this.#context.store;
+    if (peer.storeId === undefined || positions.has(peer.storeId)) return undefined;
+    return [...positions.keys()].find((id) => storeNameOf(id) === peer.storeName);
+  }
+}

@@ -1,0 +1,50 @@
+// The figures that other parts of a node exchange with their likes at the peers. They only ride on the pings.
+
+import {
+  announcedAlerts,
+  EXTRA,
+  type Extras,
+  extraOf,
+  reportedNamespaces,
+  reportedUsage,
+  toldBrake,
+} from '@meridian/core/protocol/extra-fields';
+import type { Ping } from '@meridian/core/protocol/messages';
+import type { Peer } from '../cluster/peer.ts';
+import type { Gc } from '../gc/gc.ts';
+import type { NodeContext } from '../store/context.ts';
+
+export type Reporters = Pick<NodeContext, 'alertNews' | 'quotas' | 'requestLimits'>;
+
+/** Collects the reports of one tick. Only the nodes of this region hear how much clients have used of their rate limits. */
+export function collectReports(
+  { requestLimits, quotas, alertNews }: Reporters,
+  brake: Gc['brake'],
+): { readonly toAll: Extras; readonly toRegion: Extras } {
+  const usage = requestLimits?.report();
+  const namespaces = quotas.report();
+  const alerts = alertNews?.tell();
+  const braked = brake.report();
+  const toAll: Extras = [
+    ...(braked ? [[EXTRA.brake, braked] as const] : []),
+    ...(namespaces.length === 0 ? [] : [[EXTRA.namespaceBytes, namespaces] as const]),
+    ...(alerts ? [[EXTRA.alerts, alerts] as const] : []),
+  ];
+  return { toAll, toRegion: usage ? [...toAll, [EXTRA.usage, usage]] : toAll };
+}
+
+export function deliverReports(
+  { requestLimits, quotas, alertNews }: Reporters,
+  brake: Gc['brake'],
+  { node }: Peer,
+  ping: Ping,
+): void {
+  const usage = requestLimits && extraOf(ping, EXTRA.usage, reportedUsage);
+  if (usage) requestLimits.onReport(usage);
+  const namespaces = extraOf(ping, EXTRA.namespaceBytes, reportedNamespaces);
+  if (namespaces) quotas.onReport(node, namespaces);
+  const alerts = alertNews && extraOf(ping, EXTRA.alerts, announcedAlerts);
+  if (alerts) alertNews.onTold(node, alerts);
+  const braked = extraOf(ping, EXTRA.brake, toldBrake);
+  if (braked) brake.onReport(node, braked);
+}

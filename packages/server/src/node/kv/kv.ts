@@ -1,0 +1,106 @@
+import { SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
+import type { Meter } from '../../ports/meter.ts';
+import type { Random } from '../../ports/random.ts';
+import type { CallHandlers } from '../cluster/handlers.ts';
+import type { Eventual } from '../eventual/eventual.ts';
+import type { Gc } from '../gc/gc.ts';
+import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import { KeyLocks } from '../runtime/key-locks.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { Strong } from '../strong/strong.ts';
+import { Demand } from './demand.ts';
+import { KeyValues } from './key-values.ts';
+import { Listing } from './listing/listing.ts';
+import { OperationRecords } from './operation-records.ts';
+import { Preparer } from './preparer.ts';
+import { QuotaCheck } from './quota-check.ts';
+import { Reads } from './read.ts';
+import { SeveralKeys } from './several-keys.ts';
+import { ShortStoreIds } from './short-store-ids.ts';
+import { SlowRequests } from './slow-requests.ts';
+import { StrongKeyValues } from './strong-key-values.ts';
+import { StrongTransactions } from './strong-transactions.ts';
+import { Tokens } from './tokens.ts';
+import { Transactions } from './transactions.ts';
+import { Updates } from './update.ts';
+import { Writes } from './write.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  // The store, and what it may lack.
+  | ('store' | 'localStore' | 'valueCompressor' | 'askToWrite' | 'quotas')
+  | ('bootstrap' | 'coverage' | 'losses' | 'lostKeys' | 'status')
+  // The cluster.
+  | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'calls')
+  // The process.
+  | ('clock' | 'clusterClock' | 'sleeps' | 'cacheLimits' | 'shedding' | 'seal' | 'hashes' | 'metrics')
+>;
+
+interface Needs {
+  readonly eventual: Pick<Eventual, 'recordReads' | 'decidedReads' | 'recordWrites'>;
+  readonly strong: Pick<Strong, 'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'guesses' | 'view'>;
+  readonly namespaces: Namespaces;
+  readonly catalogWatch: CatalogWatch;
+  readonly brake: Gc['brake'];
+  readonly random: Random;
+  readonly meter: Meter | undefined;
+}
+
+export interface Kv {
+  readonly keyValues: KeyValues;
+  readonly severalKeys: SeveralKeys;
+  readonly transactions: Transactions;
+  readonly listing: Listing;
+  readonly tokens: Tokens;
+  readonly slowRequests: SlowRequests;
+  readonly demand: Demand;
+  readonly quotaCheck: QuotaCheck;
+  readonly strongKeyValues: StrongKeyValues;
+  readonly calls: CallHandlers<typeof SCAN | typeof SCAN_BACK>;
+}
+
+/** Builds the stages of a client's read, write, update and listing. */
+export function buildKv(context: Dependencies, needs: Needs): Kv {
+  const { namespaces, catalogWatch, brake, random } = needs;
+  const { recordReads, decidedReads, recordWrites } = needs.eventual;
+  const { requests: registerRequests, transactions, relaxedReads, guesses, view } = needs.strong;
+  const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
+  const strong = new StrongKeyValues(context, needs.strong, tokens);
+  const quotaCheck = new QuotaCheck(context, recordReads, relaxedReads);
+  const slowRequests = new SlowRequests(context.clock);
+  const demand = new Demand(context);
+  const operations = new OperationRecords(context, needs.meter, slowRequests, demand);
+  const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
+  const writes = new Writes(context, {
+    brake,
+    catalogWatch,
+    namespaces,
+    preparer: new Preparer(context, tokens, quotaCheck),
+    reads,
+    recordWrites,
+    strong,
+    strongTransactions: new StrongTransactions(context, strong, transactions, guesses),
+    tokens,
+    operations,
+  });
+  const locks = new KeyLocks(context.clock);
+  const updates = new Updates(context, { namespaces, reads, writes, locks, registerRequests, decidedReads, random });
+  const keyValues = new KeyValues({ reads, writes, updates, locks });
+  const listing = new Listing(context, { namespaces, keyValues, view, tokens, operations });
+  return {
+    keyValues,
+    severalKeys: new SeveralKeys(context, { namespaces, reads, writes, updates, locks }),
+    transactions: new Transactions(writes),
+    listing,
+    tokens,
+    slowRequests,
+    demand,
+    quotaCheck,
+    strongKeyValues: strong,
+    calls: {
+      [SCAN]: (call, _from, request, deadline) => listing.onCall(request, call, deadline),
+      [SCAN_BACK]: (call, _from, _request, deadline) => listing.onBackCall(call, deadline),
+    },
+  };
+}

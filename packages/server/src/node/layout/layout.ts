@@ -1,0 +1,156 @@
+// The entry of layout/: the layout that the nodes agree on, retired stores, and rebalancing. Other folders import only this file.
+
+import { LAYOUT_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Transport } from '../../ports/transport.ts';
+import type { CurrentPlacement } from '../cluster/current-placement.ts';
+import type { Peer } from '../cluster/peer.ts';
+import type { AbsentRecords } from '../eventual/absent-records.ts';
+import type { DefaultNamespace } from '../namespaces/default-namespace.ts';
+import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
+import type { Replication } from '../replication/replication.ts';
+import type { BackgroundTask } from '../runtime/background-task.ts';
+import { inBackground } from '../runtime/timing.ts';
+import type { LayoutService } from '../service/layout.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { Strong } from '../strong/strong.ts';
+import { LayoutAgreement } from './layout-agreement.ts';
+import { Arrivals } from './rebalance/arrivals.ts';
+import { CaughtUp } from './rebalance/caught-up.ts';
+import { cleanUp } from './rebalance/cleaning.ts';
+import { copiedHere } from './rebalance/copied-data.ts';
+import { LayoutChanges } from './rebalance/layout-changes.ts';
+import { LayoutConnections } from './rebalance/layout-connections.ts';
+import { LayoutNews } from './rebalance/layout-news.ts';
+import { LayoutRequests } from './rebalance/layout-requests.ts';
+import { LeftoverBytes } from './rebalance/leftover-bytes.ts';
+import { rewriteMoved } from './rebalance/rewriting.ts';
+import { StoreSteps } from './rebalance/store-steps.ts';
+import { cancelIfStranding } from './rebalance/stranded-check.ts';
+import { ReturnedStore } from './returned-store.ts';
+
+// These two are needed before the subsystem can be built.
+export { leaveFormerCluster } from './former-cluster.ts';
+export { strandsNothingIn } from './stranded-namespaces.ts';
+
+const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+
+type Dependencies = Pick<
+  NodeContext,
+  // The store, and the keys that it holds.
+  | ('store' | 'localStore' | 'storeChunks' | 'askToWrite' | 'bootstrap' | 'coverage' | 'losses' | 'lostKeys')
+  // The cluster.
+  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls')
+  // The process.
+  | ('clock' | 'clusterClock' | 'lifecycle' | 'hashes' | 'log')
+>;
+
+interface Needs {
+  /** The placement of the context, which only this subsystem changes. */
+  readonly placement: CurrentPlacement;
+  readonly transport: Transport;
+  readonly strong: Pick<Strong, 'proposer' | 'learner' | 'unfinished' | 'grants' | 'knownStores'>;
+  readonly replication: Pick<Replication, 'sender' | 'receiver' | 'identity' | 'linkOwner'>;
+  readonly absentRecords: AbsentRecords;
+  readonly definitions: DefinitionRegisters;
+  readonly defaultNamespace: DefaultNamespace;
+}
+
+export interface LayoutManager {
+  /** What operators ask for, and the move of a namespace to other regions. */
+  readonly requests: LayoutService & Pick<LayoutRequests, 'move' | 'status'>;
+  readonly changes: Pick<LayoutChanges, 'apply' | 'progress'>;
+  readonly agreement: Pick<LayoutAgreement, 'differingNodes'>;
+  /** Compares a peer's phase of the layout with this node's, and brings the one that is behind up to date. */
+  readonly news: Pick<LayoutNews, 'fitOf' | 'tell' | 'learnFrom'>;
+  /** The keys that this store gains by a running change. */
+  readonly arrivals: Pick<Arrivals, 'mayLack'>;
+  readonly leftoverBytes: Pick<LeftoverBytes, 'eraseNow'>;
+  /** How much this store has copied for the running change. */
+  copiedHere(): ReturnType<typeof copiedHere>;
+  /** Makes the node work by a new phase of the layout. Returns the peers that are no longer in it. */
+  follow(running: RunningLayout): readonly Peer[];
+  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  readonly tasks: Readonly<
+    Record<
+      'leftoverBytes' | 'agreement' | 'storeReturn' | 'news' | 'connections' | 'rebalancing' | 'phases',
+      BackgroundTask
+    >
+  >;
+}
+
+export function buildLayout(context: Dependencies, needs: Needs): LayoutManager {
+  const { bootstrap, catalog, lifecycle, log, peers, self, storeChunks } = context;
+  const { placement, definitions } = needs;
+  const { proposer, learner, unfinished, grants, knownStores } = needs.strong;
+  const { sender, receiver, identity, linkOwner } = needs.replication;
+  const agreement = new LayoutAgreement(context, new DefinitionRegisters(context, proposer), needs.defaultNamespace);
+  const followAllAgain = () => receiver.followAllAgain();
+  const returnedStore = new ReturnedStore(context, { identity, agreement, linkOwner, followAllAgain });
+  const caughtUp = new CaughtUp(context);
+  const arrivals = new Arrivals(context, needs.absentRecords);
+  const leftoverBytes = new LeftoverBytes(context);
+  const changes = new LayoutChanges(context, agreement);
+  const news = new LayoutNews(context);
+  const connections = new LayoutConnections(context, needs.transport, news);
+  const storeSteps = new StoreSteps(context, {
+    linkOwner,
+    identity,
+    works: {
+      // A layout change stays in its first phase until all read leases have expired. They were granted by majorities of the old layout,
+      // which the change replaces.
+      announced: (running) =>
+        grants.isOverIn(running.epoch)
+          ? cancelIfStranding(context, agreement, definitions, running)
+          : Promise.resolve(false),
+      copying: async (running) => bootstrap.isBootstrapped() && (await arrivals.copy(running)),
+      rewriting: async ({ epoch }) => {
+        if (!caughtUp.isSince(epoch)) return false;
+        await rewriteMoved(context, proposer);
+        return true;
+      },
+      switched: ({ epoch }) => Promise.resolve(caughtUp.isSince(epoch) && unfinished.hasHandedOver),
+      cleaning: async () => {
+        await cleanUp(context, leftoverBytes);
+        return true;
+      },
+    },
+    saveChosen: () => {
+      // Record on disk at once that consensus has chosen this layout. The flag that says so would otherwise stay in memory for some
+      // seconds, and delay every phase of the layout change by that long.
+      const saving = learner.saveNow(LAYOUT_KEY);
+      if (saving) inBackground(log, 'saving the layout', saving);
+    },
+  });
+  return {
+    requests: new LayoutRequests(context, agreement, changes, knownStores, definitions),
+    changes,
+    agreement,
+    news,
+    arrivals,
+    leftoverBytes,
+    copiedHere: () => copiedHere(context),
+    follow(running) {
+      placement.follow(running);
+      catalog.placeBy(placement.change);
+      bootstrap.followRunning();
+      storeChunks.onLayoutChange();
+      proposer.onLayoutChange();
+      if (lifecycle.isStarted)
+        sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.ofStore(name) ? [] : name)));
+      const nodes = placement.layout.regions.flatMap((region) => region.nodes);
+      const gone = peers.follow(nodes, self.node);
+      connections.follow(running);
+      return gone;
+    },
+    tasks: {
+      leftoverBytes: leftoverBytes.job,
+      agreement: agreement.job,
+      storeReturn: returnedStore.job,
+      news,
+      connections,
+      rebalancing: storeSteps.job,
+      phases: changes.job,
+    },
+  };
+}

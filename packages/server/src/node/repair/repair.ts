@@ -1,0 +1,96 @@
+// The entry of repair/: anti-entropy, and recovery from damage and lost disks. Other folders import only this file.
+
+import { DIGESTS } from '@meridian/core/protocol/calls';
+import type { CallHandlers } from '../cluster/handlers.ts';
+import type { AbsentRecords } from '../eventual/absent-records.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import type { LinkOwner } from '../replication/link-owner.ts';
+import type { BackgroundTask } from '../runtime/background-task.ts';
+import { COMPARE_EVERY_MS } from '../runtime/limits.ts';
+import type { ComparisonService } from '../service/replication.ts';
+import type { NodeContext } from '../store/context.ts';
+import { BackgroundScan } from './background-scan.ts';
+import { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
+import { compareInBootstrap, StoreComparison } from './compare-stores.ts';
+import { DamagedRecords } from './damaged-records.ts';
+import { DamagedStore } from './damaged-store.ts';
+import { answerDigests } from './digest-comparison.ts';
+import { noteLostMajority } from './lost-majority.ts';
+import { PendingComparisons } from './pending-comparisons.ts';
+import { RegularComparisons } from './regular-comparisons.ts';
+import { backUpRepairedStore } from './repaired-store.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  // The store, and what it may lack.
+  | ('store' | 'localStore' | 'storeChunks' | 'bootstrap' | 'coverage' | 'losses' | 'lostKeys')
+  // The other replicas.
+  | ('self' | 'catalog' | 'placement' | 'peers' | 'calls')
+  // The process.
+  | ('clock' | 'clusterClock' | 'hashes' | 'log' | 'metrics')
+>;
+
+export interface RepairOptions {
+  /** The interval of anti-entropy comparisons with each other store. Default: `COMPARE_EVERY_MS`. */
+  readonly compareEveryMs?: number;
+  /**
+   * Called when the store is damaged and can be repaired from other stores. The caller must then stop the node, reopen the store (which
+   * salvages it), and start a new node.
+   */
+  readonly onStoreDamaged: () => void;
+}
+
+interface Needs {
+  readonly namespaces: Namespaces;
+  readonly absentRecords: AbsentRecords;
+  readonly linkOwner: LinkOwner;
+}
+
+export interface Repair {
+  /** Compares this store with others now. */
+  readonly comparison: ComparisonService & Pick<StoreComparison, 'takeRegistersOf'>;
+  /** The comparisons that are owed, because the last writes of a lost disk spread in no other way. */
+  readonly pending: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
+  readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
+  readonly damagedRecords: Pick<DamagedRecords, 'onDamaged'>;
+  readonly damagedStore: Pick<DamagedStore, 'beginBootstrap'>;
+  /** At the start: makes the next backup a full copy if the store has repaired itself. */
+  backUpRepairedStore(): Promise<void>;
+  /** In a bootstrap: compares the eventual namespaces with each live store. */
+  compareInBootstrap(): Promise<void>;
+  /** In a bootstrap: notes the strong keys whose majority is lost. */
+  noteLostMajority(): Promise<void>;
+  readonly calls: CallHandlers<typeof DIGESTS>;
+  /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
+  readonly tasks: Readonly<
+    Record<'damagedFiles' | 'comparisons' | 'damagedRecords' | 'scannedSizes' | 'scan', BackgroundTask>
+  >;
+}
+
+export function buildRepair(context: Dependencies, needs: Needs, options: RepairOptions): Repair {
+  const comparison = new StoreComparison(context, needs.namespaces, needs.absentRecords);
+  const lostClaims = new ClaimsOfLostStores(context);
+  const regular = new RegularComparisons(context, needs.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
+  const pending = new PendingComparisons(context, comparison, lostClaims, regular);
+  const damagedRecords = new DamagedRecords(context);
+  const damagedStore = new DamagedStore(context, options.onStoreDamaged);
+  const scan = new BackgroundScan(context);
+  return {
+    comparison,
+    pending,
+    lostClaims,
+    damagedRecords,
+    damagedStore,
+    backUpRepairedStore: () => backUpRepairedStore(context),
+    compareInBootstrap: () => compareInBootstrap(context, comparison),
+    noteLostMajority: () => noteLostMajority(context),
+    calls: { [DIGESTS]: (call, from) => answerDigests(context, from, call) },
+    tasks: {
+      damagedFiles: damagedStore.job,
+      comparisons: pending.job,
+      damagedRecords: damagedRecords.job,
+      scannedSizes: { stop: () => scan.saveSizes() },
+      scan: scan.job,
+    },
+  };
+}

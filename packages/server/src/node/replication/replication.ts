@@ -1,0 +1,97 @@
+import type { StoreId } from '@meridian/core/base/ids';
+import { APPLIED, COMMITTED, FOLLOW, REPLICATION_BATCH, UNFOLLOW } from '@meridian/core/protocol/messages';
+import type { Random } from '../../ports/random.ts';
+import type { MessageHandlers } from '../cluster/handlers.ts';
+import type { Peer } from '../cluster/peer.ts';
+import { AwaitedClaims } from '../eventual/awaited-claims.ts';
+import { STREAM_LIMITS, type StreamLimits } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
+import { StoreIdentity } from '../store/identity.ts';
+import { onCommitted } from '../store/shared-store-nodes.ts';
+import type { WriteGate } from '../store/write-gate.ts';
+import type { Strong } from '../strong/strong.ts';
+import { LinkOwner } from './link-owner.ts';
+import { StreamReceiver } from './receiver.ts';
+import { StreamSender } from './sender.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  // The store, and what it may lack.
+  | ('store' | 'localStore' | 'valueCompressor' | 'bootstrap' | 'coverage' | 'absence' | 'losses' | 'status')
+  // The other replicas, and the ways to them.
+  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'links' | 'calls' | 'sharedCalls')
+  // The process.
+  | ('clock' | 'clusterClock' | 'cacheLimits' | 'hashes' | 'log' | 'metrics')
+>;
+
+interface Needs {
+  readonly random: Random;
+  readonly limits: StreamLimits | undefined;
+  readonly gate: WriteGate;
+  readonly knownStores: Strong['knownStores'];
+  /** Called when a peer must be told this store's id again. */
+  readonly greet: (peer: Peer) => void;
+}
+
+export interface Replication {
+  readonly sender: StreamSender;
+  readonly receiver: StreamReceiver;
+  readonly identity: StoreIdentity;
+  readonly linkOwner: LinkOwner;
+  readonly awaitedClaims: AwaitedClaims;
+  readonly messages: MessageHandlers<
+    typeof FOLLOW | typeof UNFOLLOW | typeof REPLICATION_BATCH | typeof APPLIED | typeof COMMITTED
+  >;
+}
+
+/** Builds the replication streams, and the check of this store's id, on which they depend. */
+export function buildReplication(context: Dependencies, needs: Needs): Replication {
+  const { peers, store, status } = context;
+  const { random, limits = STREAM_LIMITS, gate, knownStores, greet } = needs;
+  const identity = new StoreIdentity(context, gate, { greet, followAllAgain: () => receiver.followAllAgain() });
+  const sender = new StreamSender(context, {
+    limits,
+    onOwnWriteMissing: (seen, isSurelyBehind) => identity.takeNewIdIfBehind(seen, isSurelyBehind),
+    learn: (id) => knownStores.learn(id),
+    onClaim: (...claim) => awaitedClaims.onClaim(...claim),
+  });
+  const awaitedClaims: AwaitedClaims = new AwaitedClaims(context, sender);
+  const linkOwner = new LinkOwner(context);
+  const receiver: StreamReceiver = new StreamReceiver(context, random.uint32() * 2 ** 16, {
+    limits,
+    linkOwner,
+    // A shared database may have been restored from a backup, and have lost writes. It follows its peers only after that is ruled out
+    // (`mayReplicate`), because merging their changes advances its sequence, which would hide the loss. An embedded store need not wait, because
+    // it remembers the sequence that it had at startup.
+    mayFollow: () => !store.shared || status.mayReplicate,
+    onProgress: (origin) => onProgress(context, origin),
+    onOwnWriteMissing: (sequence) => identity.takeNewIdIfBehind(sequence),
+  });
+  return {
+    sender,
+    receiver,
+    identity,
+    linkOwner,
+    awaitedClaims,
+    messages: {
+      [FOLLOW]: (message, peer) => sender.onFollow(peer.node, peer.storeName, message),
+      [UNFOLLOW]: (message, peer) => sender.onUnfollow(peer.node, message),
+      [REPLICATION_BATCH]: (message, peer) => receiver.onChanges(peer.node, message),
+      [APPLIED]: (message, peer) => sender.onApplied(peer.node, message),
+      [COMMITTED]: (message, peer) => {
+        if (peers.sharesStore(peer)) onCommitted(context, message);
+      },
+    },
+  };
+}
+
+/**
+ * Called after changes from the store `origin` were merged. Notifies what may be waiting for those changes: reads with a session token, the
+ * tracking of this store's staleness, its readiness, and the bootstrap of this store.
+ */
+function onProgress({ absence, peers, coverage, bootstrap }: Dependencies, origin: StoreId): void {
+  for (const peer of peers.all()) if (peer.storeId === origin) peers.refresh(peer, coverage.appliedOf);
+  coverage.onProgress();
+  absence.onProgress();
+  bootstrap.onProgress();
+}

@@ -1,0 +1,71 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { flag } from '@meridian/core/base/shape';
+import { FETCH, LATEST, MERGE } from '@meridian/core/protocol/calls';
+import { changedKeys, EXTRA, extraOf, heldRows } from '@meridian/core/protocol/extra-fields';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { Request } from '@meridian/core/protocol/messages';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import type { CallHandlers } from '../cluster/handlers.ts';
+import type { Handover } from '../eventual/handover.ts';
+import type { NodeContext } from '../store/context.ts';
+import { answerLatest } from '../store/shared-store-nodes.ts';
+import { differencesOf, fetchDifferences } from './fetch-differences.ts';
+import type { StreamSender } from './sender.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'calls' | 'catalog' | 'clock' | 'coverage' | 'hashes' | 'links' | 'localStore' | 'peers' | 'store'
+>;
+
+/** Answers the calls by which peers give and take single rows outside the streams, and ask for the latest commit of a shared store. */
+export function rowCalls(
+  context: Dependencies,
+  sender: Pick<StreamSender, 'onFetched'>,
+  handover: Pick<Handover, 'onAnnounced'>,
+): CallHandlers<typeof MERGE | typeof FETCH | typeof LATEST> {
+  return {
+    [MERGE]: ([, rows], from, request) => {
+      const changed = extraOf(request, EXTRA.changed, changedKeys);
+      if (!changed) return merge(context, rows);
+      return fetchDifferences(context, from, changed, null).then((fetched) => merge(context, fetched));
+    },
+    [FETCH]: ([, keys], from, request) =>
+      extraOf(request, EXTRA.isDeciding, flag)
+        ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
+        : read(context, sender, from, request, keys),
+    [LATEST]: () => answerLatest(context),
+  };
+}
+
+async function merge({ catalog, localStore, store }: Dependencies, rows: RowEntries): Promise<readonly unknown[]> {
+  // Learn new definitions before writing them. Even if the disk turns out to be full, this node must stop using the old ones.
+  catalog.learnRows(rows);
+  const held = rows.filter(([key]) => catalog.isHeldHere(key));
+  if (held.length < rows.length)
+    throw new MeridianError(
+      'REPLICA_UNAVAILABLE',
+      'This node holds no replica of one of the keys, or does not know its namespace yet. Try again in a moment.',
+    );
+  const { changed } = await localStore.merge(held.map(([key, bytes]) => ({ key, bytes })));
+  return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
+}
+
+async function read(
+  context: Dependencies,
+  sender: Pick<StreamSender, 'onFetched'>,
+  from: NodeName,
+  request: Request,
+  keys: readonly RecordKey[],
+): Promise<RowEntries> {
+  const found = await context.localStore.readAllBytes(keys);
+  const rows = keys.flatMap((key, at) => {
+    const bytes = found[at];
+    // Leave out a damaged record, because the caller would fail to decode it.
+    return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
+  });
+  const held = extraOf(request, EXTRA.held, heldRows);
+  if (!held) return rows;
+  sender.onFetched(from, held[0], rows);
+  return differencesOf(context, keys, held, rows);
+}
