@@ -65,6 +65,33 @@ const inLayers = ([name, [root, folders]]) => [
     to: { path: `${root}/(?!(${folders.join('|')})/)` },
   },
 ];
+/** The subsystems of the node that show only one file to the rest. Tests and `*.testing.ts` may look inside, to try single parts. */
+const ENTRIES = {
+  strong: 'strong',
+  backup: 'backups',
+  repair: 'repair',
+  gc: 'gc',
+  layout: 'layout',
+  watch: 'watches',
+  heartbeat: 'heartbeat',
+};
+/** These read a backup without a node, so they share the files of its format. `restore-reads-backups` lists those. */
+const READS_BACKUPS = [`${S}/restore/`, `${S}/serve/open-backup-target`];
+const behindEntry = ([folder, entry]) => ({
+  name: `node-${folder}-has-one-entry`,
+  severity: 'error',
+  comment: `${folder}/${entry}.ts builds the parts of its folder, and says what they need and offer`,
+  from: {
+    path: '^packages/',
+    pathNot: [
+      `${S}/node/${folder}/`,
+      '\\.test\\.ts$',
+      '\\.testing\\.ts$',
+      ...(folder === 'backup' ? READS_BACKUPS : []),
+    ],
+  },
+  to: { path: `${S}/node/${folder}/(?!${entry}\\.ts$)` },
+});
 module.exports = {
   forbidden: [
     only('core-imports-nothing', CORE, { folders: [CORE] }, 'core/ uses no libraries, no Node modules and no I/O'),
@@ -82,6 +109,7 @@ module.exports = {
       'the simulator runs this code, so it uses no Node modules, and no libraries that could reach outside',
     ),
     ...Object.entries(LAYERS).flatMap(inLayers),
+    ...Object.entries(ENTRIES).map(behindEntry),
     never(
       'node-consensus-knows-no-eventual',
       `${S}/node/strong/`,

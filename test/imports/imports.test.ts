@@ -53,6 +53,15 @@ const PLANTED: Readonly<Record<string, readonly [file: string, source: string]>>
       ]),
     ),
   ),
+  ...Object.fromEntries(
+    ['strong', 'backup', 'repair', 'gc', 'layout', 'watch', 'heartbeat'].map((folder) => [
+      `node-${folder}-has-one-entry`,
+      [
+        `${NODE}/wiring/into-${folder}.ts`,
+        `import { above } from '../${folder}/above.ts';\nexport const inner = above;`,
+      ],
+    ]),
+  ),
   'node-consensus-knows-no-eventual': [
     'packages/server/src/node/strong/registers/round.ts',
     `import { reads } from '../../eventual/record-reads.ts';\nexport const round = reads;`,

@@ -136,14 +136,14 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     },
   );
 
-  const tasks = {
+  const others = {
     defaultNamespace,
     catalogWatch,
     purge,
     writeProbe: new WriteProbe(context),
     clockWatch: new ClockWatch(context),
   };
-  return { context, ...subsystems, ...front, ...tasks, heartbeat, peerMessages };
+  return { context, ...subsystems, ...front, ...others, heartbeat, peerMessages };
 }
 
 /** The subsystems of a node, and the few parts that belong to none. */
