@@ -65,6 +65,7 @@ export const WRITE_STEP = 27;
 
 /** Reads one key from a replica, once its store has the writes of the session token. Result: `readResult`. */
 const read = tuple({ kind: only(READ) }, { key: recordKey }, { session: nullable(vector) });
+export const READ_FIELD = read.field;
 /** Has a replica merge rows durably. Result: `mergeResult`. */
 const merge = tuple({ kind: only(MERGE) }, { rows });
 export const MERGE_FIELD = merge.field;
@@ -295,6 +296,7 @@ const writeStep = tuple(
   { kind: only(WRITE_STEP) },
   { accesses: list(tuple({ call: write }, { extraFields }, { isWritten: flag }), STEP_KEYS_MAX) },
 );
+export const WRITE_STEP_FIELD = writeStep.field;
 
 export const allCalls = [
   read,

@@ -250,6 +250,7 @@ export const message: Shape<readonly [number, ...unknown[]]> = oneOfOrLater(
   messages.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
 );
 export type Message = ValueOf<(typeof messages)[number]>;
+export type MessageKind = Message[typeof KIND];
 export type Greeting = ValueOf<typeof greeting>;
 export type Follow = ValueOf<typeof follow>;
 export type ReplicationBatch = ValueOf<typeof changes>;

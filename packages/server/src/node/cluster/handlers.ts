@@ -1,6 +1,16 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { Call } from '@meridian/core/protocol/calls';
-import type { BACKLOG, ECHO, FRAGMENT, MARK, MARK_SEEN, Message, Request } from '@meridian/core/protocol/messages';
+import type { Call, CallKind } from '@meridian/core/protocol/calls';
+import type { KIND } from '@meridian/core/protocol/message-fields';
+import type {
+  BACKLOG,
+  ECHO,
+  FRAGMENT,
+  MARK,
+  MARK_SEEN,
+  Message,
+  MessageKind,
+  Request,
+} from '@meridian/core/protocol/messages';
 import type { Deadline } from '../runtime/deadline.ts';
 import type { Peer } from './peer.ts';
 
@@ -12,8 +22,8 @@ export type CallHandler<Asked extends Call = Call> = (
 ) => Promise<unknown>;
 
 /** How a subsystem answers the calls of peers, by their kind. A failure is returned to the caller with its error code. */
-export type CallHandlers<Kinds extends Call[0] = Call[0]> = {
-  readonly [Kind in Kinds]: CallHandler<Extract<Call, { readonly 0: Kind }>>;
+export type CallHandlers<Kinds extends CallKind = CallKind> = {
+  readonly [Kind in Kinds]: CallHandler<Extract<Call, { readonly [KIND]: Kind }>>;
 };
 
 /** These messages end in the links or in the transport. */
@@ -22,6 +32,6 @@ type OfLinks = typeof FRAGMENT | typeof MARK | typeof MARK_SEEN | typeof BACKLOG
 export type MessageHandler<Sent extends Message = Message> = (message: Sent, peer: Peer) => void;
 
 /** What a subsystem does with the messages of peers, by their kind. */
-export type MessageHandlers<Kinds extends Message[0] = Exclude<Message[0], OfLinks>> = {
-  readonly [Kind in Kinds]: MessageHandler<Extract<Message, { readonly 0: Kind }>>;
+export type MessageHandlers<Kinds extends MessageKind = Exclude<MessageKind, OfLinks>> = {
+  readonly [Kind in Kinds]: MessageHandler<Extract<Message, { readonly [KIND]: Kind }>>;
 };

@@ -4,7 +4,8 @@ import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import * as asked from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
-import type * as wire from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
 import { isForwardedWrite } from '../cluster/calls.ts';
 import type { CallHandler, CallHandlers } from '../cluster/handlers.ts';
 import type { LayoutManager } from '../layout/layout.ts';
@@ -22,15 +23,26 @@ interface Parts {
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
+/** Calls about one key have it at the same index, and so have calls about a list of keys. */
+const KEY = asked.READ_FIELD.key;
+const KEYS = asked.REGISTER_FIELD.keys;
 
 /**
  * Whether a call must be refused if its caller follows an incompatible layout. Calls that spread the layout itself are always answered,
  * because they must reach nodes that follow another one. So are calls about status, backups and subscribers.
  */
 function dependsOnLayout(call: asked.Call): boolean {
-  if (call[0] === asked.MERGE) return call[1].length === 0 || !call[1].every(([key]) => isInCatalog(key));
-  if (call[0] === asked.SUBSCRIBERS) return false;
-  return call[0] !== asked.FETCH && call[0] !== asked.STATUS && call[0] !== asked.LATEST && call[0] !== asked.BACKUP;
+  if (call[KIND] === asked.MERGE) {
+    const rows = call[asked.MERGE_FIELD.rows];
+    return rows.length === 0 || !rows.every(([key]) => isInCatalog(key));
+  }
+  if (call[KIND] === asked.SUBSCRIBERS) return false;
+  return (
+    call[KIND] !== asked.FETCH &&
+    call[KIND] !== asked.STATUS &&
+    call[KIND] !== asked.LATEST &&
+    call[KIND] !== asked.BACKUP
+  );
 }
 
 /**
@@ -48,8 +60,8 @@ export class PeerCalls {
     this.#handlers = handlers;
   }
 
-  onCall(from: NodeName, request: wire.Request, permit?: WritePermit): Promise<unknown> {
-    const call = request[4];
+  onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
+    const call = request[REQUEST_FIELD.call];
     // The next decider needs the last commits of a node that stops.
     if (this.#context.lifecycle.isStopping && !extraOf(request, EXTRA.isDeciding, flag))
       return Promise.reject(
@@ -80,11 +92,12 @@ export class PeerCalls {
    * Whether a forwarded write may have waited so long, while this process was paused or asleep, that its caller has given up. This is for writes that
    * do not say when they were sent, such as those before the first ping of a connection.
    */
-  #isLate(from: NodeName, request: wire.Request): boolean {
-    const [, , , timeoutMs, call] = request;
-    if (!isForwardedWrite(call) || extraOf(request, EXTRA.permit, sentPermit)?.[0]) return false;
+  #isLate(from: NodeName, request: Request): boolean {
+    const call = request[REQUEST_FIELD.call];
+    if (!isForwardedWrite(call) || extraOf(request, EXTRA.permit, sentPermit)?.[sentPermit.field.sentAtMs])
+      return false;
     const { clock, peers, sleeps } = this.#context;
-    const [peer, ms] = [peers.get(from), Math.min(timeoutMs, SUSPECT_MS)];
+    const [peer, ms] = [peers.get(from), Math.min(request[REQUEST_FIELD.timeoutMs], SUSPECT_MS)];
     if (!peer) return false;
     const heardAtMs = Math.max(peer.answeredAtMs, peer.upAtMs);
     return peers.mayBeOld(peer, ms) || sleeps.sleptSinceMs(heardAtMs, clock.monotonicMs()) >= ms;
@@ -94,11 +107,12 @@ export class PeerCalls {
    * Handles a call from a node in another phase of a layout change. Adjacent phases are compatible. A caller that is further behind is
    * refused, because it may take the wrong replicas for a majority.
    */
-  async #onOtherEpoch(from: NodeName, request: wire.Request, epoch: number, permit?: WritePermit): Promise<unknown> {
+  async #onOtherEpoch(from: NodeName, request: Request, epoch: number, permit?: WritePermit): Promise<unknown> {
     const { layoutNews } = this.#parts;
     // If the caller is in a later phase of the layout change, learn that phase first, because this store must know a phase before it makes
     // Paxos promises or reports anything in that phase.
-    if (layoutNews.fitOf(from, epoch) === 'ahead') await layoutNews.learnFrom(from, request[3]).catch(() => undefined);
+    if (layoutNews.fitOf(from, epoch) === 'ahead')
+      await layoutNews.learnFrom(from, request[REQUEST_FIELD.timeoutMs]).catch(() => undefined);
     const fit = layoutNews.fitOf(from, epoch);
     if (fit === 'fits') return this.#onKnownLayout(from, request, permit);
     if (fit === 'behind') layoutNews.tell(from);
@@ -108,15 +122,15 @@ export class PeerCalls {
     );
   }
 
-  #onKnownLayout(from: NodeName, request: wire.Request, permit?: WritePermit): Promise<unknown> {
-    const [, , requestId, timeoutMs, call] = request;
+  #onKnownLayout(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
+    const [, _id, requestId, timeoutMs, call] = request;
     const unknown = this.#unknownKeysOf(call);
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
-    const answer = (this.#handlers[call[0]] as CallHandler | undefined) ?? this.#refuseUnknown;
+    const answer = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#refuseUnknown;
     if (unknown.length === 0) return answer(call, from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would wrongly answer that it has
     // nothing.
-    const isMany = call[0] === asked.REGISTER;
+    const isMany = call[KIND] === asked.REGISTER;
     const learned = unknown.map((key) => {
       const learning = this.#parts.namespaces.learnOf(key, requestId, timeoutMs);
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
@@ -128,7 +142,7 @@ export class PeerCalls {
   /** The keys of a call whose namespace this node does not know. */
   #unknownKeysOf(call: asked.Call): readonly RecordKey[] {
     const { catalog } = this.#context;
-    switch (call[0]) {
+    switch (call[KIND]) {
       case asked.READ:
       case asked.WRITE:
       case asked.CHANGE:
@@ -136,14 +150,14 @@ export class PeerCalls {
       case asked.DIGESTS:
       case asked.INSPECT:
       case asked.RESOLVE:
-        return catalog.knows(call[1]) ? NO_KEYS : [call[1]];
+        return catalog.knows(call[KEY]) ? NO_KEYS : [call[KEY]];
       case asked.REGISTER:
       case asked.READ_STEP:
-        return this.#unknownNamespacesOf(call[1]);
+        return this.#unknownNamespacesOf(call[KEYS]);
       case asked.WRITE_STEP:
-        return this.#unknownNamespacesOf(call[1].map(([[, key]]) => key));
+        return this.#unknownNamespacesOf(call[asked.WRITE_STEP_FIELD.accesses].map(([[, key]]) => key));
       case asked.MERGE:
-        return call[1].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
+        return call[asked.MERGE_FIELD.rows].filter(([key]) => !catalog.knows(key)).map(([key]) => key);
       default:
         return NO_KEYS;
     }
@@ -166,9 +180,12 @@ export class PeerCalls {
     // Answer the reads of a retired store that is being bootstrapped again. It knows that it was retired, and trusts the other replicas over its
     // own data.
     if (!peer?.isBootstrapped || !peers.isRetired(peer)) return false;
-    if (call[0] === asked.REGISTER || call[0] === asked.READ_MANY) return !call[1].every(isInCatalog);
-    if (call[0] === asked.SCAN_BACK || call[0] === asked.READ_STEP || call[0] === asked.WATCH) return true;
-    return (call[0] === asked.READ && !isInCatalog(call[1])) || (call[0] === asked.SCAN && !call[6]);
+    if (call[KIND] === asked.REGISTER || call[KIND] === asked.READ_MANY) return !call[KEYS].every(isInCatalog);
+    if (call[KIND] === asked.SCAN_BACK || call[KIND] === asked.READ_STEP || call[KIND] === asked.WATCH) return true;
+    return (
+      (call[KIND] === asked.READ && !isInCatalog(call[KEY])) ||
+      (call[KIND] === asked.SCAN && !call[asked.SCAN_FIELD.isFingerprints])
+    );
   }
 
   /** A newer release may send kinds of calls that this one does not know. */

@@ -1,5 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
 import type { Refusal, TransportHandler } from '../../ports/transport.ts';
 import { AWAY } from '../cluster/grade.ts';
@@ -25,7 +26,7 @@ const LEARN_MS = 2_000;
 export class PeerMessages implements TransportHandler {
   readonly #context: Dependencies;
   readonly #parts: Parts;
-  readonly #handlers: Partial<Readonly<Record<wire.Message[0], MessageHandler>>>;
+  readonly #handlers: Partial<Readonly<Record<wire.MessageKind, MessageHandler>>>;
   /** Connected nodes that are in no layout that this node knows, with the versions of their protocols. */
   readonly #strangers = new Map<NodeName, number>();
 
@@ -92,7 +93,7 @@ export class PeerMessages implements TransportHandler {
       this.#dispatch(from, message);
     } catch (error) {
       this.#context.log.error(
-        { peer: from, kind: message[0], reason: (error as Error).message },
+        { peer: from, kind: message[KIND], reason: (error as Error).message },
         'a message from a peer could not be handled',
       );
     }
@@ -116,26 +117,26 @@ export class PeerMessages implements TransportHandler {
     if (!peer) {
       // From a node outside the layout, accept only answers to calls. A node that was removed from the layout sends such an answer to
       // confirm that it knows of its removal.
-      if (message[0] === wire.ANSWER) calls.onAnswer(from, message);
+      if (message[KIND] === wire.ANSWER) calls.onAnswer(from, message);
       return;
     }
-    if (peer.isShutOut && !isHeartbeat(message[0])) return;
-    if (isReply(message[0])) peers.replied(peer);
-    if (message[0] === wire.FOLLOW) {
+    if (peer.isShutOut && !isHeartbeat(message[KIND])) return;
+    if (isReply(message[KIND])) peers.replied(peer);
+    if (message[KIND] === wire.FOLLOW) {
       this.#parts.notices.onReturn();
       if (!this.#mayFollow(from, message) || peer.placesOtherwise) return;
     }
     // The sender may not know yet that the cluster files differ.
-    if (message[0] === wire.REPLICATION_BATCH && peer.placesOtherwise) return;
-    this.#handlers[message[0]]?.(message, peer);
+    if (message[KIND] === wire.REPLICATION_BATCH && peer.placesOtherwise) return;
+    this.#handlers[message[KIND]]?.(message, peer);
   }
 }
 
-function isHeartbeat(kind: wire.Message[0]): boolean {
+function isHeartbeat(kind: wire.MessageKind): boolean {
   return kind === wire.GREETING || kind === wire.PING || kind === wire.PONG;
 }
 
 /** Whether a peer sends this kind of message only as a reply, which proves that it receives this node's messages. */
-function isReply(kind: wire.Message[0]): boolean {
+function isReply(kind: wire.MessageKind): boolean {
   return kind === wire.PONG || kind === wire.ANSWER || kind === wire.APPLIED;
 }

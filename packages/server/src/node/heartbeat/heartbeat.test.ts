@@ -1,6 +1,8 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import { READ } from '@meridian/core/protocol/calls';
-import { GREETING, type Message, PING, PONG, REQUEST } from '@meridian/core/protocol/messages';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { GREETING, type Message, PING, PING_FIELD, PONG } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { UNANSWERED_MS } from '../runtime/limits.ts';
@@ -9,7 +11,7 @@ describe('greetings and pings', () => {
   it('introduce a node by its ping if its greeting was lost', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('eu-1');
-      cluster.passes = (_from, _to, message) => message[0] !== GREETING;
+      cluster.passes = (_from, _to, message) => message[KIND] !== GREETING;
       await cluster.start('eu-1');
       await cluster.settle();
       await cluster.put('eu-1', 'key', 'value');
@@ -47,9 +49,9 @@ describe('greetings and pings', () => {
       const send = network.send.bind(network);
       const claimsIn = new Map<string, number>();
       network.send = (from, to, message) => {
-        if (message[0] === PING && from === 'us-1') claimsIn.set(to, message[5].length);
+        if (message[KIND] === PING && from === 'us-1') claimsIn.set(to, message[PING_FIELD.claims].length);
         // The confirmations of ap-1 are taken out.
-        const isCut = from === 'ap-1' && message[0] === PONG;
+        const isCut = from === 'ap-1' && message[KIND] === PONG;
         return send(from, to, isCut ? (message.slice(0, 2) as unknown as Message) : message);
       };
       cluster.crash('ap-1');
@@ -67,7 +69,7 @@ describe('greetings and pings', () => {
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
       network.send = (from, to, message) => {
-        if (message[0] !== PONG) return send(from, to, message);
+        if (message[KIND] !== PONG) return send(from, to, message);
         cluster.time.at(900, () => send(from, to, message));
         return true;
       };
@@ -136,7 +138,7 @@ describe('greetings and pings', () => {
   it('do not make a node serve a session that it does not cover', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.split('us-1', 'eu-1');
-      cluster.passes = (_from, to, message) => !(to !== 'eu-1' && message[0] === REQUEST && message[4][0] === READ);
+      cluster.passes = (_from, to, message) => !(to !== 'eu-1' && carries(message, READ));
       const { head } = await cluster.put('us-1', 'key', 'value', { level: 'session' });
       cluster.crash('ap-1');
       const read = cluster.get('eu-1', 'key', { level: 'session', session: head.session });

@@ -128,7 +128,7 @@ it.each([true, false])(
     onNamespace('strong', async (cluster) => {
       const { network } = cluster.simulated;
       network.isLost = (_from, to, message) =>
-        to === 'ap-1' && (message[0] === CHOSEN || (!hasAccepted && isAccept(message)));
+        to === 'ap-1' && (message[KIND] === CHOSEN || (!hasAccepted && isAccept(message)));
       await cluster.put('us-1', 'key', '1', { in: 'prices' });
       await cluster.time.sleep(BOUND_MS + 100);
       expect(

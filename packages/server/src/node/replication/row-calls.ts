@@ -66,6 +66,6 @@ async function read(
   });
   const held = extraOf(request, EXTRA.held, heldRows);
   if (!held) return rows;
-  sender.onFetched(from, held[0], rows);
+  sender.onFetched(from, held[heldRows.field.stream], rows);
   return differencesOf(context, keys, held, rows);
 }
