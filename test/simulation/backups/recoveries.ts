@@ -1,4 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
+import { CUT } from '@meridian/core/protocol/calls';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import type { Wanted } from '@meridian/server/restore/plan-restore';
 import { pruneBackup } from '@meridian/server/restore/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -43,6 +45,8 @@ export interface Plot {
   readonly isPruned?: boolean;
   /** Without tombstones, a lost key looks like a deleted one. */
   readonly removesTombstones?: boolean;
+  /** Why the backup has no snapshot from before the loss: the accounts were opened without transactions, or no snapshot has worked. */
+  readonly lacksCut?: 'first-transfers' | 'failed-cuts' | undefined;
 }
 
 type Keys = Readonly<Record<string, string>>;
@@ -59,6 +63,7 @@ export async function runSeed(seed: number): Promise<Outcome> {
     isPruned: random.chance(0.25),
     removesTombstones: random.chance(0.5),
     rewritesAll: random.chance(0.5),
+    lacksCut: random.chance(0.3) ? random.pick(['first-transfers', 'failed-cuts'] as const) : undefined,
   };
   return playRecovery(plot, seed);
 }
@@ -111,7 +116,10 @@ class Shop {
     ] as const)
       await operator.must(({ service }) => service.namespaces.put(name, settings, this.#options()));
     for (const key of CARTS) for (const namespace of ['default', 'exact']) await this.#put(namespace, key);
-    await this.#transfer();
+    const { lacksCut } = this.#plot;
+    if (lacksCut)
+      operator.cluster.network.isLost = (_from, _to, message) => message[0] === REQUEST && message[4][0] === CUT;
+    await (lacksCut === 'first-transfers' ? this.#openAccounts() : this.#transfer());
     await operator.settle();
     await operator.backUp(0);
     this.#times.backedUpMs = operator.nowMs;
@@ -137,12 +145,14 @@ class Shop {
       await operator.backUp(0);
     }
     this.#times.notedMs = operator.nowMs;
+    cluster.network.isLost = () => false;
     for (const member of others) cluster.replaceDisk(member);
     await operator.heal();
     await operator.wait(1_500);
     await operator.must(({ service }) => service.layout.acceptLoss(this.#options()));
     await operator.settle();
-    if (!(goesOn && rewritesAll)) await operator.backUp(0);
+    if (!(goesOn && rewritesAll) && (await operator.backUp(0)) > 0)
+      throw new InvariantBroken(11, 'a healthy cluster cannot be backed up');
   }
 
   async goOn(): Promise<void> {
@@ -175,7 +185,8 @@ class Shop {
     const whole = (namespace: string): Wanted => ({ kind: 'namespace', namespace });
     if (this.#plot.isPruned) await pruneBackup(cluster.backups, nowMs, async () => {}, SILENT);
     for (const namespace of ['bank', 'default', 'exact']) await this.#restore(whole(namespace));
-    if (this.#plot.isPruned) return;
+    // The rest needs the snapshot of the first backup.
+    if (this.#plot.isPruned || this.#plot.lacksCut) return;
     for (const atMs of [notedMs, backedUpMs - DAY_MS]) await this.#restore(whole('bank'), atMs);
     for (const prefix of ['', 'to:'])
       await this.#restore({ kind: 'keys', namespace: 'bank', prefix, replace: false }, backedUpMs);
@@ -190,6 +201,8 @@ class Shop {
     else if (atMs === undefined) throw new InvariantBroken(11, `the latest moment is refused: ${answer.error}`);
     else await checkNothingBetter(answer.error, command, [this.#times.backedUpMs]);
     const text = answer.plan ? answer.notes : answer.error;
+    if (text.includes('in no snapshot') && answer.warnings.includes('disks-lost'))
+      throw new InvariantBroken(11, `lost writes are both taken and left out in "${text}"`);
     const owesTime = atMs === undefined && this.#afterLoss && answer.warnings.includes('left-out');
     if (owesTime && advisedBy(text, command).length === 0) throw new InvariantBroken(11, `no time in "${text}"`);
     for (const advised of advisedBy(text, command)) {
@@ -218,7 +231,8 @@ class Shop {
       if (!warnings.includes('may-split')) throw new InvariantBroken(16, `no word on transactions: ${text}`);
     } else if (!isWhole(wanted.kind === 'keys' ? { ...restored, ...live } : restored)) {
       // The cluster itself may have half a transfer. A restore may give that only if nothing else is left or wanted, and has to say so.
-      const isTold = (goesOn || isPruned || source.withoutStores) && warnings.includes('went-on');
+      const isTold =
+        (goesOn || isPruned || source.withoutStores || this.#hasOnlyUncutCopies) && warnings.includes('went-on');
       if (!isTold || !isDeepStrictEqual(restored, live)) throw new InvariantBroken(16, `half a transfer: ${text}`);
     } else if (Object.keys(restored).length < 2 * PAIRS && !warnings.includes('went-on'))
       throw new InvariantBroken(1, `accounts are missing: ${text}`);
@@ -229,6 +243,12 @@ class Shop {
     if (isDeepStrictEqual(this.#afterLoss, this.#beforeLoss) && warnings.includes('left-out'))
       throw new InvariantBroken(11, `nothing was lost, but it warns: ${text}`);
     return restored;
+  }
+
+  /** Whether the last copies of the lost disks have transfers, which no snapshot has. */
+  get #hasOnlyUncutCopies(): boolean {
+    const { lacksCut, isCopiedLast, isContinuous = false } = this.#plot;
+    return lacksCut !== undefined && (lacksCut === 'failed-cuts' || isCopiedLast || isContinuous);
   }
 
   /** A later transfer includes an earlier one only if the shop went on with that. */
@@ -250,6 +270,16 @@ class Shop {
       if (values[0]) keys[key] = String(Buffer.from(values[0].body));
     }
     return keys;
+  }
+
+  async #openAccounts(): Promise<void> {
+    for (let pair = 0; pair < PAIRS; pair++) {
+      const value = this.#value();
+      for (const key of [`from:${pair}`, `to:${pair}`])
+        await this.#operator.must(({ service }) =>
+          service.keyValues.put('bank', key, value, undefined, this.#options()),
+        );
+    }
   }
 
   /** Each transfer gives both keys of a pair the same new value. */

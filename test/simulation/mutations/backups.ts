@@ -170,7 +170,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'after a loss, a namespace with transactions is restored only as it was at a cut',
     edits: [
       {
-        file: 'packages/server/src/restore/cut-points.ts',
+        file: 'packages/server/src/restore/before-loss.ts',
         find: 'await doubtWritesSinceCut(id, rows, before, found.disks);',
         replacement: '',
       },
@@ -225,7 +225,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore warns of a loss for as long as the namespace has its remains',
     edits: [
       {
-        file: 'packages/server/src/restore/cut-points.ts',
+        file: 'packages/server/src/restore/before-loss.ts',
         find: 'lossesKnownTo(rows.copies)',
         replacement: 'lossesKnownTo([])',
       },

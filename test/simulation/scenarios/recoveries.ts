@@ -60,7 +60,25 @@ export function snapshotBeforeLossIsFoundAmongPacks(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'only-replica', isContinuous: true, busyMs: 320_000 });
 }
 
+/** The accounts were last copied before the first transfer, so the backup has no snapshot from before the loss, and needs none. */
+export function copyBeforeFirstTransferIsWhole(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'only-replica', lacksCut: 'first-transfers' });
+}
+
+/** The backup shows no whole state from before the loss, and the cluster is healthy again. */
+export function latestMomentRestoresWithoutEarlierSnapshot(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'only-replica', isCopiedLast: true, lacksCut: 'failed-cuts' });
+}
+
+/** Only the lost disks have seen transfers, so the cluster makes no snapshots after the loss either. */
+export function latestMomentRestoresWithoutAnySnapshot(): Promise<void> {
+  return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, lacksCut: 'first-transfers' });
+}
+
 export const FOR_CI = [
+  copyBeforeFirstTransferIsWhole,
+  latestMomentRestoresWithoutEarlierSnapshot,
+  latestMomentRestoresWithoutAnySnapshot,
   rewrittenAccountsHideNoLostTransfers,
   rewrittenAccountsShowNoHarmlessLoss,
   snapshotBeforeLossIsFoundAmongPacks,

@@ -5,12 +5,11 @@ import { firstMsOf } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../node/backup/listing.ts';
 import { readIfThere } from '../node/backup/side-by-side.ts';
 import type { BackupTarget } from '../ports/backup-target.ts';
+import { judgeBreak, type OtherStates } from './before-loss.ts';
 import { hasEveryKey, storesOf } from './coverage.ts';
-import { lossesKnownTo } from './lost-disks.ts';
-import type { BackupNamespace, Break, MergedRows } from './merged-rows.ts';
-import { doubtWritesSinceCut } from './mixed-histories.ts';
+import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 import { openPack } from './open-pack.ts';
-import { isWhole, type StorePoint } from './restore-point.ts';
+import { isWhole, openedAt, pointAt, type StorePoint } from './restore-point.ts';
 import type { Warning } from './surroundings.ts';
 
 /** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
@@ -19,43 +18,46 @@ const BEHIND_MS_MAX = 60_000;
 const PACKS_PER_STORE_MAX = 4;
 
 type Point = readonly StorePoint[];
-/** Reads these namespaces at the latest cut up to `untilMs` that has enough stores and `isChosen`. The caller closes the rows. */
-type ReadLatest = (
-  names: readonly string[],
-  isChosen?: (cut: Point) => boolean,
-  untilMs?: number,
-) => Promise<MergedRows | undefined>;
+/** Merges the rows of the named namespaces. With `skipsLost`, no lost disk adds its writes. The caller closes the rows. */
+type Read = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
 
 /**
  * Keeps a restore from containing half of a transaction. For each namespace that has had transactions, `rows` is switched to the state at
  * the latest cut that includes enough stores. A cut is a consistent point across the backups of several stores (`node/backup/cuts.ts`).
- * `segments` are the segments up to the time to restore, and `read` merges the rows of the named namespaces at a cut. With `maySplit`,
- * a cut after a loss is used even if it may have parts of transactions.
+ * `segments` are the segments up to the time to restore. With `maySplit`, a cut after a loss is used even if it may have parts of
+ * transactions.
  * @throws what `read` throws
  */
 export async function takeFromCuts(
   rows: MergedRows,
   target: BackupTarget,
   segments: readonly Segment[],
-  read: (cut: Point, names: readonly string[]) => Promise<MergedRows>,
+  read: Read,
   maySplit = false,
 ): Promise<readonly Warning[]> {
   const layout = await rows.layout();
   // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
   if (storesOf(layout).length === 1) return [];
-  const needing = (await rows.namespaces()).filter(({ id }) => rows.needsCut(id));
   const warnings: Warning[] = [];
+  const judge = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
+    const states = otherStates(wanted, layout, { target, segments, read });
+    if (await judgeBreak(from, wanted, states, maySplit)) warnings.push({ kind: 'went-on', namespace: wanted.name });
+    rows.earliestAtMs = Math.min(rows.earliestAtMs, from.sourceOf(wanted.id).earliestAtMs);
+  };
+  const needing: BackupNamespace[] = [];
+  for (const wanted of (await rows.namespaces()).filter(({ id }) => rows.needsCut(id))) {
+    // If only the lost disks have had transactions, the cluster may make no more cuts.
+    if (rows.breaks.get(wanted.id)?.hasTransactionsLeft === false) await judge(rows, wanted);
+    else needing.push(wanted);
+  }
   for (const alike of Map.groupBy(needing, ({ definition }) => JSON.stringify(definition.placement)).values()) {
-    const readLatest: ReadLatest = async (names, isChosen = () => true, untilMs = Number.POSITIVE_INFINITY) => {
-      const isGood = (point: Point): boolean => isEnough(alike[0] as BackupNamespace, layout, point) && isChosen(point);
-      const cut = await latestCut(
-        target,
-        segments.filter((one) => firstMsOf(one) <= untilMs),
-        isGood,
-      );
-      return cut && read(cut, names);
-    };
-    const atCut = await readLatest(alike.map(({ name }) => name));
+    const cut = await latestCut(target, segments, (point) => isEnough(alike[0] as BackupNamespace, layout, point));
+    const atCut =
+      cut &&
+      (await read(
+        cut,
+        alike.map(({ name }) => name),
+      ));
     const taken = atCut ? await wholeIn(atCut, alike) : [];
     if (taken.length === 0) await atCut?.close();
     for (const wanted of alike) {
@@ -66,10 +68,9 @@ export async function takeFromCuts(
         continue;
       }
       rows.takeFrom(atCut, id);
-      if (await judgeBreak(atCut, wanted, readLatest, maySplit)) warnings.push({ kind: 'went-on', namespace });
-      const source = atCut.sourceOf(id);
-      rows.earliestAtMs = Math.min(rows.earliestAtMs, source.earliestAtMs);
+      await judge(atCut, wanted);
       if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
+      const source = atCut.sourceOf(id);
       warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
       await doubtChanges(rows, atCut, id);
       source.doubts.noteCut(id, 'cut-behind', atCut.atMs);
@@ -78,52 +79,28 @@ export async function takeFromCuts(
   return warnings;
 }
 
-/**
- * A cut after a loss has what the loss has left, which may be parts of transactions. Until clients go on with that, the last cut of the
- * lost disks takes its place if they differ. Returns whether the namespace is restored with what a loss has left.
- */
-async function judgeBreak(
-  rows: MergedRows,
+function otherStates(
   namespace: BackupNamespace,
-  readLatest: ReadLatest,
-  maySplit: boolean,
-): Promise<boolean> {
-  const { id, name } = namespace;
-  const found = rows.breaks.get(id);
-  // Stores remember a loss for longer than the backup keeps the lost disks.
-  if (!found) return lossesKnownTo(rows.copies).some(({ namespaces }) => namespaces.includes(id));
-  if (found.hasGoneOn) return true;
-  const isOfLostDisk = (end: StorePoint): boolean =>
-    found.disks.some(({ point, isBootstrapped }) => isBootstrapped && point.id === end.id && end.atMs <= point.atMs);
-  const isEarlier = (cut: Point): boolean => cut.every(({ atMs }) => atMs < rows.atMs);
-  // Otherwise the packs of the weeks since would use up the search.
-  const untilMs = Math.max(...found.disks.map(({ point }) => point.atMs)) + BEHIND_MS_MAX;
-  const before = await readLatest([name], (cut) => cut.some(isOfLostDisk) && isEarlier(cut), untilMs);
-  try {
-    if (!before || (await wholeIn(before, [namespace])).length === 0) {
-      rows.doubts.add(id, 'no-cut-before-loss', found.disks);
-      return false;
-    }
-    await doubtWritesSinceCut(id, rows, before, found.disks);
-    const hasGoneOn = await judgeBreak(before, namespace, readLatest, maySplit);
-    const differs = rows.doubts.has(id, 'lost-since-cut') || rows.doubts.has(id, 'lost-disk');
-    if (maySplit || (!differs && before.sourceOf(id) === before)) rows.doubts.takeOver(before.doubts, id);
-    else goBack(rows, before, id, found.disks);
-    return hasGoneOn;
-  } finally {
-    if (rows.sourceOf(id) === rows) await before?.close();
-  }
-}
-
-/** Takes the namespace from the cut before the loss of `disks`, and notes that the writes since are left out. */
-function goBack(rows: MergedRows, before: MergedRows, id: NamespaceId, disks: Break['disks']): void {
-  rows.takeFrom(before, id);
-  const { doubts, recovered, atMs } = before.sourceOf(id);
-  doubts.takeOver(rows.doubts, id, 'lost-since-cut');
-  doubts.add(id, 'lost-since-cut', disks);
-  doubts.noteCut(id, 'lost-since-cut', atMs);
-  doubts.noteLeftOut(id, 'lost-since-cut');
-  if (rows.recovered.has(id)) recovered.add(id);
+  layout: LayoutDefinition | undefined,
+  { target, segments, read }: { target: BackupTarget; segments: readonly Segment[]; read: Read },
+): OtherStates {
+  const readWhole = async (point: Point | undefined, skipsLost?: boolean): Promise<MergedRows | undefined> => {
+    const rows = point && (await read(point, [namespace.name], skipsLost));
+    if (rows && (await wholeIn(rows, [namespace])).length > 0) return rows;
+    await rows?.close();
+    return undefined;
+  };
+  return {
+    atCut: async (isChosen, untilMs) => {
+      const earlier = segments.filter((one) => firstMsOf(one) <= untilMs);
+      return readWhole(await latestCut(target, earlier, (cut) => isEnough(namespace, layout, cut) && isChosen(cut)));
+    },
+    at: async (atMs, isChosen) => {
+      const point = pointAt(await openedAt(target, segments, atMs), atMs);
+      return readWhole(isChosen(point) ? point : undefined);
+    },
+    withoutLost: (point) => readWhole(point, true),
+  };
 }
 
 /** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies. */

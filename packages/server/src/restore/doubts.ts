@@ -17,7 +17,7 @@ export type DoubtReason =
   | 'overwritten-since-loss'
   /** The keys have changed between the last cut and a loss, which may have taken the other keys of those transactions. */
   | 'lost-since-cut'
-  /** The namespace has had transactions, and no cut from before a loss has enough of its stores. */
+  /** The namespace has had transactions, and no cut from before a loss has enough of its stores. The keys are those of the lost writes. */
   | 'no-cut-before-loss'
   /** The disks of these stores were put back from older copies, and too few stores were copied since to tell what the cluster went on with. */
   | 'disks-put-back'
@@ -80,6 +80,10 @@ export class Doubts {
 
   has(id: NamespaceId, reason: DoubtReason): boolean {
     return this.about(id).some((doubt) => doubt.reason === reason);
+  }
+
+  leavesOut(id: NamespaceId, reason: DoubtReason): boolean {
+    return this.about(id).some((doubt) => doubt.reason === reason && doubt.isLeftOut);
   }
 
   noteLeftOut(id: NamespaceId, reason: DoubtReason): void {

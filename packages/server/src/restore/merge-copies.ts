@@ -29,6 +29,8 @@ export interface Reading {
   /** The operator wants all that is there, even if it does not belong together. */
   readonly allowsMissing?: boolean | undefined;
   readonly isOneKey?: boolean | undefined;
+  /** Only what the cluster had left after its losses is wanted. */
+  readonly skipsLost?: boolean | undefined;
 }
 
 /** Merges the copies of `point`, and lets `next` go on with the rows. They are closed if it fails. */
@@ -79,7 +81,9 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
   await settleAmongCopies(reading, rows);
   const warnings: Warning[] = [];
   const later = [...rows.copies];
-  const losses = [...lossesKnownTo(later), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
+  const losses = reading.skipsLost
+    ? []
+    : [...lossesKnownTo(later), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
   // The latest loss comes first. The copy of a lost disk may tell of an earlier one.
   for (let loss = latestOf(losses); loss; loss = latestOf(losses, loss)) {
     const [found, point] = [loss, pointsLostIn(loss, reading.segments)];

@@ -86,6 +86,8 @@ export interface Break {
   readonly disks: readonly StoreCopy[];
   /** Whether clients have written to the namespace since. */
   readonly hasGoneOn: boolean;
+  /** Whether the namespace shows any transaction without the lost disks. */
+  readonly hasTransactionsLeft: boolean;
 }
 
 /** The keys of a cluster at one moment: the rows that its stores had then, merged as replicas merge them. The caller closes it. */

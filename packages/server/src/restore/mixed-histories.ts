@@ -20,7 +20,7 @@ export async function doubtMixedHistories(
   const gone = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
   const disks = gone.length > 0 ? gone : lost.copies;
   const hasGoneOn = rows.breaks.get(id)?.hasGoneOn || (await isWrittenSince(id, rows, lost, mark));
-  if (!rows.breaks.has(id)) rows.breaks.set(id, { disks, hasGoneOn });
+  if (!rows.breaks.has(id)) rows.breaks.set(id, { disks, hasGoneOn, hasTransactionsLeft: rows.hasTransactions(id) });
   if (!hasGoneOn) return;
   for await (const { key } of newerWrites(id, lost, rows, rows.atMs))
     if (isLost(key)) rows.doubt('written-since-loss', key, disks);
@@ -39,6 +39,16 @@ export async function doubtWritesSinceCut(
   for (const writes of [newerWrites(id, rows, atCut, rows.atMs), newerWrites(id, atCut, rows, rows.atMs)])
     for await (const { key } of writes) rows.doubt('lost-since-cut', key, disks);
   rows.doubts.noteCut(id, 'lost-since-cut', atCut.atMs);
+}
+
+/** Notes a doubt in `left` for each key to which the lost `disks` have added a write in `mixed`. */
+export async function doubtLostWrites(
+  id: NamespaceId,
+  left: MergedRows,
+  mixed: MergedRows,
+  disks: readonly StoreCopy[],
+): Promise<void> {
+  for await (const { key } of newerWrites(id, mixed, left, left.atMs)) left.doubt('no-cut-before-loss', key, disks);
 }
 
 /** Accepting a loss raises all further versions above its mark. */

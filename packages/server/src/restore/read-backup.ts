@@ -1,4 +1,4 @@
-import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
@@ -33,7 +33,7 @@ import type { Caveat, Observer, Warning } from './surroundings.ts';
  *   deleted (`outdated-rows.ts`).
  * - **Whole**: each key is in enough intact copies (`replica-map.ts`), and keys of transactions come from one cut (`cut-points.ts`).
  * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`chosen-copies.ts`), and those of
- *   lost disks add only what cannot contradict it (`lost-disks.ts`).
+ *   lost disks add only what cannot contradict it (`lost-disks.ts`, `before-loss.ts`).
  */
 
 /** The last copies of stores that are backed up continuously are closer together than this. */
@@ -134,8 +134,12 @@ async function addOldCopies(reading: Reading, rows: MergedRows, all: readonly St
 
 async function finish(reading: Reading, rows: MergedRows, listing: Listing): Promise<readonly Warning[]> {
   const ofLosses = await settle(reading, rows);
-  const readCut = (cut: readonly StorePoint[], names: readonly string[]): Promise<MergedRows> => {
-    const ofCut: Reading = { ...reading, wants: (name, key) => names.includes(name) && reading.wants(name, key) };
+  const readCut = (cut: readonly StorePoint[], names: readonly string[], skipsLost?: boolean): Promise<MergedRows> => {
+    const ofCut: Reading = {
+      ...reading,
+      skipsLost,
+      wants: (name, key) => names.includes(name) && reading.wants(name, key),
+    };
     return withMerged(ofCut, cut, (atCut) => settle(ofCut, atCut).then(() => atCut));
   };
   const { backup, segments, allowsMissing, isOneKey } = reading;
@@ -149,7 +153,8 @@ async function finish(reading: Reading, rows: MergedRows, listing: Listing): Pro
   if (putBack.length > 0)
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.sourceOf(id).doubts.add(id, 'disks-put-back', putBack);
-  return [...ofLosses, ...ofCuts];
+  const takesLost = (id: NamespaceId): boolean => !rows.sourceOf(id).doubts.leavesOut(id, 'no-cut-before-loss');
+  return [...([...rows.recovered].some(takesLost) ? ofLosses : []), ...ofCuts];
 }
 
 const momentOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;

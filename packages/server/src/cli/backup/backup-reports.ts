@@ -61,7 +61,9 @@ export function warningText(warning: Warning): string {
     case 'left-out': {
       const advice = warning.ways?.length
         ? ` If you want them, run the command again${warning.ways.map(wayText).join(', or')}.`
-        : '';
+        : warning.doubts.some(({ reason }) => reason === 'no-cut-before-loss')
+          ? ' --allow-missing adds them, even parts of transactions.'
+          : '';
       return `Writes to ${warning.namespace} are left out. ${warning.doubts.map(leftOutText).join(' ')}${advice}`;
     }
     case 'may-split':
@@ -105,6 +107,8 @@ function leftOutText(doubt: Doubt): string {
   const [stores, keys] = [[...doubt.stores].join(', '), keysText(doubt)];
   if (doubt.reason === 'written-since-loss')
     return `The cluster lost the last writes of ${keys} with ${stores}, and clients went on without them.`;
+  if (doubt.reason === 'no-cut-before-loss')
+    return `The cluster lost the last writes of ${keys} with ${stores}, and the backup has them in no snapshot of transactions.`;
   if (doubt.cutAtMs === undefined) return doubtText(doubt);
   return `So that each transaction is whole, it is restored as it was at ${new Date(doubt.cutAtMs).toISOString()}, before the loss of ${stores}.${doubt.keys > 0 ? ` That undoes the changes of ${keys}.` : ''}`;
 }
