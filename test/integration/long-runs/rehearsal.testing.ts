@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { MeridianClient } from '@meridian/client/client';
 import { type Outcome, runCommand } from '@meridian/server/cli/command-line.testing';
-import type { LiveComparison } from '@meridian/server/restore/compare-live';
+import type { LiveComparison } from '@meridian/server/restore/compare/compare-live';
 import { startNode } from '@meridian/server/serve/assemble-node';
 import { expect, type TestContext } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';

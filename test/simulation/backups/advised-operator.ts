@@ -1,9 +1,9 @@
 import { explained, warningText } from '@meridian/server/cli/backup/backup-reports';
-import type { RestorePlan, Wanted } from '@meridian/server/restore/plan-restore';
+import type { RestorePlan, Wanted } from '@meridian/server/restore/plan/plan-restore';
+import { planOrAdvise } from '@meridian/server/restore/plan/ways-out';
 import type { BackupSource } from '@meridian/server/restore/read-backup';
 import { RestoreRefused } from '@meridian/server/restore/restore-errors';
 import type { RestoreCluster, Warning } from '@meridian/server/restore/surroundings';
-import { planOrAdvise } from '@meridian/server/restore/ways-out';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { SILENT } from './simulated-restore.ts';
 

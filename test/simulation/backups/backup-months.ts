@@ -1,7 +1,7 @@
 import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
 import type { Service } from '@meridian/server/node/service/service';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
-import { openedAt, pointAt } from '@meridian/server/restore/restore-point';
+import { openedAt, pointAt } from '@meridian/server/restore/points/restore-point';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';

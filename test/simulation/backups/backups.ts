@@ -5,7 +5,7 @@ import { listBackup } from '@meridian/server/node/backup/listing';
 import { type StoredSegment, segmentsOfPack } from '@meridian/server/node/backup/pack-file';
 import { segmentRows } from '@meridian/server/node/backup/segment';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
-import { openedAt, pointAt } from '@meridian/server/restore/restore-point';
+import { openedAt, pointAt } from '@meridian/server/restore/points/restore-point';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';

@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { planRestore } from '@meridian/server/restore/plan-restore';
+import { planRestore } from '@meridian/server/restore/plan/plan-restore';
 import type { BackupSource } from '@meridian/server/restore/read-backup';
 import { assert, expect, it } from 'vitest';
 import { ask } from './advised-operator.ts';

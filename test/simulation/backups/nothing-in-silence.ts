@@ -3,7 +3,7 @@ import { isSamePlacement, type Placement } from '@meridian/core/cluster/placemen
 import { explained } from '@meridian/server/cli/backup/backup-reports';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
-import { planRestore, type RestorePlan, type Wanted } from '@meridian/server/restore/plan-restore';
+import { planRestore, type RestorePlan, type Wanted } from '@meridian/server/restore/plan/plan-restore';
 import type { BackupSource } from '@meridian/server/restore/read-backup';
 import { type RestoredNamespace, restore } from '@meridian/server/restore/restore';
 import { RestoreInterrupted, RestoreRefused } from '@meridian/server/restore/restore-errors';

@@ -1,6 +1,6 @@
 import { type NodeName, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { pruneBackup } from '@meridian/server/restore/prune-backup';
+import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { type Member, ownDisk } from '../cluster/member.ts';
 import { until, untilChanged } from '../cluster/waits.ts';

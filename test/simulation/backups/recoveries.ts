@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { CUT } from '@meridian/core/protocol/calls';
 import { REQUEST } from '@meridian/core/protocol/messages';
-import type { Wanted } from '@meridian/server/restore/plan-restore';
-import { pruneBackup } from '@meridian/server/restore/prune-backup';
+import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
+import type { Wanted } from '@meridian/server/restore/plan/plan-restore';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';

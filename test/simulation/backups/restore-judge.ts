@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
-import type { RestorePlan, Wanted } from '@meridian/server/restore/plan-restore';
+import type { RestorePlan, Wanted } from '@meridian/server/restore/plan/plan-restore';
 import type { Warning } from '@meridian/server/restore/surroundings';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';

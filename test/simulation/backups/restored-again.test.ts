@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { planRestore } from '@meridian/server/restore/plan-restore';
+import { planRestore } from '@meridian/server/restore/plan/plan-restore';
 import { expect, it } from 'vitest';
 import { Operator } from './operator.ts';
 import { restoreSimulated, SILENT, sourceOf } from './simulated-restore.ts';

@@ -126,7 +126,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a key that later copies have removed is not restored from an older one',
     edits: [
       {
-        file: 'packages/server/src/restore/outdated-rows.ts',
+        file: 'packages/server/src/restore/merge/outdated-rows.ts',
         find: 'copies.length < 2',
         replacement: 'copies.length > 0',
       },
@@ -137,7 +137,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that lists a strong key as removed has not just missed it',
     edits: [
       {
-        file: 'packages/server/src/restore/outdated-rows.ts',
+        file: 'packages/server/src/restore/merge/outdated-rows.ts',
         find: 'latest.keys.includes(shortHashOf(xxh3Hashes, key))',
         replacement: 'latest.keys.includes(-shortHashOf(xxh3Hashes, key))',
       },
@@ -148,7 +148,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the list of removed keys says nothing about the rounds from before it began',
     edits: [
       {
-        file: 'packages/server/src/restore/outdated-rows.ts',
+        file: 'packages/server/src/restore/merge/outdated-rows.ts',
         find: 'round <= latest.aboveRound',
         replacement: 'false',
       },
@@ -159,7 +159,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the keys of a lost disk are restored from its last copy',
     edits: [
       {
-        file: 'packages/server/src/restore/lost-disks.ts',
+        file: 'packages/server/src/restore/losses/lost-disks.ts',
         find: 'summary?.losses ?? []',
         replacement: 'summary?.losses.slice(0, 0) ?? []',
       },
@@ -170,7 +170,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'after a loss, a namespace with transactions is restored only as it was at a cut',
     edits: [
       {
-        file: 'packages/server/src/restore/before-loss.ts',
+        file: 'packages/server/src/restore/losses/before-loss.ts',
         find: 'await doubtWritesSinceCut(id, rows, before, found.disks);',
         replacement: '',
       },
@@ -181,7 +181,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'lost writes are not restored beside those with which clients went on',
     edits: [
       {
-        file: 'packages/server/src/restore/lost-disks.ts',
+        file: 'packages/server/src/restore/losses/lost-disks.ts',
         find: "noteLeftOut(id, 'written-since-loss');\n      continue;",
         replacement: "noteLeftOut(id, 'written-since-loss');",
       },
@@ -192,7 +192,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore names lost writes also after their keys were written again',
     edits: [
       {
-        file: 'packages/server/src/restore/overwritten-rows.ts',
+        file: 'packages/server/src/restore/losses/overwritten-rows.ts',
         find: ' && version <= mark',
         replacement: '',
       },
@@ -203,7 +203,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore names no write as lost that a surviving disk has had',
     edits: [
       {
-        file: 'packages/server/src/restore/overwritten-rows.ts',
+        file: 'packages/server/src/restore/losses/overwritten-rows.ts',
         find: 'if (count > 0)',
         replacement: 'if (count < 0)',
       },
@@ -214,7 +214,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the search for the last cut before a loss begins at that loss',
     edits: [
       {
-        file: 'packages/server/src/restore/cut-points.ts',
+        file: 'packages/server/src/restore/merge/cut-points.ts',
         find: 'firstMsOf(one) <= untilMs',
         replacement: 'firstMsOf(one) <= Number.POSITIVE_INFINITY',
       },
@@ -225,7 +225,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore warns of a loss for as long as the namespace has its remains',
     edits: [
       {
-        file: 'packages/server/src/restore/before-loss.ts',
+        file: 'packages/server/src/restore/losses/before-loss.ts',
         find: 'lossesKnownTo(rows.copies)',
         replacement: 'lossesKnownTo([])',
       },
@@ -236,7 +236,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'all keys of a namespace with transactions are not restored among its live keys',
     edits: [
       {
-        file: 'packages/server/src/restore/split-transactions.ts',
+        file: 'packages/server/src/restore/plan/split-transactions.ts',
         find: 'cluster && !isAllowed',
         replacement: 'cluster && isAllowed',
       },
@@ -247,7 +247,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a key that a disk still had after a loss was not lost',
     edits: [
       {
-        file: 'packages/server/src/restore/merge-copies.ts',
+        file: 'packages/server/src/restore/merge/merge-copies.ts',
         find: 'copy.isComplete ? copiesBetween(',
         replacement: '!copy.isComplete ? copiesBetween(',
       },
@@ -258,7 +258,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a refusal prints the time that works',
     edits: [
       {
-        file: 'packages/server/src/restore/ways-out.ts',
+        file: 'packages/server/src/restore/plan/ways-out.ts',
         find: 'seen.size < TIMES_MAX',
         replacement: 'seen.size < 0',
       },
@@ -269,7 +269,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a resumed restore skips only the namespaces that have the keys of the backup',
     edits: [
       {
-        file: 'packages/server/src/restore/occupied-namespaces.ts',
+        file: 'packages/server/src/restore/plan/occupied-namespaces.ts',
         find: 'values.length > 0 && !areSame(',
         replacement: 'values.length < 0 && !areSame(',
       },
@@ -280,7 +280,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore keeps the placement of the live namespace',
     edits: [
       {
-        file: 'packages/server/src/restore/plan-restore.ts',
+        file: 'packages/server/src/restore/plan/plan-restore.ts',
         find: 'asked ?? kept ?? fitted',
         replacement: 'asked ?? fitted',
       },
@@ -291,7 +291,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore goes on past a damaged object',
     edits: [
       {
-        file: 'packages/server/src/restore/merged-rows.ts',
+        file: 'packages/server/src/restore/merge/merged-rows.ts',
         find: 'if (!rows) copy.damagedUpTo = Math.max(copy.damagedUpTo, segment.upTo, 1);',
         replacement: 'if (!rows) break;',
       },

@@ -277,7 +277,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: a restore applies an intent if all its keys have a trace',
     edits: [
       {
-        file: 'packages/server/src/restore/merged-rows.ts',
+        file: 'packages/server/src/restore/merge/merged-rows.ts',
         find: 'value: resolved(accepted.value)',
         replacement: 'value: accepted.value',
       },

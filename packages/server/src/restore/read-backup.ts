@@ -13,27 +13,27 @@ import {
   regressedAmong,
   retiredAmong,
   undoneAmong,
-} from './chosen-copies.ts';
-import { storesOf } from './coverage.ts';
-import { takeFromCuts } from './cut-points.ts';
-import type { Doubt, DoubtReason } from './doubts.ts';
-import { leadsFrom, timesAfter } from './leads.ts';
-import { clusterAt, listClusters } from './listed-clusters.ts';
-import { addCopies, addEarlierCopies, type Reading, settle, withMerged } from './merge-copies.ts';
-import type { BackupNamespace, MergedRows, Wants } from './merged-rows.ts';
+} from './merge/chosen-copies.ts';
+import { takeFromCuts } from './merge/cut-points.ts';
+import type { Doubt, DoubtReason } from './merge/doubts.ts';
+import { addCopies, addEarlierCopies, type Reading, settle, withMerged } from './merge/merge-copies.ts';
+import type { BackupNamespace, MergedRows, Wants } from './merge/merged-rows.ts';
+import { leadsFrom, timesAfter } from './plan/leads.ts';
+import { storesOf } from './points/coverage.ts';
+import { clusterAt, listClusters } from './points/listed-clusters.ts';
+import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './points/restore-point.ts';
 import { type Refusal, RestoreRefused } from './restore-errors.ts';
-import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './restore-point.ts';
 import type { Caveat, Observer, Warning } from './surroundings.ts';
 
 /*
  * The rule: a restore gives the newest whole state of one history, says what it leaves out for that, and fails only if the backup shows
- * no such state. Each step of reading, and each doubt in `doubts.ts`, serves one of its words:
+ * no such state. Each step of reading, and each doubt in `merge/doubts.ts`, serves one of its words:
  *
- * - **Newest**: the last copy of each store is merged (`restore-point.ts`, `merge-copies.ts`), without what later copies show to be
- *   deleted (`outdated-rows.ts`).
- * - **Whole**: each key is in enough intact copies (`replica-map.ts`), and keys of transactions come from one cut (`cut-points.ts`).
- * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`chosen-copies.ts`), and those of
- *   lost disks add only what cannot contradict it (`lost-disks.ts`, `before-loss.ts`).
+ * - **Newest**: the last copy of each store is merged (`points/restore-point.ts`, `merge/merge-copies.ts`), without what later copies show to be
+ *   deleted (`merge/outdated-rows.ts`).
+ * - **Whole**: each key is in enough intact copies (`merge/replica-map.ts`), and keys of transactions come from one cut (`merge/cut-points.ts`).
+ * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`merge/chosen-copies.ts`), and those of
+ *   lost disks add only what cannot contradict it (`losses/lost-disks.ts`, `losses/before-loss.ts`).
  */
 
 /** The last copies of stores that are backed up continuously are closer together than this. */

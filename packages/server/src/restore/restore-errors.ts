@@ -1,5 +1,5 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import type { Doubt } from './doubts.ts';
+import type { Doubt } from './merge/doubts.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
 export type Refusal =
@@ -66,7 +66,7 @@ export class RestoreRefused extends Error {
   override readonly name = 'RestoreRefused';
   readonly refusal: Refusal;
   readonly leads: Leads | undefined;
-  /** `ways-out.ts` finds them. */
+  /** `plan/ways-out.ts` finds them. */
   waysOut: readonly WayOut[] = [];
 
   constructor(refusal: Refusal, leads?: Leads) {

@@ -5,7 +5,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
-import { planRestore, type Wanted } from './plan-restore.ts';
+import { planRestore, type Wanted } from './plan/plan-restore.ts';
 import { type RestoredNamespace, restore } from './restore.ts';
 import { writeSegment } from './segments.testing.ts';
 import type { Observer, RestoreCluster, Time, Warning } from './surroundings.ts';

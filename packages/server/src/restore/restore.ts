@@ -1,19 +1,19 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { patiently } from '../bulk/retry-policy.ts';
-import { awayWarnings } from './consequences.ts';
 import { withOwnOverflow } from './overflowed-records.ts';
-import type { PlannedNamespace, RestorePlan } from './plan-restore.ts';
+import { awayWarnings } from './plan/consequences.ts';
+import type { PlannedNamespace, RestorePlan } from './plan/plan-restore.ts';
+import { restoredSettings } from './plan/restored-settings.ts';
 import { RestoreInterrupted, RestoreRefused } from './restore-errors.ts';
-import { restoredSettings } from './restored-settings.ts';
 import { sendKeys } from './send-keys.ts';
 import type { Caveat, Observer, RestoreCluster, Time } from './surroundings.ts';
 
 /*
- * Every restore, in stages. `plan-restore.ts` runs the first three, which change nothing:
+ * Every restore, in stages. `plan/plan-restore.ts` runs the first three, which change nothing:
  *
  * 1. **Check** that the cluster has a place for what is wanted.
  * 2. **Read** the backup: `read-backup.ts` merges what the stores held at the wanted moment, as replicas would.
- * 3. **Plan** which namespace goes where, with how many keys, which settings change, and what is left out. `consequences.ts` warns of
+ * 3. **Plan** which namespace goes where, with how many keys, which settings change, and what is left out. `plan/consequences.ts` warns of
  *    what clients will notice.
  *
  * `restore` runs the others, and repeats the last three for each namespace:

@@ -7,9 +7,9 @@ import type {
 } from '@meridian/client/types';
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Pause } from '../bulk/retry-policy.ts';
-import type { Doubt } from './doubts.ts';
+import type { LiveKey } from './compare/running-cluster.ts';
+import type { Doubt } from './merge/doubts.ts';
 import type { Leads, WayOut } from './restore-errors.ts';
-import type { LiveKey } from './running-cluster.ts';
 
 /*
  * What the code in this folder needs from its caller. It opens no connection, reads no clock and prints nothing itself,
@@ -83,7 +83,7 @@ export interface Time {
 export type Caveat =
   /** The namespace has had transactions, and is restored with what a loss has left of them. */
   | { readonly kind: 'went-on'; readonly namespace: string }
-  /** The backup has writes that do not belong to the restored state. `ways-out.ts` follows the `leads` to the `ways` that give them. */
+  /** The backup has writes that do not belong to the restored state. `plan/ways-out.ts` follows the `leads` to the `ways` that give them. */
   | {
       readonly kind: 'left-out';
       readonly namespace: string;

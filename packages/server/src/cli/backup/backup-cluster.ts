@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReadingCluster } from '../../restore/compare-reads.ts';
+import type { ReadingCluster } from '../../restore/compare/compare-reads.ts';
 import type { RestoreCluster, Time } from '../../restore/surroundings.ts';
 import { type ClientFlags, clientOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

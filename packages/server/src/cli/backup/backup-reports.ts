@@ -1,5 +1,5 @@
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
-import type { Doubt } from '../../restore/doubts.ts';
+import type { Doubt } from '../../restore/merge/doubts.ts';
 import { RestoreInterrupted, RestoreRefused, type WayOut } from '../../restore/restore-errors.ts';
 import type { Observer, Warning } from '../../restore/surroundings.ts';
 import type { Dependencies } from '../dependencies.ts';

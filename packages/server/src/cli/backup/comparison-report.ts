@@ -1,6 +1,6 @@
 import { plural } from '@meridian/client/reports/figures';
-import type { ComparedNamespace, LiveComparison } from '../../restore/compare-live.ts';
-import type { Finding } from '../../restore/judge-differences.ts';
+import type { ComparedNamespace, LiveComparison } from '../../restore/compare/compare-live.ts';
+import type { Finding } from '../../restore/compare/judge-differences.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 
 const FINDINGS: readonly (readonly [Finding, string])[] = [

@@ -1,8 +1,8 @@
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
 import { isSamePlacement } from '@meridian/core/cluster/placement/layout';
 import { ALL_SETTINGS } from '@meridian/core/cluster/placement/namespace-settings';
-import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan-restore.ts';
-import type { SettingChange } from '../../restore/restored-settings.ts';
+import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan/plan-restore.ts';
+import type { SettingChange } from '../../restore/plan/restored-settings.ts';
 import type { Output } from '../dependencies.ts';
 import { type Placement, placementText } from '../input/placement.ts';
 import { printLine } from '../output/print.ts';

@@ -1,10 +1,10 @@
 import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
-import type { RestorePlan, Wanted } from '../../restore/plan-restore.ts';
+import type { RestorePlan, Wanted } from '../../restore/plan/plan-restore.ts';
+import { planOrAdvise } from '../../restore/plan/ways-out.ts';
 import { type RestoredNamespace, restore } from '../../restore/restore.ts';
 import type { RestoreCluster } from '../../restore/surroundings.ts';
-import { planOrAdvise } from '../../restore/ways-out.ts';
 import type { ClientFlags } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

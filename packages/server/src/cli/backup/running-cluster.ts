@@ -4,8 +4,8 @@ import { MeridianRequestError } from '@meridian/client/errors';
 import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types';
 import { inFittingParts } from '../../bulk/fitting-parts.ts';
 import { isTemporary, patiently } from '../../bulk/retry-policy.ts';
-import type { AnsweredValue } from '../../restore/compare-reads.ts';
-import type { LiveKey, RunningCluster, RunningStore } from '../../restore/running-cluster.ts';
+import type { AnsweredValue } from '../../restore/compare/compare-reads.ts';
+import type { LiveKey, RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
 import { REPAIRED_NOTE } from '../../ports/store.ts';
-import { isWhole, pointAt } from '../../restore/restore-point.ts';
+import { isWhole, pointAt } from '../../restore/points/restore-point.ts';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { Backups } from './backups.ts';

@@ -1,0 +1,143 @@
+import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
+import type { RestorePlan } from '../plan/plan-restore.ts';
+import type { Observer } from '../surroundings.ts';
+import { areSame } from './compare-reads.ts';
+import { type Difference, type Finding, judgeDifferences } from './judge-differences.ts';
+import type { LiveKey, RunningCluster } from './running-cluster.ts';
+
+/** Values that expire within this time are left out on both sides, because the clock of the cluster may differ from this one. */
+export const EXPIRING_MS = 60_000;
+/** Differences are judged as soon as they take about this much memory. */
+const WAITING_BYTES_MAX = 64 * 1024 * 1024;
+const DIFFERENCE_BYTES = 500;
+const EXAMPLES_MAX = 3;
+
+export interface ComparedNamespace {
+  readonly namespace: string;
+  readonly counts: Record<Finding, number>;
+  /** The first few keys of each finding. */
+  readonly examples: Partial<Record<Finding, string[]>>;
+}
+
+export interface LiveComparison {
+  readonly namespaces: readonly ComparedNamespace[];
+  /** The namespaces that were dropped or replaced since, and those that the target is not meant to get. */
+  readonly notCompared: readonly string[];
+}
+
+type Backed = Pick<RestorePlan, 'namespaces' | 'rows'>;
+
+/**
+ * Compares all keys of a backup with those of the running cluster, while clients go on writing. It changes neither.
+ * `judge-differences.ts` tells a key that the backup has wrong from one that has changed since.
+ */
+export async function compareLive(plan: Backed, cluster: RunningCluster, observer: Observer): Promise<LiveComparison> {
+  const planned = new Map(plan.namespaces.map(({ from }) => [from.name, from]));
+  const namespaces: ComparedNamespace[] = [];
+  const notCompared: string[] = [];
+  const total = plan.namespaces.reduce((sum, { keys }) => sum + keys, 0);
+  const progress = observer.progress('compared', total);
+  let done = 0;
+  const onKey = (): void => progress.update(Math.min(++done, total), done);
+  try {
+    for (const name of new Set([...planned.keys(), ...(await cluster.namespaceNames())])) {
+      const from = planned.get(name);
+      // A namespace that the backup has never heard of counts as empty there, because it may be missing by mistake.
+      const id = from?.id ?? ((await plan.rows.hasDefinition(name)) ? undefined : await cluster.namespaceId(name));
+      const isLive = async (): Promise<boolean> => id !== undefined && id === (await cluster.namespaceId(name));
+      const compared = await whileTrue(isLive, () => compareNamespace(name, from, plan.rows, cluster, onKey));
+      if (compared) namespaces.push(compared);
+      else notCompared.push(name);
+    }
+  } finally {
+    progress.stop();
+  }
+  return { namespaces, notCompared };
+}
+
+/** The result or the error of `work` counts only if the condition holds before and after it. */
+async function whileTrue<Result>(
+  holds: () => Promise<boolean>,
+  work: () => Promise<Result>,
+): Promise<Result | undefined> {
+  if (!(await holds())) return undefined;
+  const working = work();
+  await Promise.allSettled([working]);
+  return (await holds()) ? working : undefined;
+}
+
+async function compareNamespace(
+  namespace: string,
+  from: BackupNamespace | undefined,
+  rows: MergedRows,
+  cluster: RunningCluster,
+  onKey: () => void,
+): Promise<ComparedNamespace> {
+  const counts = { equal: 0, changed: 0, missing: 0, extra: 0, different: 0, perhapsDeleted: 0, undecided: 0 };
+  const examples: ComparedNamespace['examples'] = {};
+  const note = (key: string, finding: Finding): void => {
+    if (++counts[finding] > EXAMPLES_MAX || finding === 'equal' || finding === 'changed') return;
+    examples[finding] = [...(examples[finding] ?? []), key];
+  };
+  const source = from ? rows.sourceOf(from.id) : rows;
+  const mayBeStrong = from?.definition.mode !== 'eventual';
+  const copied = { namespace, mayBeStrong, point: source.point, layoutVersion: (await source.layout())?.version };
+  const waiting: Difference[] = [];
+  let waitingBytes = 0;
+  const judgeWaiting = async (): Promise<void> => {
+    waitingBytes = 0;
+    for await (const [key, finding] of judgeDifferences(waiting.splice(0), copied, cluster)) note(key, finding);
+  };
+  for await (const pair of paired(from && rows.keys(from), cluster.list(namespace))) {
+    onKey();
+    const found = differenceOf(pair, source.atMs, cluster.nowMs());
+    if (typeof found === 'string') note(pair.key, found);
+    else {
+      waiting.push(found);
+      waitingBytes += found.bytes;
+    }
+    if (waitingBytes > WAITING_BYTES_MAX) await judgeWaiting();
+  }
+  await judgeWaiting();
+  return { namespace, counts, examples };
+}
+
+interface Pair {
+  readonly key: string;
+  readonly backed?: BackupKey | undefined;
+  readonly live?: LiveKey;
+}
+
+function differenceOf({ key, backed, live }: Pair, copiedMs: number, nowMs: number): Difference | 'equal' | 'changed' {
+  const { values = [], writtenMs = 0 } = live ?? {};
+  if (areSame(values, backed?.values ?? [])) return 'equal';
+  const lasts = ({ expiresAtMs }: { readonly expiresAtMs: number | null }): boolean =>
+    expiresAtMs === null || expiresAtMs > Math.max(nowMs, copiedMs) + EXPIRING_MS;
+  if (writtenMs > copiedMs || areSame(values.filter(lasts), backed?.values.filter(lasts) ?? [])) return 'changed';
+  const kind = backed && live ? 'different' : backed ? 'extra' : 'missing';
+  return { key, kind, values, writtenMs, bytes: DIFFERENCE_BYTES + key.length + JSON.stringify(values).length };
+}
+
+/** Walks through both lists, which are in the order of the keys' UTF-8 bytes. */
+export async function* paired(
+  backed: AsyncGenerator<BackupKey> | undefined,
+  listed: AsyncIterable<LiveKey>,
+): AsyncGenerator<Pair> {
+  const next = async (): Promise<BackupKey | undefined> => (await backed?.next())?.value;
+  try {
+    let one = await next();
+    for await (const live of listed) {
+      for (; one && isBefore(one.key, live.key); one = await next()) yield { key: one.key, backed: one };
+      const isInBoth = one?.key === live.key;
+      yield { key: live.key, live, backed: isInBoth ? one : undefined };
+      if (isInBoth) one = await next();
+    }
+    for (; one; one = await next()) yield { key: one.key, backed: one };
+  } finally {
+    await backed?.return(undefined);
+  }
+}
+
+function isBefore(key: string, other: string): boolean {
+  return key !== other && Buffer.compare(Buffer.from(key), Buffer.from(other)) < 0;
+}

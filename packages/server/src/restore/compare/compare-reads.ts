@@ -1,0 +1,107 @@
+import { isUtf8 } from 'node:buffer';
+import type { BatchResult } from '@meridian/client/types';
+import { valueForm } from '@meridian/core/base/media-types';
+import type { Sibling } from '@meridian/core/record/entries/record';
+import type { BackupKey } from '../merge/merged-rows.ts';
+import type { RestorePlan } from '../plan/plan-restore.ts';
+import type { Observer } from '../surroundings.ts';
+
+const KEYS_AT_ONCE = 500;
+/** A batch is sent once its values have reached this size, so that its answer stays within the limit. */
+const BYTES_AT_ONCE = 1024 * 1024;
+/** A value that ends within this time of a read may be there or not. */
+const SLACK_MS = 1_000;
+
+export type Comparison =
+  | { readonly isEqual: true; readonly keys: number }
+  | { readonly isEqual: false; readonly namespace: string; readonly key: string };
+
+/** A value as the JSON of an answer has it. */
+export interface AnsweredValue extends Pick<BatchResult, 'value' | 'contentType' | 'encoding'> {
+  readonly expiresAtMs: number | null;
+}
+
+export interface ReadingCluster {
+  /** Reads the keys in one batch, as a client does. Returns the values of each, with the winner first. */
+  read(namespace: string, keys: readonly string[]): Promise<readonly (readonly AnsweredValue[])[]>;
+  nowMs(): number;
+}
+
+/**
+ * Reads each key of a plan from the cluster into which it was restored. The winner, the concurrent values, their types and their TTLs
+ * must be those of the backup. Returns how many keys were compared, or the first key that differs.
+ */
+export async function compareReads(
+  { namespaces, rows }: RestorePlan,
+  cluster: ReadingCluster,
+  observer: Observer,
+): Promise<Comparison> {
+  const progress = observer.progress(
+    'compared',
+    namespaces.reduce((sum, { keys }) => sum + keys, 0),
+  );
+  let keys = 0;
+  try {
+    for (const { from, into } of namespaces)
+      for await (const batch of batchesOf(rows.keys(from), bytesOf)) {
+        const results = await cluster.read(
+          into,
+          batch.map(({ key }) => key),
+        );
+        const endedMs = cluster.nowMs() + SLACK_MS;
+        for (const [at, { key, values }] of batch.entries()) {
+          const isLive = ({ expiresAtMs }: Pick<Sibling, 'expiresAtMs'>): boolean =>
+            expiresAtMs === null || expiresAtMs > endedMs;
+          const live = values.filter(isLive);
+          if (!areSame(results[at]?.filter(isLive) ?? [], live)) return { isEqual: false, namespace: from.name, key };
+          if (live.length > 0) keys += 1;
+        }
+        progress.update(keys, keys);
+      }
+  } finally {
+    progress.stop();
+  }
+  return { isEqual: true, keys };
+}
+
+const bytesOf = ({ values }: BackupKey): number => values.reduce((sum, { body }) => sum + (body?.length ?? 0), 0);
+
+/** Groups keys so that one request can read each group. */
+export async function* batchesOf<Key>(
+  keys: AsyncIterable<Key> | Iterable<Key>,
+  sizeOf: (key: Key) => number,
+): AsyncGenerator<readonly Key[]> {
+  let [batch, bytes] = [[] as Key[], 0];
+  for await (const key of keys) {
+    const size = sizeOf(key);
+    if (batch.length === KEYS_AT_ONCE || (batch.length > 0 && bytes + size > BYTES_AT_ONCE)) {
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
+    batch.push(key);
+    bytes += size;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+export function areSame(answered: readonly AnsweredValue[], stored: readonly Sibling[]): boolean {
+  if (!answered[0] || !stored[0]) return answered.length === stored.length;
+  const hasAll = stored.every((value) => answered.some((one) => isSame(one, value)));
+  return (
+    isSame(answered[0], stored[0]) && hasAll && answered.every((one) => stored.some((value) => isSame(one, value)))
+  );
+}
+
+function isSame(
+  { value, contentType = 'application/json', encoding, expiresAtMs }: AnsweredValue,
+  stored: Sibling,
+): boolean {
+  if (contentType !== stored.contentType || expiresAtMs !== stored.expiresAtMs) return false;
+  const body = Buffer.from(stored.body ?? []);
+  if (encoding === 'base64') return value === body.toString('base64');
+  if (!isUtf8(body)) return false;
+  const text = body.toString();
+  return valueForm(contentType) === 'text'
+    ? value === text
+    : JSON.stringify(value) === JSON.stringify(JSON.parse(text));
+}

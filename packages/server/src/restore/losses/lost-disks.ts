@@ -1,0 +1,177 @@
+import { type NamespaceId, type RecordKey, storeNameOf } from '@meridian/core/base/ids';
+import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { lastTimeOf } from '@meridian/core/record/entries/record';
+import type { Segment } from '../../node/backup/listing.ts';
+import type { StoreSummary } from '../../node/backup/segment-summary.ts';
+import type { Backup } from '../../ports/backup-target.ts';
+import { namespacesKeptSince } from '../merge/earlier-releases.ts';
+import type { MergedRows } from '../merge/merged-rows.ts';
+import type { Replicas } from '../merge/replica-map.ts';
+import { mergedBytes } from '../merge/row-table.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
+import { lastPoints, type StorePoint } from '../points/restore-point.ts';
+import { doubtMixedHistories } from './mixed-histories.ts';
+
+/*
+ * If the only replica of a key loses its disk, or a majority does, the next copies lack writes that were never deleted. They must not hide
+ * the last copies of the lost disks. But the cluster has gone on without those writes, and its history wins: a lost write is added only if
+ * nothing that clients have done since can contradict it.
+ */
+
+export type KnownLoss = StoreSummary['losses'][number];
+
+export function lossesKnownTo(copies: readonly StoreCopy[]): readonly KnownLoss[] {
+  return copies.flatMap(({ summary }) => summary?.losses ?? []);
+}
+
+/** The store that finds a loss names only its own namespaces, and none that was lost together with its definition. */
+export const mayHaveLost = ({ stores, namespaces }: KnownLoss, id: NamespaceId): boolean =>
+  stores.length > 1 || namespaces.includes(id);
+
+/** Whether the lost stores may have been a majority of these replicas. */
+export const areLostIn = ({ stores }: KnownLoss, replicas: Replicas): boolean =>
+  [...replicas.values()].some((count) => quorumOf(count) <= stores.length);
+
+/** The last copies of the stores from before the loss was found. */
+export function pointsLostIn({ stores, mark }: KnownLoss, segments: readonly Segment[]): readonly StorePoint[] {
+  const before = segments.filter(
+    ({ store, atMs }) => stores.includes(storeNameOf(store)) && versionByClock(atMs) < mark,
+  );
+  return lastPoints(before, Number.POSITIVE_INFINITY, true);
+}
+
+/** A copy without a summary names no losses. It may have had one if its store has a new id, and nothing old of a namespace with one replica. */
+export async function suspectedLosses(
+  backup: Backup,
+  rows: MergedRows,
+  segments: readonly Segment[],
+): Promise<readonly KnownLoss[]> {
+  const losses: KnownLoss[] = [];
+  for (const copy of rows.copies.filter(({ summary }) => !summary)) {
+    const { id, store, atMs } = copy.point;
+    const [former] = lastPoints(
+      segments.filter((one) => storeNameOf(one.store) === store && one.store !== id),
+      atMs,
+    );
+    if (!former) continue;
+    const alone: NamespaceId[] = [];
+    for (const namespace of await rows.namespaces())
+      if ((await rows.replicaMap(namespace.id)).isAnyOnlyIn(copy)) alone.push(namespace.id);
+    if (alone.length === 0) continue;
+    const kept = await namespacesKeptSince(backup, copy, former.atMs);
+    losses.push({
+      stores: [store],
+      namespaces: alone.filter((one) => !kept.has(one)),
+      mark: versionByClock(former.atMs + 1),
+    });
+  }
+  return losses;
+}
+
+/**
+ * Adds to `rows` what only the lost disks had. `later` are the copies since then. Only with `mayMix` does it add writes that may contradict
+ * those. Returns the number of rows that this has changed.
+ */
+export async function recoverLost(
+  rows: MergedRows,
+  lost: MergedRows,
+  loss: KnownLoss,
+  later: readonly StoreCopy[],
+  mayMix = false,
+): Promise<number> {
+  let recovered = 0;
+  if (loss.namespaces.includes(CATALOG_NAMESPACE))
+    recovered += await recoverIn(CATALOG_NAMESPACE, rows, lost, (key) => key !== definitionKey(LAYOUT_NAME));
+  for (const { id, definition } of await rows.namespaces()) {
+    if (!mayHaveLost(loss, id)) continue;
+    const [before, since] = [await rows.replicaMap(id, lost.copies), await rows.replicaMap(id, later)];
+    const wereLost = (replicas: Replicas): boolean => areLostIn(loss, replicas);
+    const isLost = (key: RecordKey): boolean => wereLost(before.of(key));
+    const wasThere = loss.namespaces.includes(id) || lost.copies.some(({ namespaces }) => namespaces.has(id));
+    const mayHaveDeleted = (copy: StoreCopy): boolean => {
+      if (!copy.summary) return true;
+      const removed = copy.first && copy.first.atMs > lost.earliestAtMs ? copy.first.removed[id] : undefined;
+      // The new disk has taken the figures of its peers over, which are about other keys.
+      return removed !== undefined && (removed.isOwn || !loss.stores.includes(copy.point.store));
+    };
+    if (definition.mode === 'strong' && wasThere && before.hasKeyWith(wereLost))
+      await doubtMixedHistories(id, rows, lost, loss.mark, isLost);
+    const damaged = lost.copies.filter(({ damagedUpTo }) => damagedUpTo > 0);
+    if (damaged.length > 0) rows.doubts.add(id, 'lost-disk-damaged', damaged);
+    const mayLeaveOut = !mayMix && (await showsCluster(rows, id));
+    if (mayLeaveOut && rows.doubts.has(id, 'written-since-loss')) {
+      rows.doubts.noteLeftOut(id, 'written-since-loss');
+      continue;
+    }
+    // Leaving single keys out could cut a transaction. `merge/cut-points.ts` goes back to before the loss instead.
+    const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lost.hasTransactions(id);
+    recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
+      if (![...since.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;
+      rows.doubt('lost-disk', key, lost.copies);
+      return !leavesKeysOut;
+    });
+    if (leavesKeysOut) rows.doubts.noteLeftOut(id, 'lost-disk');
+    rows.doubts.takeOver(lost.doubts, id);
+  }
+  return recovered;
+}
+
+/** Whether `rows` has all that the cluster had, without the lost disks. A copy without a summary may be that of a half-filled disk. */
+async function showsCluster(rows: MergedRows, id: NamespaceId): Promise<boolean> {
+  return rows.copies.every(({ summary }) => summary) && (await rows.hasEveryKey(id, rows.copies));
+}
+
+async function recoverIn(
+  id: NamespaceId,
+  rows: MergedRows,
+  lost: MergedRows,
+  isLost: (key: RecordKey) => boolean,
+  addsAbsent: (key: RecordKey, row: Uint8Array) => boolean = () => true,
+): Promise<number> {
+  let recovered = 0;
+  for await (const all of lost.table.pages(id)) {
+    const page = all.filter(([key]) => isLost(key));
+    const found = await rows.table.get(page.map(([key]) => key));
+    const changed = new Map<RecordKey, Uint8Array>();
+    for (const [at, [key, copied]] of page.entries()) {
+      const row = await withIntentApplied(id, lost, copied);
+      const present = unlessEmpty(found[at]);
+      if (!present && !addsAbsent(key, row)) continue;
+      const newest = present ? newestOf(present, row, lost.atMs) : row;
+      if (newest === present || !rows.keeps({ key, record: newest })) continue;
+      changed.set(key, newest);
+      if (present || rows.hasValue(newest)) recovered += 1;
+    }
+    await rows.table.replace(changed);
+  }
+  if (recovered > 0) rows.recovered.add(id);
+  return recovered;
+}
+
+/** An intent has not raised the version yet, so it would lose to a surviving row, while other keys of its transaction come back. */
+export async function withIntentApplied(id: NamespaceId, lost: MergedRows, row: Uint8Array): Promise<Uint8Array> {
+  if (!isRegisterBytes(row)) return row;
+  const state = decodeRegister(row);
+  const accepted = await lost.decided(id, state.accepted);
+  return accepted === state.accepted ? row : encodeRegister({ ...state, accepted, committed: undefined });
+}
+
+/** A register that has accepted "nothing" says no more than a missing row. */
+export function unlessEmpty(row: Uint8Array | undefined): Uint8Array | undefined {
+  return row && isRegisterBytes(row) && !decodeRegister(row).accepted?.value ? undefined : row;
+}
+
+/** Ballots and version vectors do not order the writes on both sides of a loss. */
+export function newestOf(present: Uint8Array, lost: Uint8Array, lostAtMs: number): Uint8Array {
+  // A lost namespace may have been created again, in another mode.
+  if (isRegisterBytes(present) !== isRegisterBytes(lost)) return present;
+  if (!isRegisterBytes(present))
+    return (lastTimeOf(decodeRecord(present)) ?? 0) > lostAtMs ? present : mergedBytes(present, lost);
+  const [now, then] = [present, lost].map((bytes) => decodeRegister(bytes).accepted?.value);
+  return (now?.timeMs ?? 0) > lostAtMs || (now?.version ?? 0) >= (then?.version ?? 0) ? present : lost;
+}

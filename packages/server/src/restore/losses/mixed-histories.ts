@@ -1,0 +1,80 @@
+import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { MergedRows } from '../merge/merged-rows.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
+
+/*
+ * After a loss, a strong namespace has two histories: that of the lost disks, and the one that the cluster went on with. A restore gives
+ * one of them. Writes from both would make a state that never existed, such as an order beside a stock that has not counted it.
+ */
+
+/** Notes the break, and a doubt if each history has a write among the wanted keys that the other lacks. Call it before they are merged. */
+export async function doubtMixedHistories(
+  id: NamespaceId,
+  rows: MergedRows,
+  lost: MergedRows,
+  mark: number,
+  isLost: (key: RecordKey) => boolean,
+): Promise<void> {
+  // The new disks may have been copied before the loss was found.
+  const gone = lost.copies.filter(({ point }) => !rows.point.some((present) => present.id === point.id));
+  const disks = gone.length > 0 ? gone : lost.copies;
+  const hasGoneOn = rows.breaks.get(id)?.hasGoneOn || (await isWrittenSince(id, rows, lost, mark));
+  if (!rows.breaks.has(id)) rows.breaks.set(id, { disks, hasGoneOn, hasTransactionsLeft: rows.hasTransactions(id) });
+  if (!hasGoneOn) return;
+  for await (const { key } of newerWrites(id, lost, rows, rows.atMs))
+    if (isLost(key)) rows.doubt('written-since-loss', key, disks);
+}
+
+/**
+ * The lost disks and the others were last copied at different moments, so the history before a loss is whole only up to its last cut.
+ * Notes a doubt for each key that `rows` has in another state.
+ */
+export async function doubtWritesSinceCut(
+  id: NamespaceId,
+  rows: MergedRows,
+  atCut: MergedRows,
+  disks: readonly StoreCopy[],
+): Promise<void> {
+  for (const writes of [newerWrites(id, rows, atCut, rows.atMs), newerWrites(id, atCut, rows, rows.atMs)])
+    for await (const { key } of writes) rows.doubt('lost-since-cut', key, disks);
+  rows.doubts.noteCut(id, 'lost-since-cut', atCut.atMs);
+}
+
+/** Notes a doubt in `left` for each key to which the lost `disks` have added a write in `mixed`. */
+export async function doubtLostWrites(
+  id: NamespaceId,
+  left: MergedRows,
+  mixed: MergedRows,
+  disks: readonly StoreCopy[],
+): Promise<void> {
+  for await (const { key } of newerWrites(id, mixed, left, left.atMs)) left.doubt('no-cut-before-loss', key, disks);
+}
+
+/** Accepting a loss raises all further versions above its mark. */
+async function isWrittenSince(id: NamespaceId, rows: MergedRows, lost: MergedRows, mark: number): Promise<boolean> {
+  for await (const { key, version } of newerWrites(id, rows, lost, rows.atMs))
+    if (version > mark && rows.isWanted(key)) return true;
+  return false;
+}
+
+/** The keys that have a higher version in `one` than in `other`, except those that have a value in neither. */
+async function* newerWrites(
+  id: NamespaceId,
+  one: MergedRows,
+  other: MergedRows,
+  atMs: number,
+): AsyncGenerator<{ readonly key: RecordKey; readonly version: number }> {
+  const stateIn = async (source: MergedRows, row: Uint8Array | undefined) => {
+    const accepted = row && isRegisterBytes(row) ? decodeRegister(row).accepted : undefined;
+    const { version = 0, body, expiresAtMs } = (await source.decided(id, accepted))?.value ?? {};
+    return { version, hasValue: Boolean(body) && (expiresAtMs ?? Number.POSITIVE_INFINITY) > atMs };
+  };
+  for await (const page of one.table.pages(id)) {
+    const found = await other.table.get(page.map(([key]) => key));
+    for (const [at, [key, row]] of page.entries()) {
+      const [here, there] = [await stateIn(one, row), await stateIn(other, found[at])];
+      if (here.version > there.version && (here.hasValue || there.hasValue)) yield { key, version: here.version };
+    }
+  }
+}

@@ -1,0 +1,84 @@
+import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import type { Segment } from '../../node/backup/listing.ts';
+import type { MergedRows } from '../merge/merged-rows.ts';
+import type { Row } from '../merge/row-table.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
+import { pointBefore, type StorePoint } from '../points/restore-point.ts';
+import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied } from './lost-disks.ts';
+
+/*
+ * A write was not lost if a surviving or new disk has had it, or a newer one. If a later copy of that disk lacks the key, it was
+ * deleted. The latest copy cannot show that once the tombstone is gone, so the disk's earlier copies are asked.
+ */
+
+/** The full copies that the disk of `copy` had made before it, since the lost disks were last copied. A survivor's last one before that counts too. */
+export function copiesBetween(
+  lost: MergedRows,
+  loss: KnownLoss,
+  copy: StoreCopy,
+  segments: readonly Segment[],
+): readonly StorePoint[] {
+  const own = segments.filter(({ store, atMs }) => store === copy.point.id && atMs <= copy.point.atMs);
+  const hasSurvived = !loss.stores.includes(copy.point.store);
+  const between: StorePoint[] = [];
+  for (let one = pointBefore(copy.point, own); one; one = pointBefore(one, own)) {
+    if (hasSurvived || versionByClock(one.atMs) >= loss.mark) between.unshift(one);
+    if (hasSurvived ? one.atMs < lost.earliestAtMs : versionByClock(one.atMs) < loss.mark) break;
+  }
+  return between;
+}
+
+/** Pages of the values that only the lost disks have, among the keys of which `copy` is a replica. */
+export async function* onlyInLost(
+  rows: MergedRows,
+  lost: MergedRows,
+  loss: KnownLoss,
+  copy: StoreCopy,
+): AsyncGenerator<readonly [NamespaceId, readonly Row[]]> {
+  for (const { id } of await rows.namespaces()) {
+    if (!mayHaveLost(loss, id)) continue;
+    const replicas = await rows.replicaMap(id, [copy]);
+    for await (const page of lost.table.pages(id)) {
+      const found = await rows.table.get(page.map(([key]) => key));
+      const only: Row[] = [];
+      for (const [at, [key, copied]] of page.entries()) {
+        if (unlessEmpty(found[at]) || !replicas.of(key).has(copy)) continue;
+        const row = await withIntentApplied(id, lost, copied);
+        if (rows.hasValue(row)) only.push([key, row]);
+      }
+      if (only.length > 0) yield [id, only];
+    }
+  }
+}
+
+/** Keeps the keys of `page` deleted that `between` has in the same state or a newer one. */
+export async function keepDeleted(
+  [id, page]: readonly [NamespaceId, readonly Row[]],
+  { rows, lost, between }: Readonly<Record<'rows' | 'lost' | 'between', MergedRows>>,
+  { mark }: KnownLoss,
+): Promise<void> {
+  const found = await between.table.get(page.map(([key]) => key));
+  const [tombstones, dropped] = [new Map<RecordKey, Uint8Array>(), new Map<RecordKey, undefined>()];
+  for (const [at, [key, row]] of page.entries()) {
+    const copied = unlessEmpty(found[at]);
+    const later = copied && (await withIntentApplied(id, between, copied));
+    if (!later || newestOf(later, row, lost.atMs) !== later) continue;
+    // A lost register has to stay, because its traces may decide the intent of another.
+    if (isRegisterBytes(later)) tombstones.set(key, tombstoneAfter(later, mark));
+    else dropped.set(key, undefined);
+  }
+  await rows.table.replace(tombstones);
+  await lost.table.replace(dropped);
+}
+
+/** If the backup has missed the delete itself, it counts as a write since the loss. */
+function tombstoneAfter(row: Uint8Array, mark: number): Uint8Array {
+  const state = decodeRegister(row);
+  if (!state.accepted?.value) return row;
+  const { version: last, body, writer, timeMs, session, requests } = state.accepted.value;
+  const version = body ? Math.max(last, mark) + 1 : last;
+  const value = { version, writer, timeMs, body: null, contentType: '', expiresAtMs: null, session, requests };
+  return encodeRegister({ ...state, accepted: { ballot: state.accepted.ballot, value }, committed: undefined });
+}

@@ -1,0 +1,134 @@
+import { type NamespaceId, type RecordKey, storeNameOf } from '@meridian/core/base/ids';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { descends } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import type { Segment } from '../../node/backup/listing.ts';
+import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import type { MergedRows } from '../merge/merged-rows.ts';
+import { RowTable } from '../merge/row-table.ts';
+import { readSegments } from '../points/read-segments.ts';
+import { areLostIn, type KnownLoss, mayHaveLost, withIntentApplied } from './lost-disks.ts';
+
+/*
+ * A key that was written since a loss does not show whether that write built on the last one of the lost disks, or went without it. Only the
+ * segments that the other disks wrote around the loss can tell. If none of them has the write, the restore says that it leaves it out.
+ */
+
+interface Source {
+  readonly backup: Backup;
+  readonly segments: readonly Segment[];
+  readonly scratchFolder: string;
+}
+
+/** Notes the writes of `lost` that `rows` has replaced without having had them. It changes no row. */
+export async function noteOverwritten(
+  { backup, segments, scratchFolder }: Source,
+  rows: MergedRows,
+  lost: MergedRows,
+  loss: KnownLoss,
+): Promise<void> {
+  const ids = (await rows.namespaces()).map(({ id }) => id).filter((id) => mayHaveLost(loss, id));
+  const unseen = await RowTable.open(scratchFolder);
+  try {
+    let count = 0;
+    for (const id of ids)
+      for await (const page of overwritten(id, rows, lost, loss)) {
+        await unseen.replace(page);
+        count += page.size;
+      }
+    for (const around of segmentsAround(loss, lost, segments))
+      if (count > 0) count -= await dropSeen(unseen, backup, around, loss);
+    for (const id of ids) {
+      for await (const page of unseen.pages(id))
+        for (const [key] of page) rows.doubt('overwritten-since-loss', key, rows.breaks.get(id)?.disks ?? lost.copies);
+      rows.doubts.noteLeftOut(id, 'overwritten-since-loss');
+    }
+  } finally {
+    await unseen.close();
+  }
+}
+
+/** Pages of the rows of the lost disks whose keys were written again. */
+async function* overwritten(
+  id: NamespaceId,
+  rows: MergedRows,
+  lost: MergedRows,
+  loss: KnownLoss,
+): AsyncGenerator<ReadonlyMap<RecordKey, Uint8Array>> {
+  const replicas = await rows.replicaMap(id, lost.copies);
+  for await (const page of lost.table.pages(id)) {
+    const found = await rows.table.get(page.map(([key]) => key));
+    const replaced = new Map<RecordKey, Uint8Array>();
+    for (const [at, [key, copied]] of page.entries()) {
+      const present = found[at];
+      if (!present || !rows.isWanted(key) || !areLostIn(loss, replicas.of(key))) continue;
+      const row = await withIntentApplied(id, lost, copied);
+      if (isWrittenOver(present, row, loss) && matters(row, present, rows)) replaced.set(key, row);
+    }
+    yield replaced;
+  }
+}
+
+/** Accepting a loss raises all further versions above its mark. */
+function isWrittenOver(present: Uint8Array, row: Uint8Array, loss: KnownLoss): boolean {
+  if (isRegisterBytes(present) !== isRegisterBytes(row)) return false;
+  return isRegisterBytes(row) ? versionsOf(present).last > loss.mark : !includes(present, row, loss);
+}
+
+/** A value that has expired is not missed. A strong delete is, if the key has a value now: that may have built on the deleted one. */
+function matters(row: Uint8Array, present: Uint8Array, rows: MergedRows): boolean {
+  const value = isRegisterBytes(row) ? decodeRegister(row).accepted?.value : undefined;
+  return rows.hasValue(value?.body === null && value.version > 0 ? present : row);
+}
+
+/** Whether `other` proves that its disk has had the write of `row`. */
+function includes(other: Uint8Array, row: Uint8Array, { mark }: KnownLoss): boolean {
+  if (isRegisterBytes(other) !== isRegisterBytes(row)) return false;
+  if (!isRegisterBytes(row)) return descends(decodeRecord(other).vector, decodeRecord(row).vector);
+  const { last, intended } = versionsOf(other);
+  return [last, intended].some((version) => version >= versionsOf(row).last && version <= mark);
+}
+
+function versionsOf(register: Uint8Array): { readonly last: number; readonly intended: number } {
+  const value = decodeRegister(register).accepted?.value;
+  return { last: value?.version ?? 0, intended: value?.traces?.intent?.next?.version ?? 0 };
+}
+
+/** For each store, the segments up to its first restore point after the loss, from the copy that it had when the lost disks were copied. */
+function segmentsAround(loss: KnownLoss, lost: MergedRows, segments: readonly Segment[]): readonly Segment[][] {
+  const isSince = ({ atMs }: Segment): boolean => versionByClock(atMs) >= loss.mark;
+  const kept = segments.filter((one) => isSince(one) || !loss.stores.includes(storeNameOf(one.store)));
+  return [...Map.groupBy(kept, ({ store }) => storeNameOf(store)).values()].map((own) => {
+    const ends = own.filter(({ isEnd }) => isEnd).sort((a, b) => a.atMs - b.atMs);
+    const [from, until] = [ends.findLast(({ atMs }) => atMs <= lost.earliestAtMs), ends.find(isSince)];
+    return own.filter(({ copy, atMs }) => until && copy >= (from?.copy ?? 0) && atMs <= until.atMs);
+  });
+}
+
+/** Removes the rows that these segments have had, and returns their number. */
+async function dropSeen(
+  unseen: RowTable,
+  backup: Backup,
+  segments: readonly Segment[],
+  loss: KnownLoss,
+): Promise<number> {
+  let count = 0;
+  try {
+    for await (const { rows = [] } of readSegments(backup, segments)) {
+      const found = await unseen.get(rows.map(({ key }) => key));
+      const seen = new Map<RecordKey, undefined>();
+      for (const [at, { key, record }] of rows.entries()) {
+        const row = found[at];
+        if (row && isReadable(record) && includes(record, row, loss)) seen.set(key, undefined);
+      }
+      await unseen.replace(seen);
+      count += seen.size;
+    }
+  } catch (error) {
+    // They may have been encrypted with another key. Without them, more keys are named.
+    if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
+  }
+  return count;
+}

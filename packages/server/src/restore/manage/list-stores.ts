@@ -1,0 +1,22 @@
+import type { StoreId } from '@meridian/core/base/ids';
+import type { Backup } from '../../ports/backup-target.ts';
+import { listClusters } from '../points/listed-clusters.ts';
+import { momentsIn } from '../points/restore-point.ts';
+
+export interface ListedStore extends ReturnType<typeof momentsIn> {
+  readonly store: StoreId;
+  readonly bytes: number;
+  readonly clusterNumber: number;
+}
+
+/** Says for each disk that a store has had which times can be restored. @throws BackupTargetError */
+export async function listStores(place: Backup): Promise<readonly ListedStore[]> {
+  return (await listClusters(place)).toReversed().flatMap(({ number, listing }) =>
+    [...Map.groupBy(listing.segments, ({ store }) => store)].map(([store, its]) => ({
+      store,
+      ...momentsIn(its),
+      bytes: its.reduce((sum, { object }) => sum + object.bytes, 0),
+      clusterNumber: number,
+    })),
+  );
+}

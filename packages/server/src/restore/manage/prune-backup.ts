@@ -1,0 +1,42 @@
+import { namesToPrune } from '../../node/backup/copy-notes.ts';
+import type { Segment } from '../../node/backup/listing.ts';
+import { removeAll } from '../../node/backup/side-by-side.ts';
+import type { Backup } from '../../ports/backup-target.ts';
+import { listClusters } from '../points/listed-clusters.ts';
+import type { Observer } from '../surroundings.ts';
+
+export interface Pruned {
+  readonly objects: number;
+  readonly bytes: number;
+}
+
+/** Removes what is not needed to restore any moment since `fromMs`. `confirm` ends it by throwing. @throws BackupTargetError */
+export async function pruneBackup(
+  place: Backup,
+  fromMs: number,
+  confirm: (pruned: Pruned) => Promise<void>,
+  observer: Observer,
+): Promise<Pruned> {
+  const planned = (await listClusters(place)).map(({ backup, listing }) => {
+    const names = namesToPrune(listing, fromMs);
+    const needless = new Set(names);
+    const bytesOf = ({ object }: Segment): number => (needless.has(object.name) ? object.bytes : 0);
+    const bytes = [...listing.segments, ...listing.packed].reduce((sum, segment) => sum + bytesOf(segment), 0);
+    return { target: backup.target, names, bytes };
+  });
+  const objects = planned.reduce((sum, { names }) => sum + names.length, 0);
+  const pruned = { objects, bytes: planned.reduce((sum, { bytes }) => sum + bytes, 0) };
+  if (objects === 0) return pruned;
+  await confirm(pruned);
+  const progress = observer.progress('removed', objects);
+  let before = 0;
+  try {
+    for (const { target, names } of planned) {
+      await removeAll(target, names, (removed) => progress.update(before + removed, before + removed));
+      before += names.length;
+    }
+  } finally {
+    progress.stop();
+  }
+  return pruned;
+}

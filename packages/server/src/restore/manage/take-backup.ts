@@ -1,0 +1,45 @@
+import type { BackupStatus } from '@meridian/client/types';
+import { patiently } from '../../bulk/retry-policy.ts';
+import type { Observer, Time } from '../surroundings.ts';
+
+const POLL_MS = 250;
+
+/** The calls of the cluster that a backup to one target needs. */
+export interface BackupCluster {
+  /** Asks every store that can be reached to copy what the target lacks. It is safe to repeat. */
+  start(): Promise<BackupStatus>;
+  status(): Promise<BackupStatus>;
+}
+
+/** The copy of each store, which is done or has failed, and the stores that could not be asked. */
+export type TakenBackup = Pick<BackupStatus, 'stores' | 'missing'>;
+
+/** Has all stores copied to the target, and waits until none is still copying. The nodes do the work, in `node/backup/`. */
+export async function takeBackup(
+  target: string,
+  cluster: BackupCluster,
+  { pause }: Time,
+  observer: Observer,
+): Promise<TakenBackup> {
+  let status = await cluster.start();
+  const asked = new Set<string>();
+  const progress = observer.progress('backed up', 1_000);
+  try {
+    for (;;) {
+      for (const { store } of status.stores) asked.add(store);
+      await pause(POLL_MS);
+      status = await patiently(() => cluster.status(), pause);
+      const stores = status.stores.filter((store) => store.target === target);
+      const copying = new Set(stores.map(({ store }) => store));
+      // A store knows nothing of this backup if its node was unreachable at the start, or has restarted since.
+      const mustAskAgain = status.stores.some(({ store }) => !asked.has(store) || !copying.has(store));
+      if (mustAskAgain) status = await patiently(() => cluster.start(), pause);
+      else if (stores.every(({ state }) => state !== 'running')) return { stores, missing: status.missing };
+      const share = stores.reduce((sum, store) => sum + store.share, 0) / Math.max(1, stores.length);
+      const records = stores.reduce((sum, store) => sum + store.records, 0);
+      progress.update(Math.floor(1_000 * share), records);
+    }
+  } finally {
+    progress.stop();
+  }
+}

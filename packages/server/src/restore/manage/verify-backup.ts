@@ -1,0 +1,98 @@
+import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { firstMsOf, folderOf } from '@meridian/core/protocol/backup-names';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import { damageName } from '../../node/backup/copy-notes.ts';
+import { copiesOf, firstAfterGap, type Segment } from '../../node/backup/listing.ts';
+import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
+import { readSegments } from '../points/read-segments.ts';
+import { momentsIn } from '../points/restore-point.ts';
+import { RestoreRefused } from '../restore-errors.ts';
+import type { Observer } from '../surroundings.ts';
+
+/** A copy of a store that is not whole. */
+export interface DamagedCopy {
+  readonly store: StoreName;
+  /** The first object that cannot be read. `undefined` if one is missing from the list. */
+  readonly object: string | undefined;
+  /** The damage concerns the store's moments from this time on, until a later copy had ended. `undefined` if there is none yet. */
+  readonly fromMs: number;
+  readonly untilMs: number | undefined;
+  /** Whether the target has taken the note that asks the store's node for a new copy. */
+  readonly isReported: boolean;
+}
+
+export interface Verified {
+  readonly objects: number;
+  readonly records: number;
+  readonly bytes: number;
+  readonly damage: readonly DamagedCopy[];
+}
+
+/** Reads all of a backup, and reports each damaged copy to the node that makes it. @throws RestoreRefused, and as `readSegments` */
+export async function verifyBackup(place: Backup, observer: Observer): Promise<Verified> {
+  const clusters = (await listClusters(place)).filter(({ listing }) => listing.segments.some(({ isEnd }) => isEnd));
+  if (clusters.length === 0) throw new RestoreRefused({ kind: 'no-complete-copy', atMs: 0, firstMs: undefined });
+  const sum = { objects: 0, records: 0, bytes: 0, damage: [] as DamagedCopy[] };
+  for (const [at, cluster] of clusters.entries()) {
+    const ofLater = clusters.slice(0, at).flatMap(({ listing }) => listing.segments);
+    const { objects, records, bytes, damage } = await verifyCluster(cluster, ofLater, observer);
+    sum.objects += objects;
+    sum.records += records;
+    sum.bytes += bytes;
+    sum.damage.push(...damage);
+  }
+  return sum;
+}
+
+/** `ofLater` are the segments of the clusters that have taken the place over since. */
+async function verifyCluster(
+  { backup, listing: { segments } }: ListedCluster,
+  ofLater: readonly Segment[],
+  observer: Observer,
+): Promise<Verified> {
+  const broken = new Map<string, { readonly copy: Segment; readonly fromMs: number; readonly object?: string }>();
+  for (const copy of copiesOf(segments)) {
+    const next = firstAfterGap(copy);
+    // Nothing tells when the missing segments were written, but it was after the one before them.
+    if (next) broken.set(folderOf(next), { copy: next, fromMs: copy[copy.indexOf(next) - 1]?.atMs ?? next.copy });
+  }
+  const bytes = segments.reduce((sum, { object }) => sum + object.bytes, 0);
+  const progress = observer.progress('read', bytes);
+  let [done, records, damaged] = [0, 0, 0];
+  try {
+    // A damaged pack is reported even if its originals could stand in, because a rule of the bucket may remove them first.
+    const alone = segments.map((segment) => ({ ...segment, originals: [] }));
+    for await (const { segment, rows, bytes: share } of readSegments(backup, alone)) {
+      const fromMs = firstMsOf(segment);
+      if (!rows && fromMs < (broken.get(folderOf(segment))?.fromMs ?? Number.POSITIVE_INFINITY))
+        broken.set(folderOf(segment), { copy: segment, fromMs, object: segment.object.name });
+      records += rows?.length ?? 0;
+      damaged += rows?.filter(({ record }) => !isReadable(record)).length ?? 0;
+      done += share;
+      progress.update(Math.floor(done), records);
+    }
+  } finally {
+    progress.stop();
+  }
+  if (damaged > 0) await observer.warn({ kind: 'records-damaged', records: damaged });
+  const damage: DamagedCopy[] = [];
+  for (const { copy, object, fromMs } of broken.values()) {
+    const store = storeNameOf(copy.store);
+    const later = segments.filter((one) => storeNameOf(one.store) === store && one.copy > copy.copy);
+    const untilMs = momentsIn([...later, ...ofLater]).fromMs ?? undefined;
+    damage.push({ store, object, fromMs, untilMs, isReported: await report(backup, copy) });
+  }
+  return { objects: segments.length, records, bytes, damage };
+}
+
+/** Whoever verifies a backup may have only the right to read it. */
+async function report({ target }: Backup, copy: Segment): Promise<boolean> {
+  try {
+    await target.write(damageName(copy), Buffer.from('"meridian backup verify" has found damage in this copy.\n'));
+    return true;
+  } catch (error) {
+    if (error instanceof BackupTargetError) return false;
+    throw error;
+  }
+}

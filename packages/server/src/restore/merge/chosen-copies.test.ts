@@ -1,0 +1,43 @@
+import type { StoreId } from '@meridian/core/base/ids';
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { segmentsOf } from '@meridian/core/protocol/backup-names';
+import { expect, it } from 'vitest';
+import { stub } from '../../node/store/context.testing.ts';
+import { departedAmong, forkedAmong, retiredAmong } from './chosen-copies.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+const copyOf = (store: string, more: object = {}, atMs = 30) =>
+  stub<StoreCopy>({
+    point: { store, id: `${store}.a`, atMs },
+    isComplete: true,
+    layout: { running: { epoch: 2 } },
+    ...more,
+  });
+const [US, EU] = [copyOf('us'), copyOf('eu')];
+
+it('leaves out a retired store, unless the backup has no other', () => {
+  const layout = stub<LayoutDefinition>({ retired: [{ store: 'eu' }] });
+  expect([retiredAmong([US, EU], layout), retiredAmong([EU], layout)]).toEqual([[EU], []]);
+});
+
+it.each([
+  ['stable', {}, [EU]],
+  ['cleaning', {}, []],
+  ['stable', { isComplete: false }, []],
+  ['stable', { layout: { running: { epoch: 1 } } }, []],
+] as const)('leaves out a store that has left only once its successor was copied: %s, %j', (phase, more, departed) => {
+  const layout = stub<LayoutDefinition>({ regions: [{ stores: [{ name: 'us' }] }], running: { phase, epoch: 2 } });
+  expect(departedAmong([copyOf('us', more), EU], layout)).toEqual(departed);
+});
+
+it.each([
+  ['another store was copied before', 1, copyOf('eu', { summary: {} }, 9), 20],
+  ['another store was copied since', 0, copyOf('eu', { summary: {} }, 10), 20],
+  ['the older copy is its own', 0, copyOf('us', { summary: {} }, 9), 20],
+  ['the older copy is of release 0.6.0', 0, copyOf('eu', {}, 9), 20],
+  ['that came after the restored copy', 0, copyOf('eu', { summary: {} }, 9), 21],
+])('if a disk was put back and %s, %i copies are in doubt', (_case, count, other, forkMs) => {
+  const forked = copyOf('us', { beganAtMs: 20, first: { start: { atMs: 10 } } });
+  const notes = new Set([`${segmentsOf('us.a' as StoreId)}${forkMs}.0/forked`]);
+  expect(forkedAmong([forked, other], { segments: [], packed: [], notes })).toHaveLength(count);
+});

@@ -1,0 +1,112 @@
+import { storeNameOf } from '@meridian/core/base/ids';
+import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { forksOf } from '../../node/backup/copy-notes.ts';
+import type { Listing, Segment } from '../../node/backup/listing.ts';
+import { lossesKnownTo } from '../losses/lost-disks.ts';
+import { storesOf } from '../points/coverage.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+/* Which copies must not be merged with the others. That shows only once they were read. */
+
+export function retiredAmong(copies: readonly StoreCopy[], layout: LayoutDefinition | undefined): readonly StoreCopy[] {
+  const retired = copies.filter(({ point }) => retirementOf(layout, point.id));
+  return retired.length < copies.length ? retired : [];
+}
+
+/** The copies of disks that were lost together. `losses/lost-disks.ts` merges them by other rules. */
+export function lostAmong(copies: readonly StoreCopy[]): readonly StoreCopy[] {
+  const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
+  const lost = copies.filter(({ point, summary }) =>
+    losses.some(
+      ({ stores, mark }) =>
+        stores.includes(point.store) &&
+        versionByClock(point.atMs) < mark &&
+        !summary?.losses.some((own) => own.mark >= mark),
+    ),
+  );
+  // The store that tells of the loss has to stay.
+  const others = copies.filter(({ point }) => !lost.some((one) => one.point.store === point.store));
+  return lossesKnownTo(others).length > 0 ? lost : [];
+}
+
+/** The stores that have left the layout, once all others were copied with what they have taken over. */
+export function departedAmong(
+  copies: readonly StoreCopy[],
+  layout: LayoutDefinition | undefined,
+): readonly StoreCopy[] {
+  const { phase, epoch } = layout?.running ?? {};
+  const stores = storesOf(layout);
+  const current = copies.filter((copy) => copy.isComplete && copy.layout?.running?.epoch === epoch);
+  const areAllCopied = stores.every((store) => current.some(({ point }) => point.store === store));
+  return phase === 'stable' && stores.length > 0 && areAllCopied
+    ? copies.filter(({ point }) => !stores.includes(point.store))
+    : [];
+}
+
+/**
+ * The copies from before most disks were put back to an earlier time. They have writes that the cluster has given up, under dots and
+ * ballots that it has used again.
+ */
+export function undoneAmong(
+  copies: readonly StoreCopy[],
+  segments: readonly Segment[],
+  layout: LayoutDefinition | undefined,
+): readonly StoreCopy[] {
+  const putBack = putBackAmong(copies, segments);
+  if (putBack.length < quorumOf(storesOf(layout).length)) return [];
+  return copies.filter(({ point }) => putBack.every(({ first }) => point.atMs < (first?.start.atMs ?? 0)));
+}
+
+/** The copies of stores that have started with less than an older copy had seen of them, and have not got that back. */
+export function putBackAmong(copies: readonly StoreCopy[], segments: readonly Segment[]): readonly StoreCopy[] {
+  return copies.filter(({ first, summary, point, beganAtMs }) => {
+    if (!first || Math.min(beganAtMs, point.atMs) < first.start.atMs) return false;
+    const { id, sequence, atMs } = first.start;
+    // The store's own segments have to show it too, because the other copy was dated by another clock.
+    if (!segments.some((own) => own.store === id && own.copy < beganAtMs && own.upTo > sequence && own.atMs < atMs))
+      return false;
+    // A store that notices what it lacks takes a new id, and gets those writes from its peers.
+    const held = point.id === id ? sequence : Math.max(sequence, summary?.claims[id] ?? 0);
+    return copies.some((older) => older.point.atMs < atMs && (older.summary?.claims[id] ?? 0) > held);
+  });
+}
+
+/**
+ * The copies that lack writes which their store had made under a former id, and which an older copy has, if they are a majority. Unlike
+ * `putBackAmong`, this still shows after further restarts. Replaced disks can look the same, so it is no reason to leave a copy out.
+ */
+export function regressedAmong(
+  copies: readonly StoreCopy[],
+  segments: readonly Segment[],
+  layout: LayoutDefinition | undefined,
+): readonly StoreCopy[] {
+  const losses = lossesKnownTo(copies);
+  const regressed = copies.filter(({ first, summary, point, beganAtMs }) => {
+    if (!first || !summary) return false;
+    const older = copies.filter((other) => other.point.atMs < first.start.atMs);
+    return segments.some(({ store: id, copy, upTo, atMs }) => {
+      if (id === point.id || storeNameOf(id) !== point.store || copy >= beganAtMs) return false;
+      // A loss that the cluster knows of explains what is missing.
+      if (losses.some(({ stores, mark }) => stores.includes(point.store) && versionByClock(atMs) < mark)) return false;
+      const held = summary.claims[id] ?? 0;
+      return upTo > held && older.some((other) => (other.summary?.claims[id] ?? 0) > held);
+    });
+  });
+  return regressed.length >= quorumOf(storesOf(layout).length) ? regressed : [];
+}
+
+/**
+ * The copies of stores that have found the target ahead of their disks, if another store was last copied before that. This shows disks that
+ * were put back and kept their ids, whatever they have written since. It does not tell which history the other copy belongs to.
+ */
+export function forkedAmong(copies: readonly StoreCopy[], listing: Listing): readonly StoreCopy[] {
+  return copies.filter(({ first, point, beganAtMs }) => {
+    const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
+    if (!first || forks.length === 0) return false;
+    const putBackByMs = Math.min(Math.max(...forks), first.start.atMs);
+    // No disk remembers the segments of release 0.6.0, so beside a copy of that release, the note proves nothing.
+    return copies.some((other) => other.summary && other.point.store !== point.store && other.point.atMs < putBackByMs);
+  });
+}

@@ -1,0 +1,174 @@
+import { type NamespaceId, storeNameOf } from '@meridian/core/base/ids';
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { firstMsOf } from '@meridian/core/protocol/backup-names';
+import type { Segment } from '../../node/backup/listing.ts';
+import { readIfThere } from '../../node/backup/side-by-side.ts';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import { judgeBreak, type OtherStates } from '../losses/before-loss.ts';
+import { hasEveryKey, storesOf } from '../points/coverage.ts';
+import { openPack } from '../points/open-pack.ts';
+import { isWhole, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
+import type { Warning } from '../surroundings.ts';
+import type { BackupNamespace, MergedRows } from './merged-rows.ts';
+
+/** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
+const BEHIND_MS_MAX = 60_000;
+/** The search for a cut opens at most this many packs for each store, because opened packs stay in memory. */
+const PACKS_PER_STORE_MAX = 4;
+
+type Point = readonly StorePoint[];
+/** Merges the rows of the named namespaces. With `skipsLost`, no lost disk adds its writes. The caller closes the rows. */
+type Read = (point: Point, names: readonly string[], skipsLost?: boolean) => Promise<MergedRows>;
+
+/**
+ * Keeps a restore from containing half of a transaction. For each namespace that has had transactions, `rows` is switched to the state at
+ * the latest cut that includes enough stores. A cut is a consistent point across the backups of several stores (`node/backup/cuts.ts`).
+ * `segments` are the segments up to the time to restore. With `maySplit`, a cut after a loss is used even if it may have parts of
+ * transactions.
+ * @throws what `read` throws
+ */
+export async function takeFromCuts(
+  rows: MergedRows,
+  target: BackupTarget,
+  segments: readonly Segment[],
+  read: Read,
+  maySplit = false,
+): Promise<readonly Warning[]> {
+  const layout = await rows.layout();
+  // A cluster with a single store needs no cut, because each backup of that store is already a consistent snapshot.
+  if (storesOf(layout).length === 1) return [];
+  const warnings: Warning[] = [];
+  const judge = async (from: MergedRows, wanted: BackupNamespace): Promise<void> => {
+    const states = otherStates(wanted, layout, { target, segments, read });
+    if (await judgeBreak(from, wanted, states, maySplit)) warnings.push({ kind: 'went-on', namespace: wanted.name });
+    rows.earliestAtMs = Math.min(rows.earliestAtMs, from.sourceOf(wanted.id).earliestAtMs);
+  };
+  const needing: BackupNamespace[] = [];
+  for (const wanted of (await rows.namespaces()).filter(({ id }) => rows.needsCut(id))) {
+    // If only the lost disks have had transactions, the cluster may make no more cuts.
+    if (rows.breaks.get(wanted.id)?.hasTransactionsLeft === false) await judge(rows, wanted);
+    else needing.push(wanted);
+  }
+  for (const alike of Map.groupBy(needing, ({ definition }) => JSON.stringify(definition.placement)).values()) {
+    const cut = await latestCut(target, segments, (point) => isEnough(alike[0] as BackupNamespace, layout, point));
+    const atCut =
+      cut &&
+      (await read(
+        cut,
+        alike.map(({ name }) => name),
+      ));
+    const taken = atCut ? await wholeIn(atCut, alike) : [];
+    if (taken.length === 0) await atCut?.close();
+    for (const wanted of alike) {
+      const { id, name: namespace } = wanted;
+      if (!atCut || !taken.some((one) => one.id === id)) {
+        warnings.push({ kind: 'no-cut', namespace });
+        rows.doubts.add(id, 'no-cut');
+        continue;
+      }
+      rows.takeFrom(atCut, id);
+      await judge(atCut, wanted);
+      if (rows.atMs - atCut.atMs <= BEHIND_MS_MAX) continue;
+      const source = atCut.sourceOf(id);
+      warnings.push({ kind: 'cut-behind', namespace, atMs: source.atMs });
+      await doubtChanges(rows, atCut, id);
+      source.doubts.noteCut(id, 'cut-behind', atCut.atMs);
+    }
+  }
+  return warnings;
+}
+
+function otherStates(
+  namespace: BackupNamespace,
+  layout: LayoutDefinition | undefined,
+  { target, segments, read }: { target: BackupTarget; segments: readonly Segment[]; read: Read },
+): OtherStates {
+  const readWhole = async (point: Point | undefined, skipsLost?: boolean): Promise<MergedRows | undefined> => {
+    const rows = point && (await read(point, [namespace.name], skipsLost));
+    if (rows && (await wholeIn(rows, [namespace])).length > 0) return rows;
+    await rows?.close();
+    return undefined;
+  };
+  return {
+    atCut: async (isChosen, untilMs) => {
+      const earlier = segments.filter((one) => firstMsOf(one) <= untilMs);
+      return readWhole(await latestCut(target, earlier, (cut) => isEnough(namespace, layout, cut) && isChosen(cut)));
+    },
+    at: async (atMs, isChosen) => {
+      const point = pointAt(await openedAt(target, segments, atMs), atMs);
+      return readWhole(isChosen(point) ? point : undefined);
+    },
+    withoutLost: (point) => readWhole(point, true),
+  };
+}
+
+/** Returns the namespaces that can be restored from the cut: they existed then, and the cut has enough complete copies. */
+async function wholeIn(atCut: MergedRows, namespaces: readonly BackupNamespace[]): Promise<readonly BackupNamespace[]> {
+  const whole: BackupNamespace[] = [];
+  for (const one of await atCut.namespaces())
+    if (namespaces.some(({ id }) => id === one.id) && (await atCut.hasEveryKey(one.id))) whole.push(one);
+  return whole;
+}
+
+/** Notes the keys that the copies have in another state than an old cut. */
+async function doubtChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
+  const versionOf = (row: Uint8Array | undefined): number | undefined => {
+    const stored = row && decodeRegister(row).accepted?.value;
+    const value = stored?.traces?.intent?.next ?? stored;
+    return value?.body && (value.expiresAtMs ?? Number.POSITIVE_INFINITY) > rows.atMs ? value.version : undefined;
+  };
+  for (const [one, other] of [
+    [rows, atCut],
+    [atCut, rows],
+  ] as const)
+    for await (const page of one.table.pages(id)) {
+      const found = await other.table.get(page.map(([key]) => key));
+      // The second round looks only for the keys that were removed.
+      for (const [at, [key, row]] of page.entries())
+        if ((one === rows || !found[at]) && versionOf(row) !== versionOf(found[at]))
+          atCut.sourceOf(id).doubt('cut-behind', key, []);
+    }
+}
+
+function isEnough({ definition }: BackupNamespace, layout: LayoutDefinition | undefined, point: Point): boolean {
+  const lacking = storesOf(layout).filter((name) => !point.some(({ store }) => store === name));
+  return layout !== undefined && hasEveryKey(definition, layout, new Set(lacking));
+}
+
+/**
+ * Finds the latest cut that `isGood` accepts. Packs hide the cuts of their segments, so they are opened, newest first, for as long as a
+ * pack may contain a later cut, or another store's part of the cut that was found.
+ */
+async function latestCut(
+  target: BackupTarget,
+  listed: readonly Segment[],
+  isGood: (cut: Point) => boolean,
+): Promise<Point | undefined> {
+  let segments = listed;
+  const packsMax = PACKS_PER_STORE_MAX * new Set(listed.map(({ store }) => store)).size;
+  const packs = listed.filter(({ pack }) => pack).sort((a, b) => b.atMs - a.atMs);
+  for (const pack of packs.slice(0, packsMax)) {
+    if (latestAmong(segments, isGood)?.every(({ atMs }) => atMs > pack.atMs)) break;
+    const stored = await readIfThere(target, pack.object.name);
+    const members = await openPack(target, pack, stored);
+    if (stored || members.length > 0) segments = segments.flatMap((one) => (one === pack ? members : one));
+  }
+  return latestAmong(segments, isGood);
+}
+
+function latestAmong(segments: readonly Segment[], isGood: (cut: Point) => boolean): Point | undefined {
+  const marked = segments.filter(({ cut }) => cut !== undefined).sort((a, b) => b.atMs - a.atMs);
+  for (const ends of Map.groupBy(marked, ({ cut }) => cut).values()) {
+    const cut = ends.map((end) => pointOf(end, segments)).filter(isWhole);
+    if (isGood(cut)) return cut;
+  }
+  return undefined;
+}
+
+function pointOf({ store: id, copy, upTo, atMs }: Segment, all: readonly Segment[]): StorePoint {
+  // An idle store adds segments without rows. Their summaries may tell of a loss that came after the cut.
+  const isUpToEnd = (one: Segment): boolean => one.upTo < upTo || (one.upTo === upTo && one.atMs <= atMs);
+  const segments = all.filter((one) => one.store === id && one.copy === copy && isUpToEnd(one));
+  return { store: storeNameOf(id), id, atMs, segments, isCutShort: false };
+}

@@ -1,0 +1,64 @@
+import { type NamespaceId, namespaceIdOf, storeNameOf } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { firstMsOf } from '@meridian/core/protocol/backup-names';
+import { EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import type { Segment } from '../../node/backup/listing.ts';
+import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import { readSegments } from '../points/read-segments.ts';
+import { pointBefore } from '../points/restore-point.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+/* Releases up to 0.6.0 wrote no summary of a store. Where a restore needs one, it reads such a copy again, and goes by its rows. */
+
+/** No key is deleted everywhere, and its tombstone removed, in less time. */
+const REMOVAL_MS_MIN = 1_000;
+
+/** Whether a key that existed at `atMs` may have been deleted without a trace in this copy. */
+export const beganAfter = ({ beganAtMs }: StoreCopy, atMs: number): boolean => beganAtMs > atMs + REMOVAL_MS_MIN;
+
+/** Sets `inferred` for the copies that may have outdated the rows of another. @throws as `readSegments` */
+export async function inferSummaries(
+  backup: Backup,
+  copies: readonly StoreCopy[],
+  listed: readonly Segment[],
+): Promise<void> {
+  const oldestMs = Math.min(...copies.map(({ isComplete, point }) => (isComplete ? point.atMs : 0)));
+  for (const copy of copies) {
+    if (copy.summary || !copy.isComplete || !beganAfter(copy, oldestMs)) continue;
+    const { id, store, segments } = copy.point;
+    // Streams keep the order of each origin's writes, so a store that has one of them has had the earlier ones too.
+    let reached = join(EMPTY_VECTOR, new Map(segments.slice(-1).map(({ upTo }) => [id, upTo])));
+    const note = async (read: readonly Segment[]): Promise<void> => {
+      for await (const { rows = [] } of readSegments(backup, read))
+        for (const { record } of rows)
+          if (!isRegisterBytes(record) && isReadable(record)) reached = join(reached, decodeVector(record));
+    };
+    await note(segments);
+    const before = pointBefore(copy.point, listed);
+    // The copy before may have been encrypted with another key. Without it, more keys are in doubt.
+    await note(before?.id === id ? before.segments : []).catch((error: unknown) => {
+      if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
+    });
+    const ofStore = listed.filter((segment) => storeNameOf(segment.store) === store);
+    const first = ofStore.find((segment) => segment.store === id);
+    const hadOtherDisk = ofStore.some((segment) => segment.store !== id);
+    copy.inferred = { reached, sinceMs: first && hadOtherDisk ? firstMsOf(first) : 0 };
+  }
+}
+
+/** The namespaces of which a copy has a write from before `atMs`. A store with a new id has not lost these. @throws as `readSegments` */
+export async function namespacesKeptSince(
+  backup: Backup,
+  { point }: StoreCopy,
+  atMs: number,
+): Promise<ReadonlySet<NamespaceId>> {
+  const kept = new Set<NamespaceId>();
+  for await (const { rows = [] } of readSegments(backup, point.segments))
+    for (const { key, record } of rows) {
+      if (kept.has(namespaceIdOf(key)) || !isReadable(record)) continue;
+      if (decodeStored(record)?.siblings.some(({ timeMs }) => timeMs <= atMs)) kept.add(namespaceIdOf(key));
+    }
+  return kept;
+}

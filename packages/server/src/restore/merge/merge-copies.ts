@@ -1,0 +1,162 @@
+import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { Segment } from '../../node/backup/listing.ts';
+import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import {
+  type KnownLoss,
+  lossesKnownTo,
+  mayHaveLost,
+  pointsLostIn,
+  recoverLost,
+  suspectedLosses,
+} from '../losses/lost-disks.ts';
+import { copiesBetween, keepDeleted, onlyInLost } from '../losses/outlived-rows.ts';
+import { noteOverwritten } from '../losses/overwritten-rows.ts';
+import { pointBefore, type StorePoint } from '../points/restore-point.ts';
+import type { Observer, Warning } from '../surroundings.ts';
+import { inferSummaries } from './earlier-releases.ts';
+import { MergedRows, type Wants } from './merged-rows.ts';
+import { dropOutdated } from './outdated-rows.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+/** What the steps of reading a backup share. */
+export interface Reading {
+  readonly backup: Backup;
+  /** All that may be read: those of the chosen stores, up to the wanted time. */
+  readonly segments: readonly Segment[];
+  readonly wants: Wants;
+  readonly scratchFolder: string;
+  readonly observer: Observer;
+  /** The operator wants all that is there, even if it does not belong together. */
+  readonly allowsMissing?: boolean | undefined;
+  readonly isOneKey?: boolean | undefined;
+  /** Only what the cluster had left after its losses is wanted. */
+  readonly skipsLost?: boolean | undefined;
+}
+
+/** Merges the copies of `point`, and lets `next` go on with the rows. They are closed if it fails. */
+export async function withMerged<Result>(
+  reading: Reading,
+  point: readonly StorePoint[],
+  next: (rows: MergedRows) => Promise<Result>,
+): Promise<Result> {
+  const rows = await MergedRows.open(reading.scratchFolder, reading.wants);
+  try {
+    await addCopies(reading, rows, point);
+    return await next(rows);
+  } catch (error) {
+    await rows.close();
+    throw error;
+  }
+}
+
+export async function addCopies(
+  { backup, observer }: Reading,
+  rows: MergedRows,
+  point: readonly StorePoint[],
+): Promise<void> {
+  const totalBytes = point.flatMap(({ segments }) => segments).reduce((sum, { object }) => sum + object.bytes, 0);
+  const progress = observer.progress('read', totalBytes);
+  const done = { bytes: 0, rows: 0 };
+  try {
+    await rows.add(backup, point, (bytes, count) => {
+      done.bytes += bytes;
+      done.rows += count;
+      progress.update(Math.floor(done.bytes), done.rows);
+    });
+  } finally {
+    progress.stop();
+  }
+}
+
+/** A store that was copied during its bootstrap lacks keys, so its copy before is read too. That may be such a copy again. */
+export async function addEarlierCopies(reading: Reading, rows: MergedRows): Promise<void> {
+  for (const { isBootstrapped, point } of rows.copies) {
+    const before = isBootstrapped ? undefined : pointBefore(point, reading.segments);
+    if (before) await addCopies(reading, rows, [before]);
+  }
+}
+
+/** Takes out of merged rows what had been deleted, and adds what only lost disks had. */
+export async function settle(reading: Reading, rows: MergedRows): Promise<readonly Warning[]> {
+  await settleAmongCopies(reading, rows);
+  const warnings: Warning[] = [];
+  const later = [...rows.copies];
+  const losses = reading.skipsLost
+    ? []
+    : [...lossesKnownTo(later), ...(await suspectedLosses(reading.backup, rows, reading.segments))];
+  // The latest loss comes first. The copy of a lost disk may tell of an earlier one.
+  for (let loss = latestOf(losses); loss; loss = latestOf(losses, loss)) {
+    const [found, point] = [loss, pointsLostIn(loss, reading.segments)];
+    const live = [CATALOG_NAMESPACE, ...(await rows.namespaces()).map(({ id }) => id)];
+    const names = live.filter((id) => mayHaveLost(found, id)).map(namespaceNameOf);
+    if (point.length === 0 || names.length === 0) continue;
+    const isAll = found.namespaces.includes(CATALOG_NAMESPACE);
+    const wants: Wants = (namespace, key) => (isAll || names.includes(namespace)) && reading.wants(namespace, key);
+    await withMerged({ ...reading, wants }, point, async (lost) => {
+      await addEarlierCopies(reading, lost);
+      await settleAmongCopies(reading, lost);
+      for (const copy of later) await dropOutlived({ ...reading, wants }, rows, lost, found, copy);
+      const keys = await recoverLost(rows, lost, found, later, reading.allowsMissing);
+      await noteOverwritten(reading, rows, lost, found);
+      const stores = lost.copies.filter(({ isBootstrapped }) => isBootstrapped).map((copy) => copy.point.id);
+      if (keys > 0) warnings.push({ kind: 'disks-lost', stores });
+      rows.standIns.push(...lost.copies.filter((copy) => !later.some((one) => one.point.store === copy.point.store)));
+      later.push(...lost.copies);
+      losses.push(...lossesKnownTo(lost.copies), ...(await suspectedLosses(reading.backup, lost, reading.segments)));
+      await lost.close();
+    });
+  }
+  await doubtPartlyCopied(rows);
+  return warnings;
+}
+
+/** Reads the earlier copies of the disk of `copy`, if they may show that values of the lost disks were deleted. */
+async function dropOutlived(
+  reading: Reading,
+  rows: MergedRows,
+  lost: MergedRows,
+  loss: KnownLoss,
+  copy: StoreCopy,
+): Promise<void> {
+  const points = copy.isComplete ? copiesBetween(lost, loss, copy, reading.segments) : [];
+  if (points.length === 0 || (await onlyInLost(rows, lost, loss, copy).next()).done) return;
+  await withMerged(reading, points, async (between) => {
+    for await (const page of onlyInLost(rows, lost, loss, copy)) await keepDeleted(page, { rows, lost, between }, loss);
+    await between.close();
+  }).catch((error: unknown) => {
+    // They may have been encrypted with another key. Without them, more keys are in doubt.
+    if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
+  });
+}
+
+/**
+ * An older copy usually lacks only later writes. But a restore writes all keys into a new namespace, so a copy that was made before the
+ * restore finished lacks even the oldest keys. A namespace without a `versionBase` was never restored.
+ */
+async function doubtPartlyCopied(rows: MergedRows): Promise<void> {
+  const copies = [...rows.copies, ...rows.standIns];
+  for (const { id, definition } of await rows.namespaces()) {
+    if (definition.versionBase === undefined) continue;
+    const since = copies.filter(({ namespaces }) => namespaces.has(id));
+    const before = copies.filter((copy) => !since.includes(copy));
+    if (before.length > 0 && !(await rows.hasEveryKey(id, since))) rows.doubts.add(id, 'copied-before', before);
+  }
+}
+
+async function settleAmongCopies({ backup, segments }: Reading, rows: MergedRows): Promise<void> {
+  await inferSummaries(backup, rows.copies, segments);
+  await dropOutdated(rows);
+  await rows.doubtDamagedKeys();
+}
+
+/** The latest loss before `last`. Several stores may tell of it, each with its own namespaces. */
+function latestOf(losses: readonly KnownLoss[], last?: KnownLoss): KnownLoss | undefined {
+  const mark = Math.max(...losses.map((one) => one.mark).filter((one) => !last || one < last.mark));
+  const told = losses.filter((one) => one.mark === mark);
+  if (told.length === 0) return undefined;
+  return {
+    mark,
+    stores: [...new Set(told.flatMap(({ stores }) => stores))],
+    namespaces: told.flatMap(({ namespaces }) => namespaces),
+  };
+}

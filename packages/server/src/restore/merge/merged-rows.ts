@@ -1,0 +1,408 @@
+import {
+  type NamespaceId,
+  namespaceIdOf,
+  plainKeyOf,
+  type RecordKey,
+  recordKey,
+  type StoreName,
+} from '@meridian/core/base/ids';
+import {
+  ACCESS_NAME,
+  type AccessDefinition,
+  NO_ACCESS_DEFINITION,
+} from '@meridian/core/cluster/definitions/access-definition';
+import { LAYOUT_NAME, type LayoutDefinition, placedIn } from '@meridian/core/cluster/definitions/layout-definition';
+import {
+  CATALOG_NAMESPACE,
+  DEFAULT_DEFINITION,
+  type Definition,
+  definitionKey,
+  isNamespaceKey,
+  namespaceIdFor,
+  namespaceNameOf,
+} from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { type Proposal, registerRecord } from '@meridian/core/consensus/paxos/register';
+import { pastOf, type RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
+import { hasTrace, resolved } from '@meridian/core/consensus/transactions/traces';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { Sibling } from '@meridian/core/record/entries/record';
+import { decompressed } from '@meridian/core/record/values/compressed-value';
+import { isPlainRecord } from '@meridian/core/record/view/key-parts';
+import { shownValues } from '@meridian/core/record/view/whole-values';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import { decompress } from '../../adapters/compression/codings.ts';
+import { type BackupRow, isTransacted } from '../../node/backup/segment.ts';
+import type { Backup } from '../../ports/backup-target.ts';
+import { readSegments } from '../points/read-segments.ts';
+import type { StorePoint } from '../points/restore-point.ts';
+import type { Caveat } from '../surroundings.ts';
+import { type DoubtReason, Doubts } from './doubts.ts';
+import { ReplicaMap, Rings } from './replica-map.ts';
+import { type CopiedRow, mergedBytes, ROWS_AT_ONCE, RowTable } from './row-table.ts';
+import { StoreCopy } from './store-copy.ts';
+
+/** The rows of many small segments are merged in one step. */
+const WAITING_BYTES_MAX = 16 * 1024 * 1024;
+const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+
+export type Wants = (namespace: string, key: string) => boolean;
+
+/** A key as a backup has it. */
+export interface BackupKey {
+  readonly key: string;
+  /** Its concurrent values, with the winner first. */
+  readonly values: readonly Sibling[];
+  /** Of a strong key. */
+  readonly past?: RegisterPast | undefined;
+  /** Of an eventual key that was changed in place: the writes that its values include. */
+  readonly includes?: VersionVector | undefined;
+  /** Set if its ledger has values that lost a conflict. They are not among `values`. */
+  readonly hasLedger?: true | undefined;
+}
+
+/** Counts the keys of a namespace that had a value. */
+export interface NamespaceSize {
+  readonly keys: number;
+  /** What they and their values take in a store. */
+  readonly bytes: number;
+  /** Those whose TTL has ended since, and those whose TTL still runs. */
+  readonly expired: number;
+  readonly expiring: number;
+  readonly withLedger: number;
+}
+
+/** A namespace as it was defined at the moment that was read. */
+export interface BackupNamespace {
+  readonly name: string;
+  readonly id: NamespaceId;
+  readonly definition: Definition;
+}
+
+/** A loss of disks that had a majority for some keys of a strong namespace. */
+export interface Break {
+  readonly disks: readonly StoreCopy[];
+  /** Whether clients have written to the namespace since. */
+  readonly hasGoneOn: boolean;
+  /** Whether the namespace shows any transaction without the lost disks. */
+  readonly hasTransactionsLeft: boolean;
+}
+
+/** The keys of a cluster at one moment: the rows that its stores had then, merged as replicas merge them. The caller closes it. */
+export class MergedRows {
+  readonly table: RowTable;
+  /** The table knows each by its place in this list. */
+  readonly copies: StoreCopy[] = [];
+  /** The copies of lost disks whose stores were not copied since. */
+  readonly standIns: StoreCopy[] = [];
+  /** The namespaces of which some rows were taken from lost disks. */
+  readonly recovered = new Set<NamespaceId>();
+  /** The latest one of each namespace. */
+  readonly breaks = new Map<NamespaceId, Break>();
+  readonly doubts = new Doubts();
+  /** What a loss has done to the namespaces that were checked. The result of a restore repeats it. */
+  readonly caveats: Caveat[] = [];
+  readonly #rings = new Rings();
+  readonly #damagedKeys = new Set<RecordKey>();
+  readonly #wants: Wants;
+  /** The namespaces in which some key has been in a transaction, and those of which some key is wanted. */
+  readonly #transacted = new Set<NamespaceId>();
+  readonly #wanted = new Set<NamespaceId>();
+  /** The namespaces whose keys are taken from an earlier cut. */
+  readonly #cuts = new Map<NamespaceId, MergedRows>();
+  /** When the last of the stores was copied. What had expired by then is left out. */
+  atMs = 0;
+  /** When the first of the stores was copied. Writes after this time may be missing. */
+  earliestAtMs = Number.POSITIVE_INFINITY;
+  /** How many rows a disk had damaged before they were copied. They are left out. */
+  damaged = 0;
+
+  private constructor(table: RowTable, wants: Wants) {
+    this.table = table;
+    this.#wants = wants;
+  }
+
+  /** It keeps the keys that `wants` selects, and all definitions. */
+  static async open(parentFolder: string, wants: Wants): Promise<MergedRows> {
+    return new MergedRows(await RowTable.open(parentFolder), wants);
+  }
+
+  /** The copies that were read. */
+  get point(): readonly StorePoint[] {
+    return this.copies.map(({ point }) => point);
+  }
+
+  /** The stores of which an object is missing or damaged. Their other objects were read. */
+  get brokenStores(): ReadonlySet<StoreName> {
+    return new Set(this.copies.flatMap(({ damagedUpTo, point }) => (damagedUpTo > 0 ? point.store : [])));
+  }
+
+  /** Reads these copies. `onRead` gets the size of each segment. @throws BackupTargetError, UnknownSegmentFormat */
+  async add(
+    backup: Backup,
+    point: readonly StorePoint[],
+    onRead: (bytes: number, rows: number) => void = () => {},
+  ): Promise<void> {
+    for (const one of point) {
+      this.atMs = Math.max(this.atMs, one.atMs);
+      this.earliestAtMs = Math.min(this.earliestAtMs, one.atMs);
+      await this.#read(backup, new StoreCopy(one), onRead);
+    }
+  }
+
+  async #read(backup: Backup, copy: StoreCopy, onRead: (bytes: number, rows: number) => void): Promise<void> {
+    const number = this.copies.push(copy) - 1;
+    const waiting: CopiedRow[] = [];
+    let waitingBytes = 0;
+    let layout: Uint8Array | undefined;
+    let intactUpTo = 0;
+    for await (const { segment, rows, summary, bytes } of readSegments(backup, copy.point.segments)) {
+      if (!rows) copy.damagedUpTo = Math.max(copy.damagedUpTo, segment.upTo, 1);
+      else if (segment.after <= intactUpTo) {
+        intactUpTo = segment.upTo;
+        if (segment.isEnd) copy.intactUntilMs = segment.atMs;
+      }
+      if (summary) copy.onSummary(summary, segment.atMs);
+      const kept = rows?.filter((row) => this.keeps(row)) ?? [];
+      const holding = { atMs: segment.atMs };
+      for (const row of kept) {
+        const copied = this.#copied(row, holding);
+        if (copied.key === LAYOUT_KEY && copied.record) layout = mergedBytes(layout, copied.record);
+        if (isNamespaceKey(copied.key)) this.#noteNamespaces(copy, copied);
+        waiting.push(copied);
+      }
+      // A row keeps its whole segment in memory.
+      waitingBytes += kept[0]?.record.buffer.byteLength ?? 0;
+      if (waiting.length >= ROWS_AT_ONCE || waitingBytes >= WAITING_BYTES_MAX) {
+        await this.table.merge(number, waiting.splice(0));
+        waitingBytes = 0;
+      }
+      onRead(bytes, rows?.length ?? 0);
+    }
+    await this.table.merge(number, waiting);
+    copy.layout = this.#parsed(layout);
+  }
+
+  #noteNamespaces(copy: StoreCopy, { key, record }: CopiedRow): void {
+    const definition = this.#parsed<Definition>(record);
+    if (!definition) return;
+    const dropped = definition.kept?.filter(({ isFilling }) => !isFilling) ?? [];
+    for (const { generation } of [definition, ...dropped])
+      copy.namespaces.add(namespaceIdFor(plainKeyOf(key), generation));
+  }
+
+  #copied({ key, record }: BackupRow, holding: CopiedRow['holding']): CopiedRow {
+    if (!isReadable(record)) {
+      this.damaged += 1;
+      this.#damagedKeys.add(key);
+      return { key, record: undefined, holding: { isDamaged: true } };
+    }
+    if (!isRegisterBytes(record) || decodeBallots(record).accepted) return { key, record, holding };
+    return { key, record: undefined, holding: { promised: decodeRegister(record).promised.round } };
+  }
+
+  /** Notes a doubt about a key, if it is wanted. One about a `row` that may have been deleted matters only if that has a value. */
+  doubt(reason: DoubtReason, key: RecordKey, copies: readonly StoreCopy[], row?: Uint8Array): void {
+    if (row && !this.hasValue(row)) return;
+    if (this.isWanted(key)) this.doubts.add(namespaceIdOf(key), reason, copies, plainKeyOf(key));
+  }
+
+  hasValue(row: Uint8Array): boolean {
+    return this.#valuesOf(row).length > 0;
+  }
+
+  isWanted(key: RecordKey): boolean {
+    return this.#wants(namespaceNameOf(namespaceIdOf(key)), plainKeyOf(key));
+  }
+
+  /** Call it once all copies were read. */
+  async doubtDamagedKeys(): Promise<void> {
+    const keys = [...this.#damagedKeys];
+    if (keys.length === 0) return;
+    const found = await Promise.all(this.copies.map((_copy, number) => this.table.holdings(number, keys)));
+    for (const [at, key] of keys.entries())
+      if (!found.some((holdings) => 'atMs' in (holdings[at] ?? {}))) this.doubt('damaged-records', key, []);
+  }
+
+  async replicaMap(id: NamespaceId, copies: readonly StoreCopy[] = this.copies): Promise<ReplicaMap> {
+    const definition = (await this.#definition<Definition>(namespaceNameOf(id))) ?? DEFAULT_DEFINITION;
+    return new ReplicaMap(id, definition, copies, await this.layout(), this.#rings);
+  }
+
+  /** Whether each key of a namespace is in a complete copy. Without a layout, nobody can tell which stores hold the same keys. */
+  async hasEveryKey(id: NamespaceId, copies = [...this.copies, ...this.standIns]): Promise<boolean> {
+    if (!(await this.layout())) return this.brokenStores.size === 0;
+    return (await this.replicaMap(id, copies)).hasEveryKey;
+  }
+
+  /** A key that has been in a transaction is kept even if it is not wanted, because it may decide the intent of one that is. */
+  keeps({ key, record }: BackupRow): boolean {
+    const id = namespaceIdOf(key);
+    if (id === CATALOG_NAMESPACE) return true;
+    const isWanted = this.#wants(namespaceNameOf(id), plainKeyOf(key));
+    if (isWanted) this.#wanted.add(id);
+    if (!isTransacted(record)) return isWanted;
+    this.#transacted.add(id);
+    return true;
+  }
+
+  hasTransactions(id: NamespaceId): boolean {
+    return this.#transacted.has(id);
+  }
+
+  /** Whether keys of this namespace are wanted, and it has had transactions. */
+  needsCut(id: NamespaceId): boolean {
+    return this.#wanted.has(id) && this.#transacted.has(id);
+  }
+
+  /** From now on, the keys of this namespace are those of `cut`, which is closed together with these rows. */
+  takeFrom(cut: MergedRows, id: NamespaceId): void {
+    this.#cuts.set(id, cut);
+    this.earliestAtMs = Math.min(this.earliestAtMs, cut.earliestAtMs);
+  }
+
+  /** The rows from which the keys of this namespace are taken: these, or those of a cut. */
+  sourceOf(id: NamespaceId): MergedRows {
+    return this.#cuts.get(id)?.sourceOf(id) ?? this;
+  }
+
+  /** The layout that the cluster had agreed on. The first releases have not stored one. */
+  layout(): Promise<LayoutDefinition | undefined> {
+    return this.#definition(LAYOUT_NAME);
+  }
+
+  /** The roles and tokens that were created while the cluster ran. */
+  async access(): Promise<AccessDefinition> {
+    return (await this.#definition<AccessDefinition>(ACCESS_NAME)) ?? NO_ACCESS_DEFINITION;
+  }
+
+  /** Whether a namespace of this name had been created, even if it was dropped. */
+  async hasDefinition(name: string): Promise<boolean> {
+    return (await this.#definition(name)) !== undefined;
+  }
+
+  /** When the namespace of this name was dropped, if it is. Once its data is gone, the definition tells only a later time. */
+  async droppedAtMs(name: string): Promise<number | undefined> {
+    const [bytes] = await this.table.get([definitionKey(name)]);
+    const definition = this.#parsed<Definition>(bytes);
+    if (!bytes || !definition?.isDropped) return undefined;
+    const drop = definition.kept?.find(({ generation }) => generation === definition.generation);
+    return drop?.droppedAtMs ?? this.#valuesOf(bytes)[0]?.timeMs;
+  }
+
+  async #definition<Stored>(name: string): Promise<Stored | undefined> {
+    const [bytes] = await this.table.get([definitionKey(name)]);
+    return this.#parsed(bytes);
+  }
+
+  #parsed<Stored>(bytes: Uint8Array | undefined): Stored | undefined {
+    const body = bytes && this.#valuesOf(bytes)[0]?.body;
+    return body ? (JSON.parse(Buffer.from(body).toString('utf8')) as Stored) : undefined;
+  }
+
+  /** The namespaces that existed at that moment, without the dropped ones. */
+  async namespaces(): Promise<readonly BackupNamespace[]> {
+    const found = new Map([[DEFAULT_NAMESPACE, DEFAULT_DEFINITION]]);
+    for await (const page of this.table.pages(CATALOG_NAMESPACE)) {
+      for (const [key, bytes] of page) {
+        const body = isNamespaceKey(key) ? this.#valuesOf(bytes)[0]?.body : undefined;
+        if (body) found.set(plainKeyOf(key), JSON.parse(Buffer.from(body).toString('utf8')) as Definition);
+      }
+    }
+    const running = (await this.layout())?.running;
+    return [...found]
+      .filter(([, { isDropped }]) => !isDropped)
+      .map(([name, defined]) => {
+        const id = namespaceIdFor(name, defined.generation);
+        // The layout has the placement of a namespace that was moved.
+        const { placement } = running ? placedIn(running, id, defined.placement) : defined;
+        return { name, id, definition: { ...defined, placement } };
+      });
+  }
+
+  /** The keys of a namespace that had a value, in order. */
+  async *keys(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
+    for await (const key of this.records(namespace)) if (key.values.length > 0) yield key;
+  }
+
+  /** Like `keys`, with the keys that had no value but remembered idempotency keys. The idempotency records of transactions are such keys. */
+  async *records(namespace: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<BackupKey> {
+    for await (const page of this.#pages(namespace))
+      for (const key of page) yield { ...key, values: key.values.map((value) => decompressed(value, decompress)) };
+  }
+
+  async sizeOf(namespace: BackupNamespace, nowMs: number): Promise<NamespaceSize> {
+    const size = { keys: 0, bytes: 0, expired: 0, expiring: 0, withLedger: 0 };
+    for await (const page of this.#pages(namespace)) {
+      for (const { key, values, hasLedger } of page) {
+        if (values.length === 0) continue;
+        const endMs = Math.max(...values.map(({ expiresAtMs }) => expiresAtMs ?? Number.POSITIVE_INFINITY));
+        if (Number.isFinite(endMs)) size[endMs > nowMs ? 'expiring' : 'expired'] += 1;
+        if (hasLedger) size.withLedger += 1;
+        size.keys += 1;
+        size.bytes += values.reduce((sum, { body }) => sum + (body?.length ?? 0), key.length);
+      }
+    }
+    return size;
+  }
+
+  /** Yields the keys of `records`, a page at a time. Large values are still compressed, as they were stored. */
+  async *#pages({ id, definition }: Pick<BackupNamespace, 'id' | 'definition'>): AsyncGenerator<readonly BackupKey[]> {
+    const cut = this.#cuts.get(id);
+    if (cut) return yield* cut.#pages({ id, definition });
+    const hasTransactions = this.#transacted.has(id);
+    for await (const page of this.table.pages(id)) {
+      const keys: BackupKey[] = [];
+      for (const [stored, bytes] of page) {
+        const key = plainKeyOf(stored);
+        if (hasTransactions && !this.#wants(namespaceNameOf(id), key)) continue;
+        const found = isRegisterBytes(bytes)
+          ? this.#strongKey(key, await this.decided(id, decodeRegister(bytes).accepted))
+          : this.#eventualKey(key, bytes, definition.conflict === 'lww');
+        if (found.values.length > 0 || found.past?.requests.length) keys.push(found);
+      }
+      yield keys;
+    }
+  }
+
+  #strongKey(key: string, proposal: Proposal | undefined): BackupKey {
+    const values = shownValues(registerRecord(proposal), { nowMs: this.atMs, isLww: false, decompress });
+    return { key, values, past: pastOf(proposal?.value ?? null, this.atMs) };
+  }
+
+  #eventualKey(key: string, bytes: Uint8Array, isLww: boolean): BackupKey {
+    const record = decodeRecord(bytes);
+    const values = shownValues(record, { nowMs: this.atMs, isLww, decompress });
+    const hasLedger =
+      record.ledger.some(({ keepUntilMs }) => keepUntilMs > this.atMs) ||
+      (isLww && record.siblings.filter(({ body }) => body !== null).length > 1);
+    return {
+      key,
+      values,
+      includes: isPlainRecord(record) ? undefined : record.vector,
+      hasLedger: hasLedger || undefined,
+    };
+  }
+
+  /** Applies the intent of a register, if it has one and all keys of that attempt have a trace of it. */
+  async decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
+    const attempt = accepted?.value?.traces?.intent?.attempt;
+    if (!accepted?.value || !attempt) return accepted;
+    const rows = await this.table.get(attempt.keys.map((key) => recordKey(id, key)));
+    if (!rows.every((row) => row && hasTrace(decodeRegister(row).accepted?.value ?? null, attempt.id))) return accepted;
+    return { ballot: accepted.ballot, value: resolved(accepted.value) };
+  }
+
+  /** The values that a read of this row would have returned at that moment. */
+  #valuesOf(bytes: Uint8Array): readonly Sibling[] {
+    const record = isRegisterBytes(bytes) ? registerRecord(decodeRegister(bytes).accepted) : decodeRecord(bytes);
+    return shownValues(record, { nowMs: this.atMs, isLww: false, decompress });
+  }
+
+  async close(): Promise<void> {
+    for (const cut of new Set(this.#cuts.values())) await cut.close();
+    await this.table.close();
+  }
+}

@@ -1,0 +1,130 @@
+import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
+import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { withoutRemoved } from '@meridian/core/replication/gc';
+import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
+import { type Removals, shortHashOf } from '../../node/backup/segment-summary.ts';
+import { beganAfter } from './earlier-releases.ts';
+import type { MergedRows } from './merged-rows.ts';
+import { meetEveryMajority, type Replicas } from './replica-map.ts';
+import type { Holding } from './row-table.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+/*
+ * Merging alone would bring deleted keys back: an older copy still has the value, and a full copy that was made after the tombstone was
+ * removed has nothing. So absence counts as a deletion, as it does between stores (`replication/gc.ts`). It takes a *witness*: a complete
+ * copy of a replica that lacks the key, although it has removed tombstones that may have been this key's.
+ */
+
+interface Evidence {
+  readonly id: NamespaceId;
+  readonly key: RecordKey;
+  readonly replicas: Replicas;
+  readonly holdings: ReadonlyMap<StoreCopy, Holding | undefined>;
+  /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
+  readonly heldAtMs: number;
+}
+
+interface Verdict {
+  /** What is left of the row. */
+  readonly left: Uint8Array | undefined;
+  readonly isInDoubt: boolean;
+}
+
+/** Takes out of `rows` what had been deleted, and notes the keys of which the backup cannot tell. */
+export async function dropOutdated(rows: MergedRows): Promise<void> {
+  const { copies, table } = rows;
+  if (copies.length < 2) return;
+  for (const { id } of await rows.namespaces()) {
+    if (!copies.some(({ summary, inferred }) => inferred ?? summary?.removed[id])) continue;
+    const map = await rows.replicaMap(id);
+    for await (const page of table.pages(id)) {
+      const keys = page.map(([key]) => key);
+      const found = await Promise.all(copies.map((_copy, number) => table.holdings(number, keys)));
+      const changed = new Map<string, Uint8Array | undefined>();
+      for (const [at, [key, row]] of page.entries()) {
+        const holdings = new Map(copies.map((copy, number) => [copy, found[number]?.[at]]));
+        const replicas = map.of(key);
+        const evidence = { id, key, replicas, holdings, heldAtMs: heldAtMsOf(replicas, holdings) };
+        const { left, isInDoubt } = isRegisterBytes(row) ? judgeRegister(row, evidence) : judgeRecord(row, evidence);
+        if (left !== row) changed.set(key, left);
+        if (left && isInDoubt)
+          rows.doubt(
+            'older-copy',
+            key,
+            copies.filter((copy) => holdings.get(copy)),
+            left,
+          );
+      }
+      await table.replace(changed);
+    }
+  }
+}
+
+function heldAtMsOf(replicas: Replicas, holdings: Evidence['holdings']): number {
+  let heldAtMs = 0;
+  for (const copy of replicas.keys()) {
+    const holding = holdings.get(copy);
+    // The missing part of a damaged copy may have the tombstone.
+    if (holding && 'atMs' in holding && copy.isBootstrapped)
+      heldAtMs = Math.max(heldAtMs, copy.damagedUpTo > 0 ? holding.atMs : copy.point.atMs);
+  }
+  return heldAtMs;
+}
+
+/** A read can leave a promise where a register was removed. A promise of `round` or below may be that for the value itself. */
+function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): readonly StoreCopy[] {
+  return [...replicas.keys()].filter((copy) => {
+    const holding = holdings.get(copy);
+    if (!copy.isComplete || (holding && !('promised' in holding && holding.promised > round))) return false;
+    return copy.summary ? copy.point.atMs > heldAtMs : beganAfter(copy, heldAtMs);
+  });
+}
+
+/** Without a summary, a disk that is newer than the row may have been copied before it was bootstrapped. */
+const isTrusted = ({ summary, inferred }: StoreCopy, { heldAtMs }: Evidence): boolean =>
+  summary !== undefined || (inferred !== undefined && inferred.sinceMs <= heldAtMs);
+
+/** A write that no witness had merged has never left its store, and is kept. */
+function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
+  const lacking = lackingCopies(evidence);
+  if (lacking.length === 0) return { left: row, isInDoubt: false };
+  const seenBy = ({ summary, inferred }: StoreCopy): VersionVector =>
+    inferred?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
+  const seen = lacking
+    .filter((copy) => isTrusted(copy, evidence))
+    .map(seenBy)
+    .reduce(join, EMPTY_VECTOR);
+  const record = decodeRecord(row);
+  const left = withoutRemoved(record, seen);
+  return {
+    left: left === record ? row : left && encodeRecord(left),
+    isInDoubt: lacking.some(({ summary }) => !summary),
+  };
+}
+
+/** A chosen value is on a majority. So fewer witnesses may only have missed it. */
+function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
+  const { id, key, replicas, heldAtMs } = evidence;
+  const round = decodeBallots(row).accepted?.round ?? 0;
+  const witnesses = lackingCopies(evidence, round).filter(
+    ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
+  );
+  const trusted = witnesses.filter((copy) => isTrusted(copy, evidence));
+  if (meetEveryMajority(trusted, replicas)) {
+    // A tombstone stays, so that the copy of a lost disk does not bring the key back.
+    const value = decodeRegister(row).accepted?.value;
+    return { left: value?.body === null && !value.traces?.intent ? row : undefined, isInDoubt: false };
+  }
+  const mayLackTombstone = ({ first }: StoreCopy): boolean =>
+    !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
+  return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };
+}
+
+/** Whether a store may have removed a tombstone that came after the value of this round. Otherwise it has only missed the value. */
+function mayHaveRemoved(removals: Removals | undefined, key: RecordKey, round: number): boolean {
+  if (!removals || round > removals.round) return false;
+  const { latest } = removals;
+  return !latest || round <= latest.aboveRound || latest.keys.includes(shortHashOf(xxh3Hashes, key));
+}

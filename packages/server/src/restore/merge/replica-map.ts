@@ -1,0 +1,118 @@
+import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
+import { type LayoutDefinition, placedIn } from '@meridian/core/cluster/definitions/layout-definition';
+import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
+import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
+import { layoutFingerprint, type PlacedRegion, type Placement } from '@meridian/core/cluster/placement/layout';
+import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
+import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
+import type { StoreCopy } from './store-copy.ts';
+
+/** The copies of the stores that served a key, each with the number of replicas that the key had then. */
+export type Replicas = ReadonlyMap<StoreCopy, number>;
+
+/** Whether each majority of a key's replicas has one of these copies. */
+export function meetEveryMajority(copies: readonly StoreCopy[], replicas: Replicas): boolean {
+  return copies.some((copy) => {
+    const count = replicas.get(copy) ?? 0;
+    return copies.length > count - quorumOf(count);
+  });
+}
+
+/** The rings of layouts, which are slow to compute. */
+export class Rings {
+  readonly #byFingerprint = new Map<string, PlacementTable>();
+
+  of(placed: readonly PlacedRegion[]): PlacementTable {
+    const fingerprint = layoutFingerprint({ regions: placed });
+    const regions = placed.map((region) => ({ ...region, latitude: 0, longitude: 0, nodes: [] }));
+    const table =
+      this.#byFingerprint.get(fingerprint) ?? new PlacementTable({ version: 1, cluster: '', regions }, xxh3Hashes.text);
+    this.#byFingerprint.set(fingerprint, table);
+    return table;
+  }
+}
+
+type Side = readonly [PlacementTable, Placement];
+
+/** Says which copies are replicas of the keys of one namespace. Each goes by the layout that its store knew, which may be an earlier one. */
+export class ReplicaMap {
+  readonly #definition: Definition;
+  readonly #sides: readonly (readonly [StoreCopy, readonly Side[]])[];
+  /** One partition stands for all if no region has several stores. */
+  readonly #partitions: readonly Partition[];
+  readonly #byPartition: Replicas[] = [];
+
+  /** `definition` has the placement with which the namespace was created. */
+  constructor(
+    id: NamespaceId,
+    definition: Definition,
+    copies: readonly StoreCopy[],
+    latest: LayoutDefinition | undefined,
+    rings: Rings,
+  ) {
+    this.#definition = definition;
+    this.#sides = copies.map((copy) => {
+      // A store may have been copied before the first layout was agreed.
+      const layout = copy.layout ?? (latest?.running ? undefined : latest);
+      return [copy, layout ? servingSides(layout, id, definition.placement, rings) : []];
+    });
+    const regions = this.#sides.flatMap(([, sides]) => sides.flatMap(([table]) => table.layout.regions));
+    this.#partitions = regions.some(({ stores }) => stores.length > 1) ? ALL_PARTITIONS : [0 as Partition];
+  }
+
+  of(key: RecordKey): Replicas {
+    if (this.#partitions.length === 1) return this.#at(0 as Partition);
+    return this.#at(partitionOf(xxh3Hashes.text, key, this.#definition.partitionBy));
+  }
+
+  /** Whether each key is in a complete copy. The latest value of a strong key is only on a majority of its replicas. */
+  get hasEveryKey(): boolean {
+    return this.#partitions.every((partition) => {
+      const replicas = this.#at(partition);
+      const byStore = new Map<StoreName, StoreCopy>();
+      for (const copy of replicas.keys()) if (copy.isComplete) byStore.set(copy.point.store, copy);
+      return this.#definition.mode === 'strong' ? meetEveryMajority([...byStore.values()], replicas) : byStore.size > 0;
+    });
+  }
+
+  hasKeyWith(isChosen: (replicas: Replicas) => boolean): boolean {
+    return this.#partitions.some((partition) => isChosen(this.#at(partition)));
+  }
+
+  isAnyOnlyIn(copy: StoreCopy): boolean {
+    return this.hasKeyWith((replicas) => replicas.get(copy) === 1);
+  }
+
+  #at(partition: Partition): Replicas {
+    const known = this.#byPartition[partition];
+    if (known) return known;
+    const replicas = new Map<StoreCopy, number>();
+    for (const [copy, sides] of this.#sides)
+      for (const [table, placement] of sides)
+        if (table.hosts(copy.point.store, placement, partition))
+          replicas.set(copy, table.replicas(placement, partition).length);
+    this.#byPartition[partition] = replicas;
+    return replicas;
+  }
+}
+
+/** During a change, the old replicas have all keys until they clean up, and the new ones from when they form quorums. */
+function servingSides(
+  { regions, running }: LayoutDefinition,
+  id: NamespaceId,
+  defined: Placement,
+  rings: Rings,
+): readonly Side[] {
+  if (!running) return [[rings.of(regions), defined]];
+  const { placement, movingFrom = placement } = placedIn(running, id, defined);
+  if (running.phase === 'stable') return [[rings.of(regions), placement]];
+  const { stored, deciding } = PHASE_RULES[running.phase];
+  const sides: Side[] = [];
+  // After a cancellation, `before` is the layout that was given up, whose stores may never have got their keys.
+  if (stored !== 'after' && !(running.isCancelled && deciding === 'after'))
+    sides.push([rings.of(running.before), movingFrom]);
+  if (deciding !== 'before') sides.push([rings.of(running.after), placement]);
+  return sides;
+}

@@ -1,0 +1,136 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '@meridian/core/base/ids';
+import {
+  decodeBallots,
+  decodeRegister,
+  encodeRegister,
+  isRegisterBytes,
+} from '@meridian/core/consensus/codec/register-codec';
+import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { mergeRecords } from '@meridian/core/record/merge/merge';
+import { LevelHandle } from '../../adapters/leveldb/level-handle.ts';
+
+export const ROWS_AT_ONCE = 2_000;
+/** With larger buffers and files than by default, LevelDB writes each row fewer times. */
+const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 };
+
+export type Row = readonly [RecordKey, Uint8Array];
+
+/** What one copy has of a key: a row in the segment of this time, only a promise of this round, or a row that cannot be read. */
+export type Holding = { readonly atMs: number } | { readonly promised: number } | { readonly isDamaged: true };
+
+export interface CopiedRow {
+  readonly key: RecordKey;
+  readonly record: Uint8Array | undefined;
+  readonly holding: Holding;
+}
+
+/** No namespace id has this first character. */
+const holdingKey = (copy: number, key: RecordKey): string => `\u0001${copy} ${key}`;
+
+/** Rows in a temporary LevelDB, so that a large backup takes no more memory than a small one. `close` removes it. */
+export class RowTable {
+  readonly #folder: string;
+  readonly #level: LevelHandle;
+
+  private constructor(folder: string, level: LevelHandle) {
+    this.#folder = folder;
+    this.#level = level;
+  }
+
+  static async open(parentFolder: string): Promise<RowTable> {
+    const folder = await mkdtemp(join(parentFolder, 'meridian-restore-'));
+    const level = await LevelHandle.open(folder, LEVEL_OPTIONS).catch(async (error: unknown) => {
+      await rm(folder, { recursive: true, force: true });
+      throw error;
+    });
+    return new RowTable(folder, level);
+  }
+
+  /** Merges rows of the copy with this number into the table, as a replica would. */
+  async merge(copy: number, all: readonly CopiedRow[]): Promise<void> {
+    for (let from = 0; from < all.length; from += ROWS_AT_ONCE) {
+      const rows = all.slice(from, from + ROWS_AT_ONCE);
+      const found = await this.get(rows.map(({ key }) => key));
+      const changed = new Map<string, Uint8Array | undefined>();
+      const encoded = new Map<Holding, Uint8Array>();
+      for (const [at, { key, record, holding }] of rows.entries()) {
+        const before = changed.get(key) ?? found[at];
+        const merged = record ? mergedBytes(before, record) : before;
+        // Replicas mostly hold the same rows, so most rows of a further store need not be written again.
+        if (merged !== before) changed.set(key, merged);
+        if (!encoded.has(holding)) encoded.set(holding, Buffer.from(JSON.stringify(holding)));
+        changed.set(holdingKey(copy, key), encoded.get(holding));
+      }
+      await this.replace(changed);
+    }
+  }
+
+  /** `undefined` removes a row. */
+  async replace(rows: ReadonlyMap<string, Uint8Array | undefined>): Promise<void> {
+    if (rows.size === 0) return;
+    const batch = this.#level.batch();
+    for (const [key, bytes] of rows) {
+      if (bytes) batch.put(key, bytes);
+      else batch.del(key);
+    }
+    await batch.write({ sync: false });
+  }
+
+  get(keys: RecordKey[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return this.#level.getMany(keys);
+  }
+
+  async holdings(copy: number, keys: readonly RecordKey[]): Promise<readonly (Holding | undefined)[]> {
+    const found = await this.#level.getMany(keys.map((key) => holdingKey(copy, key)));
+    return found.map((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as Holding));
+  }
+
+  /** No cursor stays open between two pages, so the caller may replace rows. */
+  async *pages(id: NamespaceId): AsyncGenerator<readonly Row[]> {
+    for (let from: string = recordKey(id, ''); ; ) {
+      const [cursor] = this.#level.cursors({ gte: from, lt: endOfNamespace(id) });
+      const page = (await cursor.nextv(ROWS_AT_ONCE).finally(() => cursor.close())) as [RecordKey, Buffer][];
+      const last = page.at(-1);
+      if (!last) return;
+      yield page;
+      from = `${last[0]}\0`;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#level.close();
+    await rm(this.#folder, { recursive: true, force: true });
+  }
+}
+
+export function mergedBytes(before: Uint8Array | undefined, incoming: Uint8Array): Uint8Array {
+  if (!before) return incoming;
+  if (isRegisterBytes(incoming)) return isNewer(incoming, before) ? withTombstoneOf(before, incoming) : before;
+  const { changed, isIncoming, record } = mergeRecords(decodeRecord(before), decodeRecord(incoming));
+  if (!changed) return before;
+  return isIncoming ? incoming : encodeRecord(record);
+}
+
+/**
+ * Of two copies of a register, the one with the higher accepted ballot wins. If consensus had chosen a value, that copy
+ * holds this value or one that was proposed after it.
+ */
+function isNewer(register: Uint8Array, other: Uint8Array): boolean {
+  const [one, two] = [register, other].map((bytes) => decodeBallots(bytes).accepted);
+  return one !== undefined && (two === undefined || compareBallots(one, two) > 0);
+}
+
+/**
+ * A request for a key whose tombstone was removed can have "nothing" accepted. That row keeps the tombstone here, which tells a deleted key
+ * from a lost one.
+ */
+function withTombstoneOf(older: Uint8Array, newer: Uint8Array): Uint8Array {
+  const state = decodeRegister(newer);
+  if (state.accepted?.value !== null) return newer;
+  const value = decodeRegister(older).accepted?.value;
+  if (value?.body !== null || value.traces?.intent) return newer;
+  return encodeRegister({ ...state, accepted: { ballot: state.accepted.ballot, value }, committed: undefined });
+}

@@ -1,0 +1,49 @@
+import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { StoreSummary } from '../../node/backup/segment-summary.ts';
+import { lastGapOf, type StorePoint } from '../points/restore-point.ts';
+
+/** What was learnt about the copy of one store by reading it. */
+export class StoreCopy {
+  readonly point: StorePoint;
+  /** The sequence at which its last missing or damaged object ends, or 0. Its other objects were read. */
+  damagedUpTo: number;
+  /** The time of its last restore point before any missing or damaged object, or 0. */
+  intactUntilMs = 0;
+  /** The layout that the store knew. */
+  layout: LayoutDefinition | undefined;
+  /** The namespaces that the store knew, also dropped ones, but none that a restore was still filling. */
+  readonly namespaces = new Set([namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation)]);
+  /** Releases up to 0.6.0 wrote no summary. */
+  summary: StoreSummary | undefined;
+  /** The first summary of the bootstrapped store. The copy has all tombstones that were removed after it. */
+  first: (StoreSummary & { readonly atMs: number }) | undefined;
+  /** In the place of a summary: the last write of each origin that the store has had, and since when it has had its disk. */
+  inferred: { readonly reached: VersionVector; readonly sinceMs: number } | undefined;
+
+  constructor(point: StorePoint) {
+    this.point = point;
+    this.damagedUpTo = lastGapOf(point);
+  }
+
+  onSummary(summary: StoreSummary, atMs: number): void {
+    if (summary.isBootstrapped) this.first ??= { ...summary, atMs };
+    // A store that is bootstrapped again keeps its rows, so the last summary from before that stays true.
+    if (summary.isBootstrapped || !this.first) this.summary = summary;
+  }
+
+  get isBootstrapped(): boolean {
+    return this.summary?.isBootstrapped ?? true;
+  }
+
+  /** Whether it has all keys of its store. */
+  get isComplete(): boolean {
+    return this.damagedUpTo === 0 && this.isBootstrapped;
+  }
+
+  get beganAtMs(): number {
+    return this.point.segments[0]?.copy ?? this.point.atMs;
+  }
+}

@@ -1,0 +1,52 @@
+import type { BackupNamespace } from '../merge/merged-rows.ts';
+import type { ClusterCondition, RestoreCluster, Warning } from '../surroundings.ts';
+
+/* What a restore does to clients that go on working. No restore can prevent it, so the operator learns of it before the first change. */
+
+type Way =
+  | { readonly kind: 'none' | 'all' | 'namespace' | 'copy' }
+  | { readonly kind: 'keys'; readonly prefix: string; readonly replace: boolean };
+type Namespaces = readonly { readonly from: BackupNamespace }[];
+
+/** Without a `condition`, the result has only what the backup can tell. */
+export function consequencesOf(
+  way: Way,
+  namespaces: Namespaces,
+  condition: ClusterCondition | undefined,
+): readonly Warning[] {
+  const warnings = [...awayWarnings(way, namespaces, condition?.away ?? [])];
+  const nodes = condition?.earlierNodes ?? [];
+  if (nodes.length > 0 && (namespaces.some(isStrong) || way.kind === 'keys'))
+    warnings.push({ kind: 'earlier-nodes', nodes });
+  return warnings;
+}
+
+/** A lock is a key with a TTL in a strong namespace. Without such keys, there is nothing to warn of. */
+export async function lockWarnings(
+  way: Way,
+  namespaces: readonly (Namespaces[number] & { readonly expiring: number })[],
+  cluster: Pick<RestoreCluster, 'settingsOf' | 'hasKeysWithTtl'> | undefined,
+): Promise<readonly Warning[]> {
+  if (way.kind === 'copy') return [];
+  const held: string[] = [];
+  for (const name of way.kind !== 'keys' || way.replace ? namesOf(namespaces) : []) {
+    if ((await cluster?.settingsOf(name))?.mode !== 'strong') continue;
+    // A namespace that cannot be listed may be the very reason for the restore.
+    if (await cluster?.hasKeysWithTtl(name, way.kind === 'keys' ? way.prefix : '').catch(() => true)) held.push(name);
+  }
+  const former = namesOf(namespaces.filter((one) => isStrong(one) && one.expiring > 0));
+  const warnings = [
+    { kind: 'locks', which: 'held', namespaces: held },
+    { kind: 'locks', which: 'former', namespaces: former },
+  ] as const;
+  return warnings.filter((warning) => warning.namespaces.length > 0);
+}
+
+/** A new namespace means nothing to those who are away: their clients do not use it. */
+export function awayWarnings(way: Way, namespaces: Namespaces, away: readonly string[]): readonly Warning[] {
+  if (away.length === 0 || namespaces.length === 0 || way.kind === 'copy') return [];
+  return [{ kind: 'away', away, namespaces: namesOf(namespaces), isReplaced: way.kind !== 'keys' }];
+}
+
+const isStrong = ({ from }: Namespaces[number]): boolean => from.definition.mode === 'strong';
+const namesOf = (namespaces: Namespaces): readonly string[] => namespaces.map(({ from }) => from.name);

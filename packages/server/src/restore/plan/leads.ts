@@ -1,0 +1,73 @@
+import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
+import type { Segment } from '../../node/backup/listing.ts';
+import type { Doubt, DoubtReason } from '../merge/doubts.ts';
+import type { MergedRows } from '../merge/merged-rows.ts';
+import type { StorePoint } from '../points/restore-point.ts';
+import type { Leads } from '../restore-errors.ts';
+
+const OF_LOSS = new Set<DoubtReason>([
+  'lost-disk',
+  'lost-disk-damaged',
+  'written-since-loss',
+  'lost-since-cut',
+  'no-cut-before-loss',
+]);
+
+/** The stores that are backed up together have ended their copies within this time. */
+const ROUND_MS_MAX = 24 * 3_600_000;
+
+/** Guesses the next moments that work after `afterMs`: when each store had ended a copy again, and when they had ended a cut after that. */
+export function timesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
+  const ends = segments
+    .filter(({ isEnd, atMs }) => isEnd && atMs > afterMs)
+    .map((end) => ({ ...end, atMs: firstMsOf(end) > afterMs ? firstMsOf(end) : end.atMs }))
+    .sort((a, b) => a.atMs - b.atMs);
+  const [first] = ends;
+  if (!first) return [];
+  const round = ends.filter(({ atMs }) => atMs < first.atMs + ROUND_MS_MAX);
+  const byStore = Map.groupBy(round, ({ store }) => storeNameOf(store));
+  const copiedMs = Math.max(...[...byStore.values()].map(([next = first]) => next.atMs));
+  const cut = round.find((end) => end.cut !== undefined && end.atMs >= copiedMs);
+  return [copiedMs, (cut?.atMs ?? copiedMs) + HOLD_MS_MAX];
+}
+
+/** Guesses what may work in place of `rows`. `ways-out.ts` tries it. `uncopied` are the stores for whose keys it is refused. */
+export function leadsFrom(
+  rows: MergedRows,
+  doubts: readonly Doubt[],
+  segments: readonly Segment[],
+  uncopied: readonly StoreName[] = [],
+): Leads {
+  // The other stores may have ended their part of a cut a little after the copies that a doubt is about.
+  const ofDoubts = doubts.flatMap(
+    ({ cutAtMs, copiedAtMs }) => cutAtMs ?? (copiedAtMs > 0 ? [copiedAtMs + HOLD_MS_MAX, copiedAtMs] : []),
+  );
+  const beforeDamage = rows.copies.flatMap(
+    ({ intactUntilMs, damagedUpTo }) => (damagedUpTo > 0 && intactUntilMs) || [],
+  );
+  const beginningOf = ({ segments: [first] }: StorePoint) => (first ? firstMsOf(first) : []);
+  const beginnings = rows.point.flatMap(beginningOf);
+  // No moment of a copy works that is damaged from its beginning, so a step back within it would waste a try.
+  const ofUseless = rows.copies.flatMap(({ intactUntilMs, damagedUpTo, point }) =>
+    damagedUpTo > 0 && intactUntilMs === 0 ? beginningOf(point) : [],
+  );
+  const times = [
+    ...ofDoubts,
+    ...beforeDamage,
+    Math.min(...ofUseless) - 1,
+    rows.earliestAtMs,
+    Math.min(...beginnings) - 1,
+    Math.max(...beginnings) - 1,
+  ];
+  // Without the last disk of a store, the one before it would be taken for the lost one.
+  const lost = doubts.filter(({ reason }) => OF_LOSS.has(reason)).flatMap(({ stores }) => [...stores].map(storeNameOf));
+  const disks = segments.filter(({ store, atMs }) => atMs <= rows.atMs && lost.includes(storeNameOf(store)));
+  // They may have ended the same backup a moment later, long before all stores were copied again.
+  const ofUncopied = segments.filter(({ store }) => uncopied.includes(storeNameOf(store)));
+  return {
+    earlierMs: times.filter((atMs) => atMs < rows.atMs),
+    laterMs: [ofUncopied, segments].flatMap((some) => timesAfter(rows.atMs, some)),
+    lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
+  };
+}

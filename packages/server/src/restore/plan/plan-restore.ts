@@ -1,0 +1,246 @@
+import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import {
+  IDEMPOTENCY_RECORD_PREFIX,
+  OVERFLOW_RECORD_PREFIX,
+} from '@meridian/core/consensus/transactions/idempotency-records';
+import type { BackupNamespace, MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
+import { type BackupSource, ensureMoment, type ReadBackup, readBackup } from '../read-backup.ts';
+import { RestoreRefused } from '../restore-errors.ts';
+import type { Observer, RestoreCluster } from '../surroundings.ts';
+import { consequencesOf, lockWarnings } from './consequences.ts';
+import { foundRestored, occupiedIn, type WithOccupied } from './occupied-namespaces.ts';
+import {
+  fittedPlacement,
+  newRegions,
+  type Regions,
+  restoredSettings,
+  type SettingChange,
+  settingChanges,
+} from './restored-settings.ts';
+import { checkSplit } from './split-transactions.ts';
+
+/** What is to be restored, and where to. */
+export type Wanted =
+  /** No keys, because only roles and tokens are wanted. */
+  | { readonly kind: 'none' }
+  /** All namespaces, by default only into a cluster without keys. */
+  | ({ readonly kind: 'all' } & WithOccupied)
+  /** One namespace, in the place of the live one if there is one. */
+  | { readonly kind: 'namespace'; readonly namespace: string }
+  /** The keys with this prefix, into a new namespace with the name `as`. */
+  | { readonly kind: 'copy'; readonly namespace: string; readonly prefix: string; readonly as: string }
+  /** The keys with this prefix, into the live namespace. A key that has a value keeps it, unless `replace` is set. */
+  | { readonly kind: 'keys'; readonly namespace: string; readonly prefix: string; readonly replace: boolean };
+
+export interface PlannedNamespace extends NamespaceSize {
+  readonly from: BackupNamespace;
+  /** The name that it has in the cluster. */
+  readonly into: string;
+  /** Whether each of its keys was in a store that could be read whole, and none is in doubt. */
+  readonly hasEveryKey: boolean;
+  /** The placement that it gets, which may differ from the one in its definition. Keys for a live namespace change none. */
+  readonly placement: Placement;
+  /** The regions that get its data now, although its placement had kept it out of them. */
+  readonly newRegions: readonly string[];
+  /** Whether the placement is that of the live namespace. */
+  readonly keepsPlacement: boolean;
+  /** The settings of the live namespace that change when this one takes its place. */
+  readonly changes: readonly SettingChange[];
+  /** Whether a restore of everything has found keys in the live namespace. */
+  readonly replacesKeys: boolean;
+}
+
+/** A namespace that a restore of everything does not write. */
+export interface Skipped {
+  readonly namespace: string;
+  readonly reason: 'restored' | 'never-held' | 'not-in-backup';
+  /** How many keys a restored namespace has besides those of the backup. They stay. */
+  readonly otherKeys?: number;
+}
+
+export interface RestorePlan {
+  readonly wanted: Wanted;
+  /** Every store that was read is covered up to this time. */
+  readonly atMs: number;
+  readonly namespaces: readonly PlannedNamespace[];
+  readonly skipped: readonly Skipped[];
+  /** The roles, and the tokens that have not expired. They are restored only if `withAccess` is set. */
+  readonly access: AccessDefinition;
+  readonly withAccess: boolean;
+  /** The regions and nodes that could not be reached. */
+  readonly away: readonly string[];
+  /** What was read. It no longer changes when nodes copy more to the backup. Whoever asked for the plan closes it. */
+  readonly rows: MergedRows;
+}
+
+export interface PlanContext {
+  /** Without a cluster, the plan has only what the backup can tell. */
+  readonly cluster: RestoreCluster | undefined;
+  readonly observer: Observer;
+  /** Replaces the placement of each namespace that is restored. */
+  readonly placement?: Placement | undefined;
+  /** Whether roles and tokens are restored too. */
+  readonly withAccess?: boolean | undefined;
+}
+
+/**
+ * Finds out what a restore would write, and changes nothing.
+ * @throws RestoreRefused, and the errors of `readBackup` and of the cluster
+ */
+export async function planRestore(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
+  const { cluster, observer, placement: asked, withAccess = false } = context;
+  // Nobody is told to replace live keys for a moment that the backup lacks.
+  const afterMoment = async (error: unknown): Promise<never> => {
+    if (error instanceof RestoreRefused) await ensureMoment(source, observer);
+    throw error;
+  };
+  // The cluster is checked first, because a large backup takes long to read.
+  if (cluster) await ensurePlace(wanted, cluster);
+  const occupied =
+    cluster && wanted.kind === 'all' ? await occupiedIn(cluster, wanted).catch(afterMoment) : new Map<string, string>();
+  const roleNames = withAccess ? await cluster?.roleNames() : [];
+  if (cluster && !roleNames) throw new RestoreRefused({ kind: 'cluster-open' });
+  const regions = wanted.kind === 'keys' ? undefined : await cluster?.regions();
+  if (regions && asked) ensureFits(asked, regions);
+  const read = await readBackup(source, (namespace, key) => isWanted(wanted, namespace, key), observer);
+  const { rows } = read;
+  try {
+    const namespaces: PlannedNamespace[] = [];
+    const { chosen, skipped } =
+      wanted.kind === 'all'
+        ? await chosenOfAll(wanted, read, occupied, cluster, source.nowMs)
+        : { chosen: wanted.kind === 'none' ? [] : [await read.named(wanted.namespace)], skipped: [] };
+    if (cluster && wanted.kind !== 'keys') await ensureSettingsKnown(chosen, cluster);
+    for (const from of chosen) {
+      await checkSplit(wanted, from, rows, context, source.allowsMissing);
+      namespaces.push({
+        from,
+        into: wanted.kind === 'copy' ? wanted.as : from.name,
+        hasEveryKey: await read.check(from),
+        ...(await rows.sizeOf(from, source.nowMs)),
+        ...(await placed(from, wanted, regions, context)),
+        replacesKeys: occupied.has(from.name),
+      });
+    }
+    if ('prefix' in wanted && wanted.prefix !== '' && namespaces.every(({ keys }) => keys === 0))
+      await observer.warn({ kind: 'no-match', namespace: wanted.namespace, prefix: wanted.prefix });
+    if (withAccess) read.checkAccess();
+    const { roles, tokens } = await rows.access();
+    const access = {
+      roles,
+      tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
+    };
+    if (withAccess && roleNames) ensureRoles(access, roleNames);
+    const condition = await cluster?.condition();
+    const locks = await lockWarnings(wanted, namespaces, cluster);
+    for (const warning of [...consequencesOf(wanted, namespaces, condition), ...locks]) await observer.warn(warning);
+    return {
+      wanted,
+      atMs: rows.earliestAtMs,
+      namespaces,
+      skipped,
+      access,
+      withAccess,
+      away: condition?.away ?? [],
+      rows,
+    };
+  } catch (error) {
+    await rows.close();
+    throw error;
+  }
+}
+
+async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<void> {
+  if (wanted.kind === 'copy' && (await cluster.settingsOf(wanted.as)))
+    throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
+  if (wanted.kind === 'keys' && !(await cluster.settingsOf(wanted.namespace)))
+    throw new RestoreRefused({ kind: 'no-live-namespace', namespace: wanted.namespace });
+}
+
+async function ensureSettingsKnown(chosen: readonly BackupNamespace[], cluster: RestoreCluster): Promise<void> {
+  const atHome = chosen.find(({ definition }) => definition.localReads === 'home');
+  if (atHome && !(await cluster.canReadAtHome()))
+    throw new RestoreRefused({ kind: 'needs-upgrade', namespace: atHome.name });
+}
+
+/**
+ * Where a namespace goes, and which settings change. The placement of the live namespace comes before that of the backup, also for a
+ * copy, because data may have been moved out of a region for legal reasons.
+ */
+async function placed(
+  from: BackupNamespace,
+  wanted: Wanted,
+  regions: Regions | undefined,
+  { cluster, placement: asked }: PlanContext,
+): Promise<Pick<PlannedNamespace, 'placement' | 'newRegions' | 'keepsPlacement' | 'changes'>> {
+  const inBackup = from.definition.placement;
+  if (!cluster || !regions) return { placement: asked ?? inBackup, newRegions: [], keepsPlacement: false, changes: [] };
+  const live = await cluster.settingsOf(from.name);
+  const fitted = fittedPlacement(inBackup, regions);
+  const present = live?.placement;
+  // A new cluster has `default` too, in a placement that nobody has chosen for this data.
+  const isPreset = wanted.kind === 'all' && from.name === DEFAULT_NAMESPACE;
+  const kept = present && isPreset && newRegions(present, fitted, regions).length === 0 ? undefined : present;
+  const placement = asked ?? kept ?? fitted;
+  return {
+    placement,
+    newRegions: newRegions(wanted.kind === 'all' ? inBackup : (present ?? inBackup), placement, regions),
+    keepsPlacement: placement === kept && !asked,
+    changes: live && wanted.kind !== 'copy' ? settingChanges(live, restoredSettings(from, placement, regions)) : [],
+  };
+}
+
+function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly string[]): void {
+  const known = new Set([...inCluster, ...roles.map(({ name }) => name)]);
+  for (const token of tokens) {
+    const role = token.roles.find((name) => !known.has(name));
+    if (role !== undefined) throw new RestoreRefused({ kind: 'no-such-role', token: token.name, role });
+  }
+}
+
+function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
+  if (wanted.kind === 'all' || wanted.kind === 'none') return wanted.kind === 'all';
+  if (namespace !== wanted.namespace) return false;
+  if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;
+  // `overflowed-records.ts` chooses among these, once the keys are known.
+  if (key.startsWith(OVERFLOW_RECORD_PREFIX)) return true;
+  // A receipt does not say which keys its transaction had, so a new namespace gets all. The live one has kept its own.
+  return wanted.kind === 'copy' && key.startsWith(IDEMPOTENCY_RECORD_PREFIX);
+}
+
+function ensureFits(placement: Placement, regions: Regions): void {
+  for (const [region, replicas] of placement === 'all' ? [] : Object.entries(placement)) {
+    const stores = regions.get(region) ?? 0;
+    if (stores === 0 || replicas > stores) throw new RestoreRefused({ kind: 'no-such-placement', region, stores });
+  }
+}
+
+async function chosenOfAll(
+  may: WithOccupied,
+  { rows, isHeld }: ReadBackup,
+  occupied: ReadonlyMap<string, string>,
+  cluster: RestoreCluster | undefined,
+  nowMs: number,
+): Promise<{ readonly chosen: readonly BackupNamespace[]; readonly skipped: readonly Skipped[] }> {
+  const all = await rows.namespaces();
+  const [chosen, skipped]: [BackupNamespace[], Skipped[]] = [[], []];
+  for (const from of all) {
+    if (!isHeld(from)) {
+      skipped.push({ namespace: from.name, reason: 'never-held' });
+      continue;
+    }
+    const liveId = occupied.get(from.name);
+    const restored =
+      may.resumes && cluster && liveId && (await foundRestored(from, liveId, may, { rows, cluster, nowMs }));
+    if (restored) skipped.push({ namespace: from.name, reason: 'restored', ...restored });
+    else chosen.push(from);
+  }
+  for (const namespace of occupied.keys())
+    if (!all.some(({ name }) => name === namespace)) skipped.push({ namespace, reason: 'not-in-backup' });
+  const names = chosen.map(({ name }) => name);
+  const namespaces = names.filter((name) => occupied.has(name));
+  if (namespaces.length === 0 || may.replaces) return { chosen, skipped };
+  throw new RestoreRefused({ kind: 'not-restored', namespaces, empty: names.filter((name) => !occupied.has(name)) });
+}

@@ -1,0 +1,69 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { NamespaceSettings } from '@meridian/client/types';
+import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
+import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
+import { API_DEFAULTS, type ApiName, toApi } from '@meridian/core/cluster/placement/namespace-settings';
+import type { BackupNamespace } from '../merge/merged-rows.ts';
+import type { RestoredSettings } from '../surroundings.ts';
+
+/** How many stores each region of a cluster has. */
+export type Regions = ReadonlyMap<string, number>;
+
+/** A setting that a restore changes, with its name and values in the API. */
+export interface SettingChange {
+  readonly setting: ApiName;
+  readonly from: unknown;
+  readonly to: unknown;
+}
+
+/** The order in which a plan lists the settings that change. */
+const LISTED = [...Object.keys(API_DEFAULTS).filter((name) => name !== 'localReads'), 'localReads'] as ApiName[];
+
+/** What changes if a namespace with the settings `restored` takes the place of the `present` one. It inherits those that it does not name. */
+export function settingChanges(present: NamespaceSettings, restored: NamespaceSettings): readonly SettingChange[] {
+  const before = { ...API_DEFAULTS, ...present };
+  const after = { ...before, ...(restored.mode === 'eventual' && { localReads: 'none' }), ...restored };
+  const isSame = (setting: ApiName): boolean =>
+    setting === 'placement'
+      ? isSamePlacement(before.placement, after.placement)
+      : isDeepStrictEqual(before[setting], after[setting]);
+  return LISTED.filter((setting) => !isSame(setting)).map((setting) => ({
+    setting,
+    from: before[setting],
+    to: after[setting],
+  }));
+}
+
+/** The replicas of a placement that the cluster has stores for. If that is none of them, the result is one in each region. */
+export function fittedPlacement(placement: Placement, regions: Regions): Placement {
+  if (placement === 'all') return placement;
+  const fitted = Object.entries(placement)
+    .filter(([region]) => regions.has(region))
+    .map(([region, replicas]) => [region, Math.min(replicas, regions.get(region) ?? 0)] as const);
+  return fitted.some(([, replicas]) => replicas > 0) ? Object.fromEntries(fitted) : 'all';
+}
+
+/** The regions that get data with the placement `after`, and that `before` had kept it out of. */
+export function newRegions(before: Placement, after: Placement, regions: Regions): readonly string[] {
+  const has = (placement: Placement, region: string): boolean => placement === 'all' || (placement[region] ?? 0) > 0;
+  return [...regions.keys()].filter((region) => has(after, region) && !has(before, region));
+}
+
+/** The settings that a namespace had, with this placement. Regions that the cluster lacks are taken out of `localReads`. */
+export function restoredSettings(
+  { id, definition }: BackupNamespace,
+  placement: Placement,
+  regions: Regions,
+): RestoredSettings {
+  const { mode, quotaBytes = null, localReads = [] } = definition;
+  const readers = typeof localReads === 'string' ? localReads : localReads.filter((region) => regions.has(region));
+  const fitted = readers.length > 0 ? readers : 'none';
+  const settings = toApi({ ...definition, placement, quotaBytes, localReads: mode === 'strong' ? fitted : undefined });
+  const { conflict: _, ledger: __, ...ofStrong } = settings;
+  return {
+    ...(mode === 'strong' ? ofStrong : settings),
+    formerGeneration: definition.lastGeneration ?? definition.generation,
+    ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
+    ...(mode === 'strong' ? { formerIds: [...(definition.formerIds ?? []), id].slice(-FORMER_IDS_MAX) } : {}),
+  };
+}

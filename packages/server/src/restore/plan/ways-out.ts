@@ -1,0 +1,169 @@
+import { BackupTargetError } from '../../ports/backup-target.ts';
+import type { MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
+import type { BackupSource } from '../read-backup.ts';
+import { type Leads, type Refusal, RestoreRefused, type WayOut } from '../restore-errors.ts';
+import type { Caveat, Observer, Warning } from '../surroundings.ts';
+import { type PlanContext, planRestore, type RestorePlan, type Wanted } from './plan-restore.ts';
+
+/* A refusal or a warning advises only what was tried: the backup is read again with the flags that the operator would add. */
+
+/** Each try reads the backup once more. */
+const [TIMES_MAX, LATER_TIMES_MAX, LOSSES_MAX] = [6, 4, 3];
+/** These describe the restored data, so they wait until it is clear that there is any. */
+const ABOUT_RESULT = new Set<Warning['kind']>([
+  'cut-behind',
+  'no-cut',
+  'disks-lost',
+  'went-on',
+  'left-out',
+  'may-split',
+  'store-behind',
+]);
+/** The backup is in no doubt about these, but another time may have what is wanted. */
+const NOT_THERE = new Set<Refusal['kind']>(['no-complete-copy', 'not-in-backup']);
+
+type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
+type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
+/** Returns the refusal, or `undefined` if this source works. */
+type Try = (source: BackupSource) => Promise<{ readonly leads?: Leads | undefined } | undefined>;
+
+/** Like `planRestore`, but a refusal has its `waysOut`. */
+export async function planOrAdvise(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
+  const planning =
+    (one: Wanted): Attempt<RestorePlan> =>
+    (from, observer) =>
+      planRestore(from, one, { ...context, observer });
+  // Whether another time works does not depend on the keys that the cluster has. The next run tells of those.
+  const elsewhen = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
+  try {
+    return await readOrAdvise(source, context.observer, (from, observer) =>
+      planning(from === source ? wanted : elsewhen)(from, observer),
+    );
+  } catch (error) {
+    if (!(error instanceof RestoreRefused && error.refusal.kind === 'would-split')) throw error;
+    const tried = trying(planning({ kind: 'namespace', namespace: error.refusal.namespace }), context.observer);
+    const refused = await tried(source);
+    error.waysOut = refused ? await waysOut(source, refused.leads, tried) : [{ kind: 'same-moment' }];
+    throw error;
+  }
+}
+
+/**
+ * Runs `attempt`. If the backup is not sure of that moment, the refusal has its `waysOut`. A warning of writes that are
+ * left out has its `ways`.
+ */
+export async function readOrAdvise<Result extends Read>(
+  source: BackupSource,
+  observer: Observer,
+  attempt: Attempt<Result>,
+): Promise<Result> {
+  const held: Warning[] = [];
+  const warn = async (warning: Warning): Promise<void> => {
+    if (ABOUT_RESULT.has(warning.kind)) held.push(warning);
+    else await observer.warn(warning);
+  };
+  const result = await attempt(source, { ...observer, warn }).catch(async (error: unknown) => {
+    if (!(error instanceof RestoreRefused)) throw error;
+    if (!NOT_THERE.has(error.refusal.kind)) {
+      if (!error.leads) throw error;
+      await observer.warn({ kind: 'searching' });
+    }
+    error.waysOut = await waysOut(source, error.leads, trying(attempt, observer));
+    throw error;
+  });
+  try {
+    for (const warning of held) {
+      if (warning.kind === 'left-out') warning.ways = await waysToLeftOut(source, warning, attempt, observer);
+      await observer.warn(warning);
+    }
+  } catch (error) {
+    await result.rows.close();
+    throw error;
+  }
+  return result;
+}
+
+/** Writes that were lost are in the state before the loss. Those after the last cut are in what the cluster had left. */
+async function waysToLeftOut(
+  source: BackupSource,
+  { namespace, doubts, leads }: Extract<Caveat, { kind: 'left-out' }>,
+  attempt: Attempt<Read>,
+  observer: Observer,
+): Promise<readonly WayOut[]> {
+  const isAfterCut = doubts.some(({ reason }) => reason === 'lost-since-cut');
+  const tried = trying(attempt, observer, (warning) =>
+    warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
+  );
+  const way = await (isAfterCut ? withoutLostDisks : earlierTime)(source, leads, tried);
+  return way ? [way] : [];
+}
+
+/** A warning for which `leadsOf` returns any counts as a refusal. */
+function trying(attempt: Attempt<Read>, observer: Observer, leadsOf?: (warning: Warning) => Leads | undefined): Try {
+  return async (source) => {
+    let leads: Leads | undefined;
+    const warn = async (warning: Warning): Promise<void> => {
+      leads ??= leadsOf?.(warning);
+    };
+    try {
+      const { rows, namespaces = [] } = await attempt(source, { ...observer, warn });
+      await rows.close();
+      if (leads) return { leads };
+      // A moment before the first key is in no doubt, and of no use.
+      return namespaces.length > 0 && namespaces.every(({ keys }) => keys === 0) ? {} : undefined;
+    } catch (error) {
+      if (error instanceof RestoreRefused) return error;
+      // Another time may need another key, and that must not hide why this one was refused.
+      if (error instanceof BackupTargetError) return {};
+      throw error;
+    }
+  };
+}
+
+async function waysOut(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<readonly WayOut[]> {
+  // A later time comes last, because it may have the mistake that the operator wants to undo.
+  const time = (await earlierTime(source, leads, tried)) ?? (await laterTime(source, leads, tried));
+  const ways = [time, await withoutLostDisks(source, leads, tried)];
+  return ways.filter((way) => way !== undefined);
+}
+
+async function earlierTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<WayOut | undefined> {
+  const [waiting, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
+  for (let atMs = waiting.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = waiting.shift()) {
+    if (seen.has(atMs)) continue;
+    seen.add(atMs);
+    const refused = await tried({ ...source, atMs });
+    if (!refused) return { kind: 'earlier', atMs };
+    waiting.unshift(...(refused.leads?.earlierMs ?? []));
+  }
+  return undefined;
+}
+
+async function laterTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<WayOut | undefined> {
+  if (source.atMs === undefined) return undefined;
+  const waiting = [...(leads?.laterMs ?? [])];
+  for (let [lastMs, left] = [source.atMs, LATER_TIMES_MAX]; left > 0; left--) {
+    const atMs = Math.min(...waiting.filter((one) => one > lastMs));
+    if (atMs >= source.nowMs) break;
+    const refused = await tried({ ...source, atMs });
+    if (!refused) return { kind: 'later', atMs };
+    waiting.push(...(refused.leads?.laterMs ?? []));
+    lastMs = atMs;
+  }
+  return (await tried({ ...source, atMs: source.nowMs })) ? undefined : { kind: 'latest', atMs: source.nowMs };
+}
+
+async function withoutLostDisks(
+  source: BackupSource,
+  first: Leads | undefined,
+  tried: Try,
+): Promise<WayOut | undefined> {
+  let [leads, stores] = [first, source.withoutStores ?? []];
+  for (let left = LOSSES_MAX; left > 0 && leads?.lostDisks.length; left--) {
+    stores = [...new Set([...stores, ...leads.lostDisks])];
+    const refused = await tried({ ...source, withoutStores: stores });
+    if (!refused) return { kind: 'without-lost-disks', stores };
+    leads = refused.leads;
+  }
+  return undefined;
+}

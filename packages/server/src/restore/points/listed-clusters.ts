@@ -1,0 +1,49 @@
+import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-folders.ts';
+import { type Listing, listBackup } from '../../node/backup/listing.ts';
+import type { Backup } from '../../ports/backup-target.ts';
+import { RestoreRefused } from '../restore-errors.ts';
+import { momentsIn } from './restore-point.ts';
+
+/** One of the clusters that have written to a place, one after the other. */
+export interface ListedCluster {
+  readonly number: number;
+  readonly backup: Backup;
+  readonly listing: Listing;
+}
+
+/** Lists the objects of each cluster of a place, the latest cluster first. @throws BackupTargetError */
+export async function listClusters(place: Backup): Promise<readonly ListedCluster[]> {
+  const list = async (number: number): Promise<ListedCluster> => {
+    const backup = backupOfCluster(place, number);
+    return { number, backup, listing: await listBackup(backup.target) };
+  };
+  return Promise.all((await clusterNumbersIn(place.target)).map(list));
+}
+
+/**
+ * Chooses the cluster with the number `wanted`, or else the latest one that had a complete copy at this time. If an earlier one has gone on
+ * beside it, nobody can tell which of them is meant: one may be a copy for tests. @throws RestoreRefused
+ */
+export function clusterAt(clusters: readonly ListedCluster[], timeMs: number, wanted?: number): ListedCluster {
+  if (wanted !== undefined) {
+    const found = clusters.find(({ number }) => number === wanted);
+    if (found) return found;
+    throw new RestoreRefused({
+      kind: 'no-such-cluster',
+      number: wanted,
+      found: clusters.map(({ number }) => number).toReversed(),
+    });
+  }
+  const begun = clusters.filter((cluster) => firstMsOf(cluster) <= timeMs);
+  const [latest, ...earlier] = begun;
+  if (!latest)
+    return clusters.findLast((cluster) => Number.isFinite(firstMsOf(cluster))) ?? (clusters[0] as ListedCluster);
+  const beside = earlier.find(({ listing }) =>
+    listing.segments.some(({ atMs }) => atMs > firstMsOf(latest) && atMs <= timeMs),
+  );
+  if (beside) throw new RestoreRefused({ kind: 'two-clusters', numbers: [beside.number, latest.number] });
+  return latest;
+}
+
+const firstMsOf = ({ listing }: ListedCluster): number =>
+  momentsIn(listing.segments).fromMs ?? Number.POSITIVE_INFINITY;

@@ -1,0 +1,41 @@
+import { covers } from '@meridian/core/protocol/backup-names';
+import type { Segment } from '../../node/backup/listing.ts';
+import { type StoredSegment, segmentsOfPack } from '../../node/backup/pack-file.ts';
+import { readInOrder } from '../../node/backup/side-by-side.ts';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+
+/* The objects that a pack was made of stay if the node may not delete them, or has found the pack damaged. They then make up for damage. */
+
+/** The segments of a pack, in order. Those that it has lost, or never had, are taken from its originals. @throws BackupTargetError */
+export async function openPack(
+  target: BackupTarget,
+  pack: Segment,
+  stored: Uint8Array | undefined,
+): Promise<readonly StoredSegment[]> {
+  const { originals } = pack;
+  const members = stored ? segmentsOfPack({ ...pack, stored }) : [];
+  if (!originals) return members;
+  const isWhole = members.length === pack.pack?.segments;
+  const ends = new Set(members.map(endOf));
+  const lacking = isWhole ? originals.filter((original) => !ends.has(endOf(original))) : originals;
+  const all = [...(await segmentsIn(target, lacking)), ...members];
+  return [...new Map(all.map((member) => [member.object.name, { ...member, originals }])).values()].sort((a, b) =>
+    a.object.name < b.object.name ? -1 : 1,
+  );
+}
+
+/** A pack ends where its last segment does. */
+const endOf = ({ upTo, atMs }: Segment): string => `${upTo} ${atMs}`;
+
+/** The other copies of a segment that was taken out of a pack. @throws BackupTargetError */
+export async function sparesOf(target: BackupTarget, segment: Segment): Promise<readonly StoredSegment[]> {
+  const holders = segment.originals?.filter((original) => covers(original, segment)) ?? [];
+  return (await segmentsIn(target, holders)).filter(({ object }) => object.name === segment.object.name);
+}
+
+async function segmentsIn(target: BackupTarget, objects: readonly Segment[]): Promise<readonly StoredSegment[]> {
+  const found: (readonly StoredSegment[])[] = [];
+  for await (const [segment, stored] of readInOrder(target, objects))
+    if (stored) found.push(segment.pack ? segmentsOfPack({ ...segment, stored }) : [{ ...segment, stored }]);
+  return found.flat();
+}

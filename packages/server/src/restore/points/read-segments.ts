@@ -1,0 +1,109 @@
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { covers, folderOf } from '@meridian/core/protocol/backup-names';
+import { holds, listBackup, type Segment } from '../../node/backup/listing.ts';
+import type { StoredSegment } from '../../node/backup/pack-file.ts';
+import { type BackupRow, segmentRows } from '../../node/backup/segment.ts';
+import type { StoreSummary } from '../../node/backup/segment-summary.ts';
+import { readIfThere, readInOrder } from '../../node/backup/side-by-side.ts';
+import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import { openPack, sparesOf } from './open-pack.ts';
+
+const LOCKED_MAX = 2;
+
+/** What was read of a segment. */
+export interface ReadSegment {
+  readonly segment: Segment;
+  /** `undefined` if it is missing or damaged. */
+  readonly rows: readonly BackupRow[] | undefined;
+  readonly summary?: StoreSummary | undefined;
+  /** Its share of the bytes that the target has listed. */
+  readonly bytes: number;
+}
+
+/**
+ * Reads segments and packs in their order, and goes on past those that are damaged. A node may pack them meanwhile: then they are taken
+ * from the new pack. @throws BackupTargetError, UnknownSegmentFormat
+ */
+export async function* readSegments(backup: Backup, listed: readonly Segment[]): AsyncGenerator<ReadSegment> {
+  const [moved, decoder] = [new MovedSegments(backup), new Decoder(backup)];
+  for await (const [segment, stored] of readInOrder(backup.target, listed)) {
+    const there = segment.pack
+      ? await openPack(backup.target, segment, stored)
+      : stored
+        ? [{ ...segment, stored }]
+        : [];
+    const members = stored || there.length > 0 ? there : await moved.find(segment);
+    const count = segment.pack?.segments ?? 1;
+    const bytes = segment.object.bytes / count;
+    for (const member of members)
+      yield { segment: member, rows: undefined, ...(await decoder.contentOf(member)), bytes };
+    if (members.length < count) yield { segment, rows: undefined, bytes: bytes * (count - members.length) };
+  }
+  decoder.endCopy();
+}
+
+type Content = Pick<ReadSegment, 'rows' | 'summary'>;
+
+/** A damaged header of an encrypted segment looks like one for another key. It is damage if the key fits nearly all of that copy. */
+class Decoder {
+  readonly #backup: Backup;
+  #copy = { folder: '', isOpened: false, locked: [] as BackupTargetError[] };
+
+  constructor(backup: Backup) {
+    this.#backup = backup;
+  }
+
+  /** `undefined` if all copies of the segment are damaged. @throws BackupTargetError, UnknownSegmentFormat */
+  async contentOf(segment: StoredSegment): Promise<Content | undefined> {
+    let content = await this.#decode(segment);
+    if (!content)
+      for (const spare of await sparesOf(this.#backup.target, segment)) content ??= await this.#decode(spare);
+    return content;
+  }
+
+  async #decode(segment: StoredSegment): Promise<Content | undefined> {
+    if (folderOf(segment) !== this.#copy.folder) this.endCopy(folderOf(segment));
+    try {
+      const bytes = await this.#backup.decode(segment.object.name, segment.stored);
+      this.#copy.isOpened = true;
+      const summaries: StoreSummary[] = [];
+      const rows = [...segmentRows(bytes, (summary) => summaries.push(summary))];
+      return { rows, summary: summaries[0] };
+    } catch (error) {
+      if (error instanceof MalformedBytes) return undefined;
+      if (!(error instanceof BackupTargetError)) throw error;
+      if (error.problem === 'DAMAGED') return undefined;
+      if (error.problem === 'LOCKED' && this.#copy.locked.push(error) <= LOCKED_MAX) return undefined;
+      throw error;
+    }
+  }
+
+  /** @throws BackupTargetError LOCKED if the key has opened no segment of the copy */
+  endCopy(next = ''): void {
+    const { isOpened, locked } = this.#copy;
+    if (!isOpened && locked[0]) throw locked[0];
+    this.#copy = { folder: next, isOpened: false, locked: [] };
+  }
+}
+
+/** Finds segments that were packed after they were listed. It remembers the last pack, which usually has the next ones too. */
+class MovedSegments {
+  readonly #backup: Backup;
+  #last: { readonly pack: Segment; readonly members: readonly StoredSegment[] } | undefined;
+
+  constructor(backup: Backup) {
+    this.#backup = backup;
+  }
+
+  async find(segment: Segment): Promise<readonly StoredSegment[]> {
+    const { target } = this.#backup;
+    const isIn = (pack: Segment): boolean => folderOf(pack) === folderOf(segment) && holds(pack, segment);
+    if (!this.#last || !isIn(this.#last.pack)) {
+      const pack = (await listBackup(target, folderOf(segment))).segments.find(isIn);
+      const stored = pack && (await readIfThere(target, pack.object.name));
+      if (!pack || !stored) return [];
+      this.#last = { pack, members: await openPack(target, pack, stored) };
+    }
+    return this.#last.members.filter((member) => covers(segment, member));
+  }
+}

@@ -1,0 +1,106 @@
+import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { firstMsOf } from '@meridian/core/protocol/backup-names';
+import type { Segment } from '../../node/backup/listing.ts';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import { openPack } from './open-pack.ts';
+
+/** A store as it was at one time, and the segments that must be read to get this state. */
+export interface StorePoint {
+  readonly store: StoreName;
+  readonly id: StoreId;
+  readonly atMs: number;
+  readonly segments: readonly Segment[];
+  /** Whether the segments that follow are missing, so that this state may be much older than the one that was asked for. */
+  readonly isCutShort: boolean;
+}
+
+/** Replaces each pack that begins by this time and ends after it with its segments, so that `pointAt` can choose among them. */
+export async function openedAt(
+  target: BackupTarget,
+  segments: readonly Segment[],
+  timeMs: number,
+): Promise<readonly Segment[]> {
+  const opened = new Map<Segment, readonly Segment[]>();
+  for (const pack of segments.filter((one) => firstMsOf(one) <= timeMs && timeMs < one.atMs))
+    opened.set(pack, await openPack(target, pack, await target.read(pack.object.name)));
+  return segments.flatMap((segment) => opened.get(segment) ?? segment);
+}
+
+/** The first and the last moment that these segments can restore, and how many there are. The times are `null` without any. */
+export function momentsIn(segments: readonly Segment[]): {
+  readonly fromMs: number | null;
+  readonly untilMs: number | null;
+  readonly moments: number;
+} {
+  let [fromMs, untilMs, moments] = [Number.POSITIVE_INFINITY, 0, 0];
+  for (const segment of segments.filter(({ isEnd }) => isEnd)) {
+    fromMs = Math.min(fromMs, firstMsOf(segment));
+    untilMs = Math.max(untilMs, segment.atMs);
+    moments += segment.pack?.segments ?? 1;
+  }
+  return moments === 0 ? { fromMs: null, untilMs: null, moments } : { fromMs, untilMs, moments };
+}
+
+/** A store that was last copied this long before the others has probably left the cluster. It is read only if they lack keys without it. */
+const GONE_AFTER_MS = 24 * 3_600_000;
+
+/** A state that is this close to the time that was asked for is good enough, even if the next one is missing. */
+const CLOSE_MS = 60_000;
+
+/** Those of `lastPoints` that are not much older than the others. `absentFrom` names the stores that are left out. */
+export function pointAt(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
+  const points = lastPoints(segments, timeMs, isLatest);
+  const lastMs = Math.max(...points.map(({ atMs }) => atMs));
+  return points.filter(({ atMs }) => lastMs - atMs < GONE_AFTER_MS);
+}
+
+/** The end of the store's copy before this one, which may be of another disk. */
+export function pointBefore(
+  { store, segments: [first] }: StorePoint,
+  segments: readonly Segment[],
+): StorePoint | undefined {
+  const earlier = segments.filter((one) => storeNameOf(one.store) === store && one.copy < (first?.copy ?? 0));
+  return lastPoints(earlier, Number.POSITIVE_INFINITY, true)[0];
+}
+
+/**
+ * Finds the last complete state of each store at or before this time. With `isLatest`, each copy is taken to its end,
+ * because a clock that was ahead may have given an earlier state a later date.
+ */
+export function lastPoints(segments: readonly Segment[], timeMs: number, isLatest = false): readonly StorePoint[] {
+  const counts = ({ isEnd, atMs }: Segment): boolean => isEnd && atMs <= timeMs;
+  const ends = new Map<StoreName, Segment>();
+  for (const segment of segments.filter(counts)) {
+    const store = storeNameOf(segment.store);
+    if (segment.atMs >= (ends.get(store)?.atMs ?? 0)) ends.set(store, segment);
+  }
+  return [...ends].map(([store, byTime]): StorePoint => {
+    const copy = segments.filter((one) => one.store === byTime.store && one.copy === byTime.copy);
+    const end = isLatest
+      ? copy.filter(counts).reduce((one, other) => (other.upTo > one.upTo ? other : one), byTime)
+      : byTime;
+    const next = copy.find(({ upTo }) => upTo > end.upTo);
+    const isCutShort = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
+    return { store, id: end.store, atMs: end.atMs, segments: copy.filter(({ upTo }) => upTo <= end.upTo), isCutShort };
+  });
+}
+
+/** Names the stores in the backup that have no complete state from the day before this point. */
+export function absentFrom(point: readonly StorePoint[], segments: readonly Segment[]): readonly StoreName[] {
+  const names = new Set(segments.map(({ store }) => storeNameOf(store)));
+  return [...names].filter((name) => !point.some(({ store }) => store === name));
+}
+
+/** The sequence at which the last missing segment ends, or 0 if each segment begins where an earlier one ends. */
+export function lastGapOf({ segments, isCutShort }: StorePoint): number {
+  let [reached, gapEnd] = [0, 0];
+  for (const { after, upTo } of segments) {
+    if (after > reached) gapEnd = after;
+    reached = Math.max(reached, upTo);
+  }
+  return isCutShort ? Number.POSITIVE_INFINITY : gapEnd;
+}
+
+export function isWhole(point: StorePoint): boolean {
+  return lastGapOf(point) === 0;
+}
