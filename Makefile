@@ -21,7 +21,7 @@ check: .stamp-install
 # ONLY=text runs just the files with that text in their path, also for test-ci, test-long and coverage.
 test: .stamp-install
 	@exec npm run --silent test -- $(ONLY)
-# What CI runs besides: slower tests, PostgreSQL, Redis, the browser, the stores of all releases, the upgrade and the package.
+# What CI runs besides: slower tests, crashes, PostgreSQL, Redis, the browser, the stores of all releases, the upgrade and the package.
 test-ci: .stamp-install
 	@exec npm run --silent test:ci -- $(ONLY)
 # All other tests, and fresh seeds. PART chooses some of its parts.

@@ -12,13 +12,10 @@ import { onSmallDisk } from '../support/small-disk.ts';
 import { type StoreAnswer, StoreProcess, type StoreProcessOptions } from '../support/store-process.ts';
 import { requireSystemPackage } from '../support/system-packages.ts';
 import { systemRandom } from '../support/system-random.ts';
-import { itSurvivesKills } from './crashes.testing.ts';
 
 const SYNC_DELAY_MS = 1_500;
 const MEBIBYTE = 1024 * 1024;
 const KEYS = ['a', 'b', 'c', 'd', 'e'];
-
-itSurvivesKills(2);
 
 describe('an embedded store in its own process', () => {
   let folder: string;

@@ -13,7 +13,7 @@ export const LIBRARIES = '**/node_modules/**';
 export const RELEASE_PARTS: Readonly<Record<string, string>> = {
   models: 'all cases of the properties, every order of events, and large simulated clusters',
   bugs: 'the simulator finds every planted bug',
-  storage: 'LevelDB and PostgreSQL under faults, and the Redis cache',
+  storage: 'long runs of LevelDB and PostgreSQL, and the Redis cache under faults',
   recovery: 'backups, lost stores, and what older releases have left',
   runbooks: 'the recoveries of the manual, played on real nodes',
   operations: 'setting up, changing and monitoring a cluster, and its deployments',

@@ -1,4 +1,4 @@
-// @module-tag release/storage
+// @module-tag ci
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// @module-tag release/storage
+// @module-tag ci
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NO_SEQUENCE, type RecordKey, type StoreName } from '@meridian/core/base/ids';

@@ -1,4 +1,4 @@
-// @module-tag release/storage
+// @module-tag ci
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
