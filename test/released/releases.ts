@@ -30,7 +30,7 @@ export const OLDEST_SERVER = '0.4.0';
 export const PEERS = RELEASES.slice(RELEASES.indexOf(OLDEST_PEER));
 
 /** The last release whose embedded stores were in LMDB. Today's version copies such stores when it first opens them. */
-const LAST_WITH_LMDB = '0.2.0';
+export const LAST_WITH_LMDB = '0.2.0';
 
 /** The engine of a release's embedded stores. The names of its files begin with it. */
 export function embeddedEngineOf(release: Release): 'lmdb' | 'leveldb' {
