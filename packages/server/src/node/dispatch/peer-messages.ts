@@ -8,6 +8,7 @@ import type { MessageHandler, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Heartbeat } from '../heartbeat/heartbeat.ts';
 import type { LayoutManager } from '../layout/layout.ts';
+import type { Replication } from '../replication/replication.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
@@ -18,6 +19,7 @@ interface Parts {
   readonly heartbeat: Pick<Heartbeat, 'onUp' | 'onDown'>;
   readonly layoutNews: LayoutManager['news'];
   readonly notices: Strong['notices'];
+  readonly sender: Replication['sender'];
 }
 
 const LEARN_MS = 2_000;
@@ -60,6 +62,7 @@ export class PeerMessages implements TransportHandler {
     for (const peer of gone) this.#context.refusals.forget(peer);
     for (const { node, isUp, protocol } of gone)
       if (isUp && protocol !== undefined) this.#strangers.set(node, protocol);
+      else this.#parts.sender.onLeft(node);
     for (const [node, protocol] of this.#strangers) {
       if (!this.#context.peers.get(node)) continue;
       this.#strangers.delete(node);
@@ -72,6 +75,7 @@ export class PeerMessages implements TransportHandler {
     this.#context.calls.onDown(node);
     this.#strangers.delete(node);
     if (peer) this.#parts.heartbeat.onDown(peer, reason, this.#context.lifecycle.isStopping);
+    else this.#parts.sender.onLeft(node);
   }
 
   onRefused(node: NodeName, refusal: Refusal | undefined): void {

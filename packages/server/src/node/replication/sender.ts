@@ -289,6 +289,11 @@ export class StreamSender {
     this.#followers.delete(node);
   }
 
+  /** Forgets a node that has left the layout. It will acknowledge nothing more, so its last batches would stay in flight for ever. */
+  onLeft(node: NodeName): void {
+    this.#followers.delete(node);
+  }
+
   /** The follower would drop the batches of a stream that has ended, and the next stream would wait behind them. */
   #cancelBatches({ inFlight }: Follower): void {
     for (const { transfer } of inFlight) transfer.cancel();

@@ -126,7 +126,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   );
   const peerMessages = new PeerMessages(
     context,
-    { heartbeat, layoutNews: layout.news, notices: strong.notices },
+    { heartbeat, layoutNews: layout.news, notices: strong.notices, sender: replication.sender },
     {
       ...context.calls.messages,
       ...strong.messages,
