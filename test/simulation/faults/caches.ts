@@ -125,8 +125,7 @@ export class Caches {
 function replaced(store: Store, methods: Partial<Store>): Store {
   return new Proxy(store, {
     get(target, name) {
-      const own: unknown = Reflect.get(methods, name);
-      if (own !== undefined) return own;
+      if (Object.hasOwn(methods, name)) return Reflect.get(methods, name);
       const value: unknown = Reflect.get(target, name, target);
       return typeof value === 'function' ? value.bind(target) : value;
     },

@@ -6,6 +6,7 @@ import { HOME_MUTATIONS } from './home-reads.ts';
 import { LAW_MUTATIONS } from './laws.ts';
 import { LAYOUT_MUTATIONS } from './layout.ts';
 import { LEASE_MUTATIONS } from './leases.ts';
+import { LEFTOVER_MUTATIONS } from './leftovers.ts';
 import { LINK_MUTATIONS } from './links.ts';
 import { LOSS_MUTATIONS } from './losses.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
@@ -51,4 +52,5 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BUSY_KEY_MUTATIONS,
   ...SETTING_MUTATIONS,
   ...SLEEP_MUTATIONS,
+  ...LEFTOVER_MUTATIONS,
 };

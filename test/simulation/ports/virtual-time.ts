@@ -101,6 +101,8 @@ export class ProcessClock implements Clock {
   offsetMs: number;
   /** How fast its monotonic clock and its timers run. Set it before the process uses the clock. */
   rate = 1;
+  /** What each timer that is still to fire will call, by the function that cancels it. */
+  readonly timers = new Map<CancelTimer, () => void>();
   #sleptMs = 0;
   #asleepFromMs: number | undefined;
   /** The packets that have not come since the machine fell asleep, in order. */
@@ -123,19 +125,25 @@ export class ProcessClock implements Clock {
   }
 
   timer(delayMs: number, fire: () => void): CancelTimer {
-    let isCancelled = false;
-    const [dueMs, sleptMs] = [this.monotonicMs() + delayMs, this.#sleptMs];
-    let cancel = this.#time.at(delayMs / this.rate, () =>
-      this.whenAwake(() => {
-        if (isCancelled) return;
-        if (this.#sleptMs === sleptMs) fire();
-        else cancel = this.timer(dueMs - this.monotonicMs(), fire);
-      }),
-    );
-    return () => {
-      isCancelled = true;
-      cancel();
+    let cancelEvent: CancelTimer;
+    const cancel = (): void => {
+      this.timers.delete(cancel);
+      cancelEvent();
     };
+    const wait = (waitMs: number): void => {
+      const [dueMs, sleptMs] = [this.monotonicMs() + waitMs, this.#sleptMs];
+      cancelEvent = this.#time.at(waitMs / this.rate, () =>
+        this.whenAwake(() => {
+          if (!this.timers.has(cancel)) return;
+          if (this.#sleptMs !== sleptMs) return wait(dueMs - this.monotonicMs());
+          this.timers.delete(cancel);
+          fire();
+        }),
+      );
+    };
+    this.timers.set(cancel, fire);
+    wait(delayMs);
+    return cancel;
   }
 
   soon(fire: () => void): void {
