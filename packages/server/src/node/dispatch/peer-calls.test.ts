@@ -1,115 +1,162 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
+import * as asked from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
+import { KIND } from '@meridian/core/protocol/message-fields';
 import {
-  allCalls,
-  BACKUP,
-  FETCH,
-  MERGE,
-  READ,
-  READ_MANY,
-  READ_STEP,
-  REGISTER,
-  SCAN,
-  SCAN_BACK,
-  STATUS,
-  SUBSCRIBERS,
-  WATCH,
-  WRITE,
-} from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+  ANSWER,
+  ANSWER_FIELD,
+  type Message,
+  REPLICATION_BATCH,
+  REQUEST,
+  REQUEST_FIELD,
+  type Request,
+} from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
-import { codeOf } from '../cluster.testing.ts';
-import { rowCalls } from '../replication/row-calls.ts';
+import { holdBack, isolate, until } from '../../../../../test/simulation/scenarios/staging.testing.ts';
+import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { givenUp } from '../runtime/errors.ts';
-import { PeerCalls } from './peer-calls.ts';
+import { storedKey } from '../store/context.testing.ts';
 
-const KEY = 'shop.1\0key';
+const KEY = storedKey('key');
 const LAYOUT = definitionKey(LAYOUT_NAME);
-const ROW = new Uint8Array(1);
-const USUAL = {
-  isRetired: false,
-  isBootstrapped: true,
-  placesOtherwise: false,
-  epoch: 0,
-  isStopping: false,
-  wasPaused: false,
-  sleptMs: 0,
-  isHeld: true,
-};
+const ANSWERED = 'answered';
+const REFUSED = 'REPLICA_UNAVAILABLE';
+const QUERY = encodeQuestions([{ kind: 'query', members: [] }]);
+const WRITE = [asked.WRITE, KEY, Buffer.from('late'), 'text/plain', null, null, [], 'eventual', 0];
+const TWO_NODES = { us: 1, ap: 1 };
 
-/** The outcome of a call from a peer that follows its cluster file, at a node whose parts answer everything. */
-function outcomeOf(call: readonly unknown[], changes: Partial<typeof USUAL> = {}): Promise<string> {
-  const facts = { ...USUAL, ...changes };
-  const context = {
-    self: {},
-    store: {},
-    clock: { monotonicMs: () => 0 },
-    sleeps: { sleptSinceMs: () => facts.sleptMs },
-    lifecycle: facts,
-    peers: { get: () => facts, isRetired: () => facts.isRetired, mayBeOld: () => facts.wasPaused },
-    catalog: { layout: facts, knows: () => true, learnRows() {}, isHeldHere: () => facts.isHeld },
-    localStore: { merge: async () => ({ changed: [] }), readAllBytes: async () => [] },
-  };
-  const layoutNews = { fitOf: () => 'behind', tell() {} };
-  const handlers = {
-    ...Object.fromEntries(allCalls.map((_call, kind) => [kind, async () => {}])),
-    ...rowCalls(context as never, {} as never, {} as never),
-  };
-  const calls = new PeerCalls(context as never, { layoutNews } as never, handlers as never);
-  return codeOf(calls.onCall('eu-1' as NodeName, [REQUEST, 1, 'test', 1_000, call] as never));
+type Calls = Readonly<Record<string, readonly unknown[]>>;
+
+let lastId = 0;
+
+/** Sends us-1 a call in the name of ap-1. Resolves with the code of its failure, if it has one. */
+function outcomeOf(cluster: TestCluster, call: readonly unknown[], extras: Extras = []): Promise<string> {
+  const { network } = cluster.simulated;
+  const id = ++lastId;
+  const request = withExtras([REQUEST, id, 'test', 1_000, call as asked.Call] satisfies Request, extras);
+  return new Promise((resolve) => {
+    const { passes } = cluster;
+    cluster.passes = (from, to, message) => {
+      if (message[KIND] !== ANSWER || message[ANSWER_FIELD.id] !== id)
+        return message === request || passes(from, to, message);
+      const [code] = message[ANSWER_FIELD.failure] ?? [ANSWERED];
+      resolve(code);
+      return false;
+    };
+    expect(network.send('ap-1' as NodeName, 'us-1' as NodeName, request)).toBe(true);
+  });
 }
 
-it.each([
-  ['a key', [READ, KEY]],
-  ['many keys', [READ_MANY, [LAYOUT, KEY]]],
-  ['registers', [REGISTER, [LAYOUT, KEY]]],
-  ['the keys of a step', [READ_STEP, [KEY]]],
-  ['a range', [SCAN]],
-  ['a range in reverse', [SCAN_BACK]],
-  ['changes for watchers', [WATCH]],
-])('lets a retired store read %s only once it knows that it must be bootstrapped', async (_what, call) => {
-  expect(await outcomeOf(call, { isRetired: true })).toBe('REPLICA_UNAVAILABLE');
-  expect(await outcomeOf(call, { isRetired: true, isBootstrapped: false })).toBe('no error');
-});
+async function expectAll(cluster: TestCluster, calls: Calls, expected: string, extras?: Extras): Promise<void> {
+  const outcomes = Object.entries(calls).map(async ([name, call]) => [name, await outcomeOf(cluster, call, extras)]);
+  expect(await Promise.all(outcomes)).toEqual(Object.keys(calls).map((name) => [name, expected]));
+}
 
-it('lets a retired store read the layout', async () => {
-  for (const call of [
-    [READ, LAYOUT],
-    [REGISTER, [LAYOUT]],
-  ])
-    expect(await outcomeOf(call, { isRetired: true })).toBe('no error');
-});
+const isOfConsensus = (message: Message): boolean =>
+  message[KIND] === REQUEST && message[REQUEST_FIELD.call][KIND] === asked.REGISTER;
 
-it.each([{ placesOtherwise: true }, { epoch: 2 }])(
-  'shares the layout, but no data, with a node that places keys otherwise: %j',
-  async (changes) => {
-    for (const call of [
-      [READ, KEY],
-      [
-        MERGE,
-        [
-          [LAYOUT, ROW],
-          [KEY, ROW],
-        ],
-      ],
-      [MERGE, []],
-    ])
-      expect(await outcomeOf(call, changes)).toBe('REPLICA_UNAVAILABLE');
-    for (const call of [[MERGE, [[LAYOUT, ROW]]], [FETCH, [LAYOUT]], [STATUS], [BACKUP], [SUBSCRIBERS]])
-      expect(await outcomeOf(call, changes)).toBe('no error');
-  },
+const rowOf = (cluster: TestCluster, key = KEY) => [key, cluster.disk('us-1').durableRecord(key)];
+
+it('lets a retired store read only the layout, until it knows that it must be bootstrapped', () =>
+  onCluster(THREE_REGIONS, async (cluster) => {
+    await cluster.put('us-1', 'key', 'value');
+    const reads = {
+      'a key': [asked.READ, KEY, null],
+      'many keys': [asked.READ_MANY, [LAYOUT, KEY]],
+      registers: [asked.REGISTER, [KEY], QUERY],
+      'the keys of a step': [asked.READ_STEP, [KEY], null],
+      'a range': [asked.SCAN, KEY, `${KEY}z`, 10, 1_000, null, false],
+      'a range in reverse': [asked.SCAN_BACK, KEY, `${KEY}z`, 10, 1_000, null, false],
+      'changes for watchers': [asked.WATCH, 'default.1', cluster.storeId('us-1'), [['', true]], null, 0],
+    };
+    await expectAll(cluster, reads, ANSWERED);
+    isolate(cluster, 'ap-1');
+    await cluster.settle();
+    await cluster.node('us-1').service.layout.retire('ap-1', optionsOf({ level: 'strong' }));
+
+    cluster.passes = (_from, to) => to !== 'ap-1';
+    cluster.heal();
+    await cluster.time.sleep(1_000);
+    await expectAll(cluster, reads, REFUSED);
+    await expectAll(cluster, { layout: [asked.REGISTER, [LAYOUT], QUERY] }, ANSWERED);
+
+    // Without consensus, the others cannot take the store back.
+    cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH && !isOfConsensus(message);
+    await until(cluster, 'ap-1 knows that it was retired', () => !cluster.node('ap-1').isBootstrapped);
+    await cluster.time.sleep(1_000);
+    await expectAll(cluster, reads, ANSWERED);
+  }));
+
+it.each(['another cluster file', 'another phase of a change'])(
+  'shares the layout, but no data, with a node that follows %s',
+  (difference) =>
+    onCluster(TWO_NODES, async (cluster) => {
+      await cluster.put('us-1', 'key', 'value');
+      const data = {
+        read: [asked.READ, KEY, null],
+        rows: [asked.MERGE, [rowOf(cluster, LAYOUT), rowOf(cluster)]],
+        'no rows': [asked.MERGE, []],
+      };
+      await expectAll(cluster, data, ANSWERED);
+      const extras: Extras = difference === 'another cluster file' ? [] : [[EXTRA.epoch, 2]];
+      if (extras.length === 0) {
+        cluster.crash('ap-1');
+        cluster.changeClusterFile((region) => ({
+          ...region,
+          stores: region.stores.map((store) => ({ ...store, capacity: 2 })),
+        }));
+        await cluster.start('ap-1');
+        await cluster.settle();
+      }
+      await expectAll(cluster, data, REFUSED, extras);
+      const others = {
+        'the layout': [asked.MERGE, [rowOf(cluster, LAYOUT)]],
+        fetch: [asked.FETCH, [LAYOUT]],
+        status: [asked.STATUS],
+        backup: [asked.BACKUP, null, null],
+        subscribers: [asked.SUBSCRIBERS, 'default.1', 'channel', null, ''],
+      };
+      await expectAll(cluster, others, ANSWERED, extras);
+    }),
 );
 
-it.each([
-  ['rows of which it is no replica', [MERGE, [[KEY, ROW]]], { isHeld: false }, 'REPLICA_UNAVAILABLE'],
-  ['a write that has waited while it was paused', [WRITE, KEY], { wasPaused: true }, givenUp().code],
-  ['a write that has waited while it slept', [WRITE, KEY], { sleptMs: 1_000 }, givenUp().code],
-  ['calls while it stops', [READ, KEY], { isStopping: true }, 'SHUTTING_DOWN'],
-])('refuses %s', async (_what, call, changes, code) => {
-  expect([await outcomeOf(call), await outcomeOf(call, changes)]).toEqual(['no error', code]);
-});
+it('refuses rows of which it is no replica', () =>
+  onCluster(TWO_NODES, async (cluster) => {
+    await cluster.node('us-1').service.namespaces.put('far', { placement: { ap: 1 } }, optionsOf());
+    await cluster.put('ap-1', 'key', 'value', { in: 'far' });
+    const key = storedKey('key', 'far');
+    expect(await outcomeOf(cluster, [asked.MERGE, [[key, cluster.disk('ap-1').durableRecord(key)]]])).toBe(REFUSED);
+    expect(cluster.disk('us-1').durableRecord(key)).toBeUndefined();
+  }));
 
-it('says so if a newer release sends a call that it does not know', async () => {
-  expect(await outcomeOf([999])).toBe('NOT_BUILT');
-});
+it.each(['was paused', 'slept'])('refuses a write without a permit that has waited while it %s', (how) =>
+  onCluster(TWO_NODES, async (cluster) => {
+    const { simulated, time } = cluster;
+    const member = cluster.member('us-1');
+    const outcome = outcomeOf(cluster, WRITE);
+    if (how === 'slept') await simulated.suspendDuring(member, () => time.sleep(3_000), 0);
+    else {
+      simulated.pause(member);
+      await time.sleep(3_000);
+      simulated.resume(member);
+    }
+    expect([await outcome, await cluster.get('us-1', 'key')]).toEqual([givenUp().code, []]);
+    await cluster.settle();
+    expect([await outcomeOf(cluster, WRITE), await cluster.get('us-1', 'key')]).toEqual([ANSWERED, ['late']]);
+  }),
+);
+
+it('refuses calls while it stops', () =>
+  onCluster(TWO_NODES, async (cluster) => {
+    const lastWrite = holdBack(cluster, 'us-1', 'update', () => true);
+    const stopping = cluster.node('us-1').stop();
+    expect(await outcomeOf(cluster, [asked.READ, KEY, null])).toBe('SHUTTING_DOWN');
+    lastWrite.release();
+    await stopping;
+  }));
+
+it('says so if a newer release sends a call that it does not know', () =>
+  onCluster(TWO_NODES, async (cluster) => expect(await outcomeOf(cluster, [999])).toBe('NOT_BUILT')));

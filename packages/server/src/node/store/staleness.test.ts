@@ -1,31 +1,56 @@
-import { expect, it } from 'vitest';
-import { Sleeps } from '../runtime/sleeps.ts';
-import { manualClock, stub } from './context.testing.ts';
-import { stalenessMsIn } from './staleness.ts';
+import { describe, expect, it } from 'vitest';
+import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { PING_MS, UNFLAGGED_MS } from '../runtime/limits.ts';
+import type { NamespaceChange } from '../service/namespaces.ts';
 
-it.each([
-  ['eventual', 'eu', [9_000, 9_900], 100],
-  ['eventual', 'eu', [undefined], null],
-  ['eventual', 'ap', [undefined], 0],
-  ['strong', 'eu', [9_000, 9_900], 1_000],
-  ['strong', 'eu', [undefined, 9_900], 8_100],
-] as const)(
-  'after 10 s, a namespace of mode %s in eu whose other store in %s was caught up with at %j is stale by %j ms',
-  (mode, region, timesMs, expected) => {
-    const nodes = timesMs.map((atMs) => ({ region, [mode === 'strong' ? 'registersFreshAtMs' : 'freshAtMs']: atMs }));
-    const clock = manualClock(10_000);
-    expect(
-      stalenessMsIn(
-        stub({
-          clock,
-          sleeps: new Sleeps(clock),
-          peers: { otherStores: () => [['other', nodes]], sharingStore: () => [] },
-        }),
-        {
-          mode,
-          placement: { eu: 1 },
-        },
-      ),
-    ).toBe(expected);
-  },
-);
+/** The most that a healthy cluster states: a ping, and the report that follows it. */
+const USUAL_MS = 2 * PING_MS + 300;
+
+async function create(cluster: TestCluster, namespaces: Readonly<Record<string, NamespaceChange>>): Promise<void> {
+  for (const [name, settings] of Object.entries(namespaces))
+    await cluster.node('us-1').service.namespaces.put(name, settings, optionsOf());
+  await cluster.settle();
+}
+
+/** What an eventual read at us-1 states. */
+async function stalenessIn(cluster: TestCluster, namespace: string): Promise<number | null> {
+  const { head } = await cluster.node('us-1').service.keyValues.get(namespace, 'key', optionsOf());
+  return head.receipt.stalenessMs;
+}
+
+const about = (ms: number) => expect.toSatisfy((stated: number) => stated >= ms && stated <= ms + USUAL_MS);
+
+describe('the staleness that an answer states', () => {
+  it('grows while a replica is away, is unknown until that has reported, and ignores other regions', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await create(cluster, { pair: { placement: { us: 1, eu: 1 } } });
+      const both = async () => [await stalenessIn(cluster, 'default'), await stalenessIn(cluster, 'pair')];
+      expect(await both()).toEqual([about(0), about(0)]);
+      cluster.crash('ap-1');
+      await cluster.time.sleep(5_000);
+      expect(await both()).toEqual([about(5_000), about(0)]);
+      cluster.crash('us-1');
+      await cluster.start('us-1');
+      await cluster.settle();
+      expect(await both()).toEqual([null, about(0)]);
+    }));
+
+  it('counts an absent node of a shared store only for strong keys, and only until streams have its values', () =>
+    onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {
+      await create(cluster, { exact: { mode: 'strong' } });
+      const both = async () => [await stalenessIn(cluster, 'default'), await stalenessIn(cluster, 'exact')];
+      cluster.crash('eu-2');
+      await cluster.time.sleep(5_000);
+      expect(await both()).toEqual([about(0), about(5_000)]);
+      await cluster.time.sleep(UNFLAGGED_MS);
+      expect(await both()).toEqual([about(0), about(UNFLAGGED_MS)]);
+    }));
+
+  it('is that of the store which has taken a write, and unknown if the write was forwarded', () =>
+    onCluster({ us: 1, eu: 1 }, async (cluster) => {
+      await create(cluster, { far: { placement: { eu: 1 } } });
+      const stated = async (node: string) =>
+        (await cluster.put(node, 'key', 'value', { in: 'far' })).head.receipt.stalenessMs;
+      expect([await stated('eu-1'), await stated('us-1')]).toEqual([0, null]);
+    }));
+});
