@@ -11,7 +11,7 @@ import {
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { changeTo } from '../../../packages/server/src/node/layout/rebalance/changing-cluster.testing.ts';
+import { beginChange, changeTo } from '../../../packages/server/src/node/layout/rebalance/changing-cluster.testing.ts';
 import { isolate } from './staging.testing.ts';
 
 const NODES = ['us-1', 'us-2', 'us-3', 'us-4'];
@@ -31,6 +31,16 @@ async function ensureSettings(cluster: TestCluster, wanted: object, nodes = NODE
 async function ensureKeys(cluster: TestCluster, node: string, keys = KEYS): Promise<void> {
   for (const key of keys)
     deepStrictEqual(await cluster.get(node, key, { level: 'quorum' }), [key], `${key} at ${node}`);
+}
+
+/** A namespace that is created while a region loses a store is placed for the layout that is to come. */
+export function namespaceIsCreatedDuringChange(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    await beginChange(cluster, layoutOf({ us: 2 }).regions);
+    const { placement } = await cluster.node('us-1').service.namespaces.create('orders', {}, optionsOf());
+    deepStrictEqual(placement, 'all');
+  };
+  return onCluster({ us: 3 }, play, withNewDefaults);
 }
 
 /** Clients write from the first moment on, while the nodes start one by one. */

@@ -5,9 +5,11 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { codeOf, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import {
+  EXACT,
   matching,
   onStrongCluster,
   type StrongClients,
+  strongOptions,
 } from '@meridian/server/node/strong/registers/strong-cluster.testing';
 import { acceptLoss, expectHealth, REFUSAL } from './losses.testing.ts';
 import { isolate, until } from './staging.testing.ts';
@@ -109,9 +111,12 @@ export function onlyReplicaComesBackEmpty(): Promise<void> {
     await startEmpty(cluster, ['us-3']);
     const takeAll = () => Promise.all(keys.map((key) => codeOf(clients.create('us-1', key, 'second'))));
     deepStrictEqual(new Set(await takeAll()), new Set(['KEY_EXISTS', REFUSAL.code]));
+    const list = () => cluster.node('us-1').service.listing.list(EXACT, { prefix: '', limit: 50 }, strongOptions());
+    await rejects(list(), REFUSAL);
     await expectHealth(cluster, 'degraded');
     deepStrictEqual(await acceptLoss(cluster, 'us-1'), { stores: ['us-3'], namespaces: ['default', 'exact'] });
     ok((await takeAll()).includes('no error'));
+    deepStrictEqual((await list()).items.length, keys.length);
     await expectHealth(cluster, 'ok');
   });
 }

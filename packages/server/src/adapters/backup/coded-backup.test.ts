@@ -47,6 +47,12 @@ describe('a coded segment', () => {
     }
   });
 
+  it('is read after one that another writer has made', async () => {
+    const reader = new CodedBackup(new SimulatedTarget(), { identities: [identity] });
+    for (const { stored, bytes } of [await written(10), await written(10)])
+      expect(Buffer.compare(await reader.decode('a', stored), bytes)).toBe(0);
+  });
+
   it('needs the right key', async () => {
     const { stored } = await written(10);
     const other = await generateX25519Identity();

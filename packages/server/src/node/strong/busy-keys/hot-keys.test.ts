@@ -15,16 +15,20 @@ const USUAL = {
   distancesMs: { us: 200, eu: 100, ap: 300 } as Record<string, number>,
   away: '',
   isStalled: false,
+  hasFailed: false,
 };
 
 /** The hot keys at us. Each region has one node and one store, which have its name. */
 function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
-  const { placedIn, replicas, distancesMs, away, isStalled } = { ...USUAL, ...changes };
+  const { placedIn, replicas, distancesMs, away, isStalled, hasFailed } = { ...USUAL, ...changes };
   const now = { ms: 0 };
   const context = {
     self: { node: 'us', region: 'us' },
     clock: { monotonicMs: () => now.ms },
-    status: statusWith(() => (isStalled ? { store: 'stalled' } : {})),
+    status: statusWith(() => ({
+      store: isStalled ? 'stalled' : 'answering',
+      lastWrite: hasFailed ? 'failed' : 'stored',
+    })),
     upgrade: { isOn: () => true },
     catalog: {
       isPlacedIn: (_id: string, region: string) => placedIn.includes(region),
@@ -56,6 +60,7 @@ it.each([
   ['is not this node if that is outside them', { placedIn: ['ap'] }, 'ap'],
   ['is a replica of the key', { replicas: ['us', 'ap'] }, 'us'],
   ['is neither away nor has a stalled disk', { away: 'eu', isStalled: true }, 'ap'],
+  ['is not this node if its disk has failed', { away: 'eu', hasFailed: true }, 'ap'],
 ])('the meeting node %s', (_title, changes, node) => {
   expect(hotKeysWith(changes).hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
 });
