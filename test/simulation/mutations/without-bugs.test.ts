@@ -3,7 +3,7 @@ import { failureOf, importRunSeed, kindOf, replayCommand } from '../kinds.ts';
 import { knownSeeds } from './known-seeds.ts';
 import { MUTATIONS } from './table.ts';
 
-/** `make test` has the runs that find at least this many bugs, and CI has the others. */
+/** Of each kind, `make test` has the run that finds most bugs, if those are at least this many. CI has the others. */
 const QUICK_FROM_BUGS = 5;
 
 const seeds = knownSeeds();
@@ -18,13 +18,17 @@ it('each planted bug that needs a seed has a recorded one', () => {
 
 // A run that notices a planted bug is likely to notice a real one of that kind. So the tests use these seeds.
 describe('a run that finds planted bugs passes without them', () => {
-  for (const [command, found] of Map.groupBy(finds, ({ kind, seed }) => replayCommand(kind, seed)))
-    it(command, { tags: found.length >= QUICK_FROM_BUGS ? [] : 'ci' }, async () => {
-      const { kind, seed } = found[0]!;
+  const runs = [...Map.groupBy(finds, ({ kind, seed }) => replayCommand(kind, seed)).values()]
+    .map((found) => ({ ...found[0]!, bugs: found.length }))
+    .sort((one, other) => other.bugs - one.bugs);
+  for (const { kind, seed, bugs } of runs) {
+    const isQuick = bugs >= QUICK_FROM_BUGS && runs.find((best) => best.kind === kind)?.seed === seed;
+    it(replayCommand(kind, seed), { tags: isQuick ? [] : 'ci' }, async () => {
       const { module, names } = kindOf(kind);
       const outcome = await (await importRunSeed(module))(seed, names);
       expect(failureOf(outcome)).toBeUndefined();
       // A cluster that refuses everything would break no invariant.
       if (names) expect(outcome.counts?.acknowledged).toBeGreaterThan(20);
     });
+  }
 });
