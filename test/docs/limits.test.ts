@@ -27,7 +27,7 @@ import { KEY_BYTES_MAX } from '@meridian/server/admission/check-key';
 import * as http from '@meridian/server/http/limits';
 import * as node from '@meridian/server/node/runtime/limits';
 import { LARGE_STEP_KEYS_MAX, STEP_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/server/node/service/several-keys';
-import { COMPRESSED_FROM_BYTES } from '@meridian/server/node/store/value-compressor';
+import { COMPRESSED_FROM_BYTES } from '@meridian/server/node/store/writes/value-compressor';
 import { WAITING_MAX } from '@meridian/server/node/strong/registers/proposing/key-queues';
 import { TRANSACTIONS_WAITING_MAX } from '@meridian/server/node/strong/transactions/transaction-queue';
 import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX } from '@meridian/server/observability/history/history';

@@ -44,7 +44,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the claims of a store say nothing of keys that it has yet to copy',
     edits: [
       {
-        file: 'packages/server/src/node/store/merge-rows.ts',
+        file: 'packages/server/src/node/store/rows/merge-rows.ts',
         find: 'isArriving(row.key) ? EMPTY_VECTOR : view.applied',
         replacement: 'view.applied',
       },

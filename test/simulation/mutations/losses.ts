@@ -5,7 +5,9 @@ const NODE = 'packages/server/src/node';
 export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'serves-by-own-file': {
     rule: 'a node serves only by a placement that its cluster has agreed on',
-    edits: [{ file: `${NODE}/store/live-facts.ts`, find: 'this.#from.bootstrap.isFileDisputed', replacement: 'false' }],
+    edits: [
+      { file: `${NODE}/store/health/live-facts.ts`, find: 'this.#from.bootstrap.isFileDisputed', replacement: 'false' },
+    ],
     foundBy: scenario('cluster-files', 'oneNodeHasAnotherFile'),
   },
   'filled-across-files': {

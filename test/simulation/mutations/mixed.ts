@@ -218,7 +218,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an update writes only if its store has not written the key since the read',
     edits: [
       {
-        file: 'packages/server/src/node/store/next-record.ts',
+        file: 'packages/server/src/node/store/writes/next-record.ts',
         find: ' || hasWrittenSince(held, context, store)',
         replacement: '',
       },
@@ -229,7 +229,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'an update writes only if the key still has or lacks a value',
     edits: [
       {
-        file: 'packages/server/src/node/store/next-record.ts',
+        file: 'packages/server/src/node/store/writes/next-record.ts',
         find: 'hadValue !== update.hadValue || ',
         replacement: '',
       },
@@ -273,7 +273,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write with an old context is refused only if its client has asked for that',
     edits: [
       {
-        file: 'packages/server/src/node/store/next-record.ts',
+        file: 'packages/server/src/node/store/writes/next-record.ts',
         find: 'Boolean(refusesOverlap)',
         replacement: '!update',
       },

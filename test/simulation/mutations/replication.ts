@@ -95,12 +95,12 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a merge keeps all concurrent values, whatever their times',
     edits: [
       {
-        file: 'packages/server/src/node/store/merge-rows.ts',
+        file: 'packages/server/src/node/store/rows/merge-rows.ts',
         find: 'const { record } = outcome;',
         replacement: 'const record = { ...outcome.record, siblings: outcome.record.siblings.slice(0, 1) };',
       },
       {
-        file: 'packages/server/src/node/store/merge-rows.ts',
+        file: 'packages/server/src/node/store/rows/merge-rows.ts',
         find: 'outcome.isIncoming ? row.bytes : encodeRecord(record)',
         replacement: 'encodeRecord(record)',
       },
@@ -133,7 +133,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a replica serves a session only where it has all that the session has seen',
     edits: [
       {
-        file: 'packages/server/src/node/store/coverage.ts',
+        file: 'packages/server/src/node/store/freshness/coverage.ts',
         find: 'replicas.some((replica) => replica.store === name)',
         replacement: 'name === storeNameOf(this.#store.id)',
       },
@@ -160,7 +160,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write without a context replaces what its replica holds',
     edits: [
       {
-        file: 'packages/server/src/node/store/next-record.ts',
+        file: 'packages/server/src/node/store/writes/next-record.ts',
         find: 'writer.overwrite(context,',
         replacement: 'writer.overwrite(context ?? { vector: EMPTY_VECTOR },',
       },
@@ -171,7 +171,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a writer has not seen the concurrent values beside its own',
     edits: [
       {
-        file: 'packages/server/src/node/store/next-record.ts',
+        file: 'packages/server/src/node/store/writes/next-record.ts',
         find: 'contextAfter(record, context, { store, sequence }),',
         replacement: 'record,',
       },
@@ -215,7 +215,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a delete removes an expired value too',
     edits: [
       {
-        file: 'packages/server/src/node/store/next-record.ts',
+        file: 'packages/server/src/node/store/writes/next-record.ts',
         find: 'deletesUnseen || holdsValue(current)',
         replacement: 'deletesUnseen || hadValue',
       },
@@ -248,7 +248,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a dropped namespace is replicated until it is removed',
     edits: [
       {
-        file: 'packages/server/src/node/store/known-definitions.ts',
+        file: 'packages/server/src/node/store/catalog/known-definitions.ts',
         find: 'this.#byId.set(namespace.id, namespace);',
         replacement:
           "this.#byId.set(namespace.id, namespace.id === this.#byName.get(name)?.id ? namespace : 'dropped');",
@@ -331,7 +331,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store that was retired is bootstrapped again',
     edits: [
       {
-        file: 'packages/server/src/node/store/identity.ts',
+        file: 'packages/server/src/node/store/identity/identity.ts',
         find: "const reason = 'it was retired while it was away';",
         replacement: 'const reason = undefined;',
       },

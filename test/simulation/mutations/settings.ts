@@ -39,7 +39,7 @@ export const SETTING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a walk through a namespace goes on until a page is complete',
     edits: [
       {
-        file: 'packages/server/src/node/store/pages.ts',
+        file: 'packages/server/src/node/store/rows/pages.ts',
         find: 'if (isComplete || !last) return;',
         replacement: 'if (isComplete || last) return;',
       },

@@ -288,7 +288,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: a held store accepts no value with a note',
     edits: [
       {
-        file: 'packages/server/src/node/store/backup-holds.ts',
+        file: 'packages/server/src/node/store/notes/backup-holds.ts',
         find: 'if (!accepted || !mayResolveIntent(key, accepted.value)) return false;',
         replacement: 'if (record) return false;',
       },
@@ -315,7 +315,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: a held store removes no register',
     edits: [
       {
-        file: 'packages/server/src/node/store/backup-holds.ts',
+        file: 'packages/server/src/node/store/notes/backup-holds.ts',
         find: 'if (!record) return before !== undefined && isRegisterBytes(before);',
         replacement: 'if (!record) return false;',
       },

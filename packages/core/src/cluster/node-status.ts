@@ -1,5 +1,5 @@
 // Decides what a node may do. docs/operations/node-states.md has the same table for operators.
-// The server's `node/store/live-facts.ts` supplies the facts.
+// The server's `node/store/health/live-facts.ts` supplies the facts.
 
 /** What a node knows about itself. Reading a fact must change nothing. */
 export interface NodeFacts {

@@ -24,7 +24,7 @@ const TEXT_ELSEWHERE = 'The rows of this store are in LevelDB. Earlier releases 
 /** Release 0.2.0 leaves a copy of its rows there if it is killed while it moves a store to new files. */
 const UNFINISHED_FOLDER = 'new-files';
 
-/** In which file a store was when it last knew that it was up to date (`node/store/disk-notes.ts`). */
+/** In which file a store was when it last knew that it was up to date (`node/store/notes/disk-notes.ts`). */
 const BIRTH_NOTE = Buffer.from('note/lies-in');
 const BIRTH_ELSEWHERE = Buffer.from('taken-over');
 

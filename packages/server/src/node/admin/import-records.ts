@@ -21,9 +21,9 @@ import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ImportService, PortableRecord, ReplicateAnswer } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { RowToMerge } from '../store/merge-rows.ts';
-import { scheduleComparisons } from '../store/owed-comparisons.ts';
-import { type SentRows, sendRows } from '../store/send-rows.ts';
+import { scheduleComparisons } from '../store/notes/owed-comparisons.ts';
+import type { RowToMerge } from '../store/rows/merge-rows.ts';
+import { type SentRows, sendRows } from '../store/rows/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { fromPortable } from './portable-record.ts';
 

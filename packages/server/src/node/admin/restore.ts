@@ -24,7 +24,7 @@ import type { NamespaceChange } from '../service/namespaces.ts';
 import { resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
-import type { KeyWrite } from '../store/next-record.ts';
+import type { KeyWrite } from '../store/writes/next-record.ts';
 
 type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'upgrade' | 'valueCompressor'>;
 

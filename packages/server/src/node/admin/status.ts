@@ -30,7 +30,7 @@ import type {
   StoreUsage,
 } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
-import { type ProblemSources, problemsOf } from '../store/problems.ts';
+import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { ringOf } from './ring.ts';
 
 type Dependencies = ProblemSources &

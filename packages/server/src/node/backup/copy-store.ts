@@ -4,7 +4,7 @@ import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
-import { untracedRemovalMs } from '../store/removed-notes.ts';
+import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { forkName, noteSettings } from './copy-notes.ts';
 import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';

@@ -2,7 +2,7 @@ import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { firstMsOf, folderOf, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
-import { untracedRemovalMs } from '../store/removed-notes.ts';
+import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { type CopySettings, damageName, settingsOf } from './copy-notes.ts';
 import { copiesOf, isChain, type Listing, listBackup } from './listing.ts';
 import { asOwn, type OwnSegment } from './own-segments.ts';

@@ -2,7 +2,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
-import { above } from '../store/pages.ts';
+import { above } from '../store/rows/pages.ts';
 import { onStore } from '../store/store.testing.ts';
 import { readBehind } from './pages-to-copy.ts';
 

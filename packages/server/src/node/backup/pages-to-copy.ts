@@ -1,7 +1,7 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import type { RowPage, Store, StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { above } from '../store/pages.ts';
+import { above } from '../store/rows/pages.ts';
 import type { OwnSegment } from './own-segments.ts';
 import type { Pace } from './pace.ts';
 

@@ -14,7 +14,7 @@ import type { RunningRequest } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/next-record.ts';
+import { changedSinceRead, hasWrittenSince, type KeyAccess } from '../store/writes/next-record.ts';
 import { type DeciderContext, decidersIn, neighboursOf } from './deciders.ts';
 import { FETCH_MS, mayLagNeighbours, mergeFetched, untilNeighboursAreMet, withoutLate } from './neighbours.ts';
 

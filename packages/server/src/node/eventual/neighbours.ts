@@ -10,7 +10,7 @@ import type { RunningRequest } from '../runtime/deadline.ts';
 import { SILENCE_MS, SUSPECT_MS } from '../runtime/limits.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { storeWithin } from '../store/readiness.ts';
+import { storeWithin } from '../store/health/readiness.ts';
 import { type DeciderContext, decidersIn, hasChoiceOfDecider, neighboursOf } from './deciders.ts';
 
 type Dependencies = DeciderContext & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'sleeps'>;

@@ -21,8 +21,8 @@ import { outcomeUnknown, quorumUnavailable, requiredBeyond, whyMissing } from '.
 import { firstSuccess, roundMs } from '../runtime/timing.ts';
 import type { Hop } from '../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import type { LocalWriteResult } from '../store/next-record.ts';
-import { isReachable, storeWithin } from '../store/readiness.ts';
+import { isReachable, storeWithin } from '../store/health/readiness.ts';
+import type { LocalWriteResult } from '../store/writes/next-record.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'status'>;

@@ -6,7 +6,7 @@ import { allowsRemoval } from '@meridian/core/replication/gc';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { notedPromise } from '../store/promise-note.ts';
+import { notedPromise } from '../store/notes/promise-note.ts';
 import type { ClaimReports } from './claim-reports.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'peers' | 'self' | 'store'>;

@@ -8,7 +8,7 @@ import { deadFromMs, isReadable } from '@meridian/core/replication/stored-record
 import type { StoredRow } from '../../ports/store.ts';
 import type { Unerased } from '../service/erasure.ts';
 import type { NodeContext } from '../store/context.ts';
-import { pagesOf } from '../store/pages.ts';
+import { pagesOf } from '../store/rows/pages.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'lifecycle' | 'store' | 'valueCompressor'>;
 

@@ -3,7 +3,7 @@ import type { UpdateView } from '../../ports/store.ts';
 import { Job } from '../runtime/job.ts';
 import { EXPIRED_KEPT_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import { notedPromise, promiseNote } from '../store/promise-note.ts';
+import { notedPromise, promiseNote } from '../store/notes/promise-note.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers' | 'status' | 'store'>;
 

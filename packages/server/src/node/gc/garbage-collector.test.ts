@@ -8,7 +8,7 @@ import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS
 import { beginChange, untilStable } from '../layout/rebalance/changing-cluster.testing.ts';
 import { FIRST_GREETING_MS, REMOVED_LISTED_MS } from '../runtime/limits.ts';
 import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
-import { RemovedNotes } from '../store/removed-notes.ts';
+import { RemovedNotes } from '../store/notes/removed-notes.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { GarbageCollector } from './garbage-collector.ts';
 

@@ -26,10 +26,10 @@ import { EMPTY_VECTOR, join, meet } from '@meridian/core/record/causality/versio
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { pagesOf } from '../store/pages.ts';
-import { lacksFormerData } from '../store/readiness.ts';
-import { floorOfNamespace, raisedFloor } from '../store/register-floors.ts';
-import { type Removed, untracedRemoval } from '../store/removed-notes.ts';
+import { lacksFormerData } from '../store/health/readiness.ts';
+import { floorOfNamespace, raisedFloor } from '../store/notes/register-floors.ts';
+import { type Removed, untracedRemoval } from '../store/notes/removed-notes.ts';
+import { pagesOf } from '../store/rows/pages.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'bootstrap' | 'calls' | 'clusterClock' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'>;

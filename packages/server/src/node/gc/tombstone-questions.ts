@@ -11,8 +11,8 @@ import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import type { NodeContext } from '../store/context.ts';
-import { countedRemoval, floorOf, raisedFloor } from '../store/register-floors.ts';
-import { sendRows } from '../store/send-rows.ts';
+import { countedRemoval, floorOf, raisedFloor } from '../store/notes/register-floors.ts';
+import { sendRows } from '../store/rows/send-rows.ts';
 import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'localStore' | 'peers' | 'self' | 'status' | 'store'>;

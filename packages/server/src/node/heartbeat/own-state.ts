@@ -9,10 +9,10 @@ import {
 import { troubledLinks } from '../cluster/troubled-links.ts';
 import type { LayoutManager } from '../layout/layout.ts';
 import type { NodeContext } from '../store/context.ts';
-import { layoutProgress } from '../store/layout-notes.ts';
-import { type ProblemSources, problemsOf } from '../store/problems.ts';
-import { notedPromise } from '../store/promise-note.ts';
-import { lacksFormerData } from '../store/readiness.ts';
+import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
+import { lacksFormerData } from '../store/health/readiness.ts';
+import { layoutProgress } from '../store/notes/layout-notes.ts';
+import { notedPromise } from '../store/notes/promise-note.ts';
 import { lossFields } from './told-losses.ts';
 
 export type StateSources = ProblemSources &

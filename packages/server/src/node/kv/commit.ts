@@ -3,7 +3,7 @@ import type { Edit } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { KeyOperation, OperationAnswer, ReadAnswer } from '../service/key-values.ts';
 import type { Outcome } from '../service/outcome.ts';
-import type { KeyWrite } from '../store/next-record.ts';
+import type { KeyWrite } from '../store/writes/next-record.ts';
 
 /** What a client asks of some keys of one namespace. `write.ts` carries it out. */
 export interface Commit {

@@ -15,7 +15,7 @@ import { type AnswerHead, NO_VALUES, type ReadAnswer, type SeenValue } from '../
 import { mapAll } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { ensureMayRead } from '../store/readiness.ts';
+import { ensureMayRead } from '../store/health/readiness.ts';
 import { damagedRecord } from '../store/store-errors.ts';
 import { headOf, SeenByRead } from './answer-heads.ts';
 import { countingReads } from './atomic-batch-limits.ts';

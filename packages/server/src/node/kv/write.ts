@@ -14,8 +14,8 @@ import { Conflict, NO_VALUES, type OperationAnswer, type PutValue } from '../ser
 import { asFailure, mapAll, type Outcome } from '../service/outcome.ts';
 import { noteWrite, type RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { KeyWrite } from '../store/next-record.ts';
-import { stalenessMsIn } from '../store/staleness.ts';
+import { stalenessMsIn } from '../store/freshness/staleness.ts';
+import type { KeyWrite } from '../store/writes/next-record.ts';
 import { headOf, SeenByWrite } from './answer-heads.ts';
 import { countingReads } from './atomic-batch-limits.ts';
 import type { Commit, CommitOperation, Committed, PreparedOperation } from './commit.ts';

@@ -11,7 +11,7 @@ import type { DefinitionRegisters } from '../namespaces/definition-registers.ts'
 import type { AcceptedLoss } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { storesIn } from '../store/losses.ts';
+import { storesIn } from '../store/losses/losses.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<

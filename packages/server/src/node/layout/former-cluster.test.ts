@@ -11,8 +11,8 @@ import { decodeStored } from '@meridian/core/replication/stored-record';
 import { expect, it } from 'vitest';
 import { layoutOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
+import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
 import { onStore } from '../store/store.testing.ts';
-import { definitionBody, definitionIn } from '../store/stored-definition.ts';
 import { leaveFormerCluster } from './former-cluster.ts';
 
 const KEY = definitionKey(LAYOUT_NAME);

@@ -10,8 +10,8 @@ import {
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, Store } from '../../ports/store.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
-import { mayBeCopy } from '../store/disk-notes.ts';
-import { definitionBody, definitionIn } from '../store/stored-definition.ts';
+import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
+import { mayBeCopy } from '../store/notes/disk-notes.ts';
 
 /** The key under which the store's metadata holds the name of its cluster. Stores written by version 0.2.0 do not have it. */
 const CLUSTER_NOTE = 'cluster';

@@ -2,9 +2,9 @@ import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout
 import { vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
+import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { replicasOn } from '../store/replicas.testing.ts';
 import type { KnownStores } from '../strong/registers/known-stores.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { retireStore } from './retirement.ts';

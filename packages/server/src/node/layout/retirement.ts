@@ -2,8 +2,8 @@ import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { type LayoutDefinition, withRetired } from '@meridian/core/cluster/definitions/layout-definition';
 import type { RequestOptions } from '../service/request.ts';
+import { namespacesLostWith } from '../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../store/context.ts';
-import { namespacesLostWith } from '../store/only-replicas.ts';
 import type { Strong } from '../strong/strong.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 

@@ -3,7 +3,7 @@ import { type RetiredStore, retirementOf, withReturned } from '@meridian/core/cl
 import type { LinkOwner } from '../replication/link-owner.ts';
 import { Job, type PassEnd } from '../runtime/job.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { StoreIdentity } from '../store/identity.ts';
+import type { StoreIdentity } from '../store/identity/identity.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'log' | 'store'>;

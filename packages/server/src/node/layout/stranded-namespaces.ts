@@ -10,7 +10,7 @@ import { hasReplicas, type Placement } from '@meridian/core/cluster/placement/la
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
-import type { Catalog } from '../store/catalog.ts';
+import type { Catalog } from '../store/catalog/catalog.ts';
 
 /** The phases of a change in which only the replicas of the new layout form quorums. */
 const AFTER_ONLY: ReadonlySet<LayoutPhase> = new Set(['switched', 'cleaning']);

@@ -3,8 +3,8 @@ import type { Peer } from '../cluster/peer.ts';
 import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { RowToMerge } from '../store/merge-rows.ts';
-import { sendRows } from '../store/send-rows.ts';
+import type { RowToMerge } from '../store/rows/merge-rows.ts';
+import { sendRows } from '../store/rows/send-rows.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'peers'>;
 

@@ -8,7 +8,7 @@ import { notReady } from '../runtime/errors.ts';
 import { FIRST_GREETING_MS, PING_MS, SILENCE_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { untilReady } from '../store/readiness.ts';
+import { untilReady } from '../store/health/readiness.ts';
 import type { Namespaces } from './namespaces.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers' | 'sleeps' | 'store' | 'askToWrite'>;

@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
-import type { RowToMerge } from '../store/merge-rows.ts';
+import type { RowToMerge } from '../store/rows/merge-rows.ts';
 
 /** Builds the row of a register in which `value` was chosen with `ballot`. Any replica can merge this row into its store. */
 export function chosenRow(key: RecordKey, ballot: Ballot, value: RegisterValue | null): RowToMerge {

@@ -6,8 +6,8 @@ import { type RegisterValue, registerRecord } from '@meridian/core/consensus/pax
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { begin } from '../runtime/deadline.ts';
 import type { RequestOptions } from '../service/request.ts';
+import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
 import type { NodeContext } from '../store/context.ts';
-import { definitionBody, definitionIn } from '../store/stored-definition.ts';
 import type { Strong } from '../strong/strong.ts';
 import { broadcastDefinition } from './broadcast-definition.ts';
 import { chosenRow } from './chosen-rows.ts';

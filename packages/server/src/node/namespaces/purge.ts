@@ -1,7 +1,7 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { Job, WHOLE_STORE_MS } from '../runtime/job.ts';
 import type { NodeContext } from '../store/context.ts';
-import { pagesOf } from '../store/pages.ts';
+import { pagesOf } from '../store/rows/pages.ts';
 
 const PAGE = { rowsMax: 256, bytesMax: 1024 * 1024 };
 /** The delay before a second purge, which deletes the writes that were still in flight when the namespace was dropped. */

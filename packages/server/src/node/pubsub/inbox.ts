@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../ports/clock.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
-import type { Coverage } from '../store/coverage.ts';
+import type { Coverage } from '../store/freshness/coverage.ts';
 
 /** Messages that another node has sent together. */
 export interface Arrival {

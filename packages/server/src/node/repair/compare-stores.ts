@@ -25,9 +25,9 @@ import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ComparisonService, SyncAnswer } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { fingerprintOf } from '../store/fingerprint.ts';
-import { above } from '../store/pages.ts';
-import { sendRows } from '../store/send-rows.ts';
+import { fingerprintOf } from '../store/rows/fingerprint.ts';
+import { above } from '../store/rows/pages.ts';
+import { sendRows } from '../store/rows/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { differingForLonger, differingIn, scanAgain } from './digest-comparison.ts';
 

@@ -6,7 +6,7 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import { Job, type PassEnd } from '../runtime/job.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { type MergeRules, mergeRows, type RowToMerge } from '../store/merge-rows.ts';
+import { type MergeRules, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'log' | 'metrics'>;
 

@@ -1,9 +1,9 @@
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it, vi } from 'vitest';
+import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { replicasOn } from '../store/replicas.testing.ts';
 import { onStore } from '../store/store.testing.ts';
 import { noteLostMajority } from './lost-majority.ts';
 

@@ -8,7 +8,7 @@ import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import type { Peer } from '../cluster/peer.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
-import { lacksFormerData } from '../store/readiness.ts';
+import { lacksFormerData } from '../store/health/readiness.ts';
 import { olderStores, seemsOlder, seenByAny } from './older-disks.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'coverage' | 'losses' | 'lostKeys'>;

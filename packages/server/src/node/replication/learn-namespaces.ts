@@ -5,7 +5,7 @@ import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import { CallFailed } from '../cluster/calls.ts';
 import { STREAM_STALL_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { RowToMerge } from '../store/merge-rows.ts';
+import type { RowToMerge } from '../store/rows/merge-rows.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'localStore' | 'peers'>;
 

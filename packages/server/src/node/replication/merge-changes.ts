@@ -5,7 +5,7 @@ import type { ReplicationBatch } from '@meridian/core/protocol/messages';
 import type { Decompress } from '@meridian/core/record/values/compressed-value';
 import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
-import { mergeRows, type RowToMerge } from '../store/merge-rows.ts';
+import { mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
 /** The state of the replication stream that delivered the batches. */
 interface Stream {

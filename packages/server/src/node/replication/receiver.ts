@@ -27,7 +27,7 @@ import { STREAM_STALL_MS, type StreamLimits } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
 import { noteSource, readAgain, wasReadIncomplete } from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { RowToMerge } from '../store/merge-rows.ts';
+import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import { type ExpandDependencies, hasDeltas, RowExpander } from './expand-rows.ts';
 import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';

@@ -5,7 +5,7 @@ import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/
 import { decodeSequence } from '@meridian/core/record/codec/record-codec';
 import { ALL_WELL } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
-import { bytesOf } from '../store/recent-values.ts';
+import { bytesOf } from '../store/rows/recent-values.ts';
 
 type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'peers' | 'self'>;
 

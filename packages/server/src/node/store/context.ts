@@ -19,16 +19,16 @@ import type { RequestLimits } from '../rate-limits/request-limits.ts';
 import type { CacheLimits } from '../runtime/limits.ts';
 import type { LoadShedding } from '../runtime/load-window.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
-import type { Absence } from './absence.ts';
 import type { Bootstrap } from './bootstrap/bootstrap.ts';
-import type { Catalog } from './catalog.ts';
+import type { Catalog } from './catalog/catalog.ts';
 import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
-import type { Coverage } from './coverage.ts';
+import type { Absence } from './freshness/absence.ts';
+import type { Coverage } from './freshness/coverage.ts';
 import type { LocalStore } from './local-store.ts';
-import type { Losses } from './losses.ts';
-import type { LostKeys } from './lost-keys.ts';
-import type { ValueCompressor } from './value-compressor.ts';
+import type { Losses } from './losses/losses.ts';
+import type { LostKeys } from './losses/lost-keys.ts';
+import type { ValueCompressor } from './writes/value-compressor.ts';
 
 /** This node's name, region and store. */
 export interface Self {

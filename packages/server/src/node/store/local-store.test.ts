@@ -8,12 +8,12 @@ import type { Decide, Store, UpdateView } from '../../ports/store.ts';
 import { StoreFullError } from '../../ports/store.ts';
 import { codeOf } from '../cluster.testing.ts';
 import { SMALL_BYTES, WRITE_BYTES_PENDING_MAX } from '../runtime/limits.ts';
-import type { Catalog } from './catalog.ts';
+import type { Catalog } from './catalog/catalog.ts';
 import { putRow, stub } from './context.testing.ts';
 import { HOOKS_OF_LONE_STORE } from './hooks.testing.ts';
 import { LocalStore, type LocalStoreHooks } from './local-store.ts';
-import type { KeyWrite } from './next-record.ts';
 import { onStore, type StoreAlone } from './store.testing.ts';
+import type { KeyWrite } from './writes/next-record.ts';
 
 const KEY = 'default.1\0key' as RecordKey;
 

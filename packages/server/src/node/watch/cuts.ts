@@ -4,9 +4,9 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer, Unstreamed } from '../cluster/peer.ts';
 import { PING_MS, UNFLAGGED_MS } from '../runtime/limits.ts';
-import { replicasPerRegion } from '../store/catalog.ts';
+import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
-import { type NamespaceKind, stalenessMsIn } from '../store/staleness.ts';
+import { type NamespaceKind, stalenessMsIn } from '../store/freshness/staleness.ts';
 
 type Dependencies = Pick<
   NodeContext,

@@ -5,8 +5,8 @@ import { describe, expect, it, vi } from 'vitest';
 import type { StoreComparison } from '../repair/compare-stores.ts';
 import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
+import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { manualClock, SILENT_LOG, stub } from '../store/context.testing.ts';
-import { replicasOn } from '../store/replicas.testing.ts';
 import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 
 const ID = namespaceIdFor('locks', 1);

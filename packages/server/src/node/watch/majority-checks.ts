@@ -5,7 +5,7 @@ import { quorumProblem } from '../kv/listing/listed-stores.ts';
 import type { Repair } from '../repair/repair.ts';
 import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
 import { inBackground } from '../runtime/timing.ts';
-import { replicasPerRegion } from '../store/catalog.ts';
+import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 
 export type MajorityContext = ClusterView &

@@ -1,5 +1,5 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { replicasPerRegion } from '../store/catalog.ts';
+import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'peers' | 'placement' | 'self' | 'status'>;

@@ -16,7 +16,7 @@ import { EXISTING, EXPIRED, isBeyond, type Place, WRITTEN } from '@meridian/core
 import type { Scope } from '@meridian/core/replication/watch/scope';
 import { deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
 import type { PageLimits, Store, StoredRow } from '../../ports/store.ts';
-import { above } from '../store/pages.ts';
+import { above } from '../store/rows/pages.ts';
 import type { PageRequest, PageRow } from './page.ts';
 import type { PartialExpiries } from './partial-expiries.ts';
 

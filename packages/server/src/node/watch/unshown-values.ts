@@ -4,7 +4,7 @@ import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
 import type { Repair } from '../repair/repair.ts';
 import { inBackground } from '../runtime/timing.ts';
-import { stalenessMs } from '../store/staleness.ts';
+import { stalenessMs } from '../store/freshness/staleness.ts';
 import type { Strong } from '../strong/strong.ts';
 import { MajorityChecks, type MajorityContext } from './majority-checks.ts';
 import type { PageRequest } from './page.ts';

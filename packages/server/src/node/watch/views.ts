@@ -6,9 +6,9 @@ import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/
 import type { View } from '@meridian/core/replication/watch/position';
 import { AWAY, type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
-import { replicasPerRegion } from '../store/catalog.ts';
+import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
-import { ensureMayRead } from '../store/readiness.ts';
+import { ensureMayRead } from '../store/health/readiness.ts';
 
 export type ViewDependencies = Pick<
   NodeContext,

@@ -5,7 +5,7 @@ import type { BackgroundTask } from '../runtime/background-task.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
-import { gradeParts } from '../store/slow-parts.ts';
+import { gradeParts } from '../store/health/slow-parts.ts';
 import type { NodeParts } from './connect-parts.ts';
 
 /** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */

@@ -7,7 +7,7 @@ import { type Grade, SLOW, WELL } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import { quorumUnavailable } from '../../runtime/errors.ts';
 import type { RequestOptions } from '../../service/request.ts';
-import { replicasPerRegion } from '../../store/catalog.ts';
+import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'status'>;

@@ -16,7 +16,7 @@ import type { RunningRequest } from '../../runtime/deadline.ts';
 import { roundMs } from '../../runtime/timing.ts';
 import type { Hop } from '../../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
-import { storeWithin } from '../../store/readiness.ts';
+import { storeWithin } from '../../store/health/readiness.ts';
 import { edgeBeyond, isBeforeEdge } from './direction.ts';
 import { quorumProblem, storesToAsk } from './listed-stores.ts';
 import type { LocalPages, Page, PageRange } from './local-pages.ts';

@@ -34,8 +34,8 @@ import type {
 } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { Clocks, ClusterView, NodeContext } from '../../store/context.ts';
-import { fingerprintOf } from '../../store/fingerprint.ts';
-import { ensureMayRead } from '../../store/readiness.ts';
+import { ensureMayRead } from '../../store/health/readiness.ts';
+import { fingerprintOf } from '../../store/rows/fingerprint.ts';
 import type { Strong } from '../../strong/strong.ts';
 import type { KeyValues } from '../key-values.ts';
 import { codeOf, type OperationRecords } from '../operation-records.ts';

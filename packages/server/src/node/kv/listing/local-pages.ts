@@ -18,10 +18,10 @@ import {
 import type { Deadline } from '../../runtime/deadline.ts';
 import { notReady, storeUnreadable } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
-import { replicasPerRegion } from '../../store/catalog.ts';
+import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { untilReady } from '../../store/readiness.ts';
-import { rowStalenessMs } from '../../store/staleness.ts';
+import { rowStalenessMs } from '../../store/freshness/staleness.ts';
+import { untilReady } from '../../store/health/readiness.ts';
 import type { Strong } from '../../strong/strong.ts';
 import { edgeBeyond } from './direction.ts';
 import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';

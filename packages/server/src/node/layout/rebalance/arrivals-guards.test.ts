@@ -8,11 +8,11 @@ import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { describe, expect, it, vi } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import type { AbsentRecords } from '../../eventual/absent-records.ts';
+import { replicasOn } from '../../store/catalog/replicas.testing.ts';
 import { putRow, storedKey, stub } from '../../store/context.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { changePositions } from '../../store/positions.ts';
-import { floorOf } from '../../store/register-floors.ts';
-import { replicasOn } from '../../store/replicas.testing.ts';
+import { changePositions } from '../../store/notes/positions.ts';
+import { floorOf } from '../../store/notes/register-floors.ts';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';
 import { Arrivals } from './arrivals.ts';
 

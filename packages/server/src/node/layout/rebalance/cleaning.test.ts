@@ -8,7 +8,7 @@ import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import type { Decide, UpdateView } from '../../../ports/store.ts';
 import { layoutOf } from '../../cluster.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { fingerprintOf } from '../../store/fingerprint.ts';
+import { fingerprintOf } from '../../store/rows/fingerprint.ts';
 import { onStore } from '../../store/store.testing.ts';
 import { cleanUp } from './cleaning.ts';
 import { LeftoverBytes } from './leftover-bytes.ts';

@@ -7,11 +7,11 @@ import { decodeStored, isReadable } from '@meridian/core/replication/stored-reco
 import type { StoredRow } from '../../../ports/store.ts';
 import { claimsOf, type Peer } from '../../cluster/peer.ts';
 import { inParallel } from '../../runtime/timing.ts';
-import { replicasPerRegion } from '../../store/catalog.ts';
+import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
-import { fingerprintOf } from '../../store/fingerprint.ts';
-import { above, pagesOf } from '../../store/pages.ts';
-import { sendRows } from '../../store/send-rows.ts';
+import { fingerprintOf } from '../../store/rows/fingerprint.ts';
+import { above, pagesOf } from '../../store/rows/pages.ts';
+import { sendRows } from '../../store/rows/send-rows.ts';
 import { fingerprintsAt } from './fingerprints.ts';
 import type { LeftoverBytes } from './leftover-bytes.ts';
 import { reachable } from './reachable-stores.ts';

@@ -4,7 +4,7 @@ import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
 import type { Peer } from '../../cluster/peer.ts';
 import { restAfter } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { above } from '../../store/pages.ts';
+import { above } from '../../store/rows/pages.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock'>;
 

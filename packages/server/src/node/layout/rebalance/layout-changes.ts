@@ -16,9 +16,9 @@ import type { Size } from '@meridian/core/cluster/placement/plan/placement-group
 import { problemOfRegions, problemsOfHistory } from '@meridian/core/cluster/placement/plan/ring-history-check';
 import { Job, type PassEnd } from '../../runtime/job.ts';
 import type { RequestOptions } from '../../service/request.ts';
+import { namespacesLostWith } from '../../store/catalog/only-replicas.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { layoutProgress } from '../../store/layout-notes.ts';
-import { namespacesLostWith } from '../../store/only-replicas.ts';
+import { layoutProgress } from '../../store/notes/layout-notes.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { isStranded, losesDropped, refuseStranded } from '../stranded-namespaces.ts';
 

@@ -6,7 +6,7 @@ import { withoutPromises } from '../../namespaces/chosen-rows.ts';
 import { PING_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { sendRows } from '../../store/send-rows.ts';
+import { sendRows } from '../../store/rows/send-rows.ts';
 import { fingerprintOf } from '../layout-agreement.ts';
 
 type Dependencies = Pick<

@@ -1,7 +1,7 @@
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { describe, expect, it } from 'vitest';
 import type { NodeContext } from '../../store/context.ts';
-import type { StoreIdentity } from '../../store/identity.ts';
+import type { StoreIdentity } from '../../store/identity/identity.ts';
 import { mustRejoin, rejoin } from './rejoining.ts';
 
 const RUNNING: RunningLayout = { epoch: 9, phase: 'announced', before: [], after: [], since: 9 };

@@ -1,7 +1,7 @@
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { NodeContext } from '../../store/context.ts';
-import type { StoreIdentity } from '../../store/identity.ts';
-import { notedEpoch } from '../../store/layout-notes.ts';
+import type { StoreIdentity } from '../../store/identity/identity.ts';
+import { notedEpoch } from '../../store/notes/layout-notes.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
 

@@ -4,7 +4,7 @@ import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { Deadline } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { pagesOf } from '../../store/pages.ts';
+import { pagesOf } from '../../store/rows/pages.ts';
 import type { Strong } from '../../strong/strong.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'peers' | 'self' | 'store'>;

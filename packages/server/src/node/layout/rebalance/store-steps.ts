@@ -4,8 +4,8 @@ import type { LinkOwner } from '../../replication/link-owner.ts';
 import { Job, type PassEnd, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import { inBackground } from '../../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
-import type { StoreIdentity } from '../../store/identity.ts';
-import { layoutProgress, noteDone, notedEpoch, noteEpoch } from '../../store/layout-notes.ts';
+import type { StoreIdentity } from '../../store/identity/identity.ts';
+import { layoutProgress, noteDone, notedEpoch, noteEpoch } from '../../store/notes/layout-notes.ts';
 import { keysToCopy, noteBootstrapped } from './copied-data.ts';
 import { mustRejoin, rejoin } from './rejoining.ts';
 

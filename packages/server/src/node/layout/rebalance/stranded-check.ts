@@ -5,7 +5,7 @@ import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/
 import type { Store } from '../../../ports/store.ts';
 import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { pagesOf } from '../../store/pages.ts';
+import { pagesOf } from '../../store/rows/pages.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { definesStranded, isStrandedBy, strandedText } from '../stranded-namespaces.ts';
 

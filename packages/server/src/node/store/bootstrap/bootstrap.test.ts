@@ -13,7 +13,7 @@ import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import type { Log } from '../../../ports/log.ts';
 import { Peers } from '../../cluster/peers.ts';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
-import type { Catalog } from '../catalog.ts';
+import type { Catalog } from '../catalog/catalog.ts';
 import { onStore, type StoreAlone } from '../store.testing.ts';
 import { Bootstrap } from './bootstrap.ts';
 

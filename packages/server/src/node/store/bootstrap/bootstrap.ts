@@ -10,8 +10,8 @@ import type { Random } from '../../../ports/random.ts';
 import type { Store } from '../../../ports/store.ts';
 import type { Peers } from '../../cluster/peers.ts';
 import { Job, WHOLE_STORE_MS } from '../../runtime/job.ts';
-import type { Catalog } from '../catalog.ts';
-import { changePositions } from '../positions.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import { changePositions } from '../notes/positions.ts';
 import { noteOwnWrites, ownWritesOf, type Rollback, surerOf } from './own-writes.ts';
 import { wasReadIncomplete } from './sources.ts';
 

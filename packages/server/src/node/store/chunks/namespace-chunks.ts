@@ -6,7 +6,7 @@ import { countRow, endsChunk, type ScanRules } from '@meridian/core/replication/
 import type { Clock } from '../../../ports/clock.ts';
 import type { RowChange, Store } from '../../../ports/store.ts';
 import { yieldToOthers } from '../../runtime/timing.ts';
-import { above } from '../pages.ts';
+import { above } from '../rows/pages.ts';
 
 /** The limits of one page of rows. They are small enough that hashing a page blocks the event loop for only a millisecond or two. */
 const PAGE = { rowsMax: 512, bytesMax: 96 * 1024 };

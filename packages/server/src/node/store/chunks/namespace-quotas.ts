@@ -6,7 +6,7 @@ import type { ReportedNamespaces } from '@meridian/core/protocol/extra-fields';
 import type { Peers } from '../../cluster/peers.ts';
 import { REPORTED_NAMESPACES_MAX } from '../../runtime/limits.ts';
 import type { QuotaUsage } from '../../service/status.ts';
-import { type Catalog, replicasPerRegion } from '../catalog.ts';
+import { type Catalog, replicasPerRegion } from '../catalog/catalog.ts';
 import type { StoreChunks } from './store-chunks.ts';
 
 export interface NamespaceQuotasOptions {

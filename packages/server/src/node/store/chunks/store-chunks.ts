@@ -6,8 +6,8 @@ import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-scan';
 import type { Clock, WallClock } from '../../../ports/clock.ts';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { Commit, RowChange, Store } from '../../../ports/store.ts';
-import type { Catalog } from '../catalog.ts';
-import { type Growth, growthBy } from '../growth.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import { type Growth, growthBy } from '../writes/growth.ts';
 import { AdjustingBudget } from './adjusting-budget.ts';
 import { NamespaceChunks, type ScanParts } from './namespace-chunks.ts';
 import {

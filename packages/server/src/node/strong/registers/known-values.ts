@@ -12,8 +12,8 @@ import { applyDelta, deltaOf } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../../ports/transport.ts';
 import { LARGE_BYTES } from '../../runtime/limits.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { fingerprintOf } from '../../store/fingerprint.ts';
-import { bytesOf, type ValueBytes, valueBytesOf } from '../../store/recent-values.ts';
+import { fingerprintOf } from '../../store/rows/fingerprint.ts';
+import { bytesOf, type ValueBytes, valueBytesOf } from '../../store/rows/recent-values.ts';
 
 type Dependencies = Pick<NodeContext, 'hashes' | 'links' | 'localStore'>;
 

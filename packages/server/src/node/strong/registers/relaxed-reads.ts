@@ -9,7 +9,7 @@ import { hereFirst, readBootstrapped, readNearest, readUndamaged } from '../../r
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import { UNFLAGGED_MS } from '../../runtime/limits.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
-import { stalenessMs } from '../../store/staleness.ts';
+import { stalenessMs } from '../../store/freshness/staleness.ts';
 import type { ChosenFlag, ChosenFlags } from './chosen/chosen-flags.ts';
 import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './chosen/visible-register.ts';

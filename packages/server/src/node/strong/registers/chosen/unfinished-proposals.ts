@@ -9,7 +9,7 @@ import { Job, WHOLE_STORE_MS } from '../../../runtime/job.ts';
 import { LARGE_BYTES, UNFLAGGED_MS } from '../../../runtime/limits.ts';
 import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../../../store/context.ts';
-import { pagesOf } from '../../../store/pages.ts';
+import { pagesOf } from '../../../store/rows/pages.ts';
 import { valueAtHand } from '../known-values.ts';
 import type { Registers } from '../registers.ts';
 import type { ChosenFlags } from './chosen-flags.ts';

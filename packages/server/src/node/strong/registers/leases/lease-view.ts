@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { notedEpoch } from '../../../store/layout-notes.ts';
+import { notedEpoch } from '../../../store/notes/layout-notes.ts';
 import type { KnownStores } from '../known-stores.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'peers' | 'status' | 'store'>;

@@ -16,8 +16,8 @@ import type { Patience } from '../../../cluster/calls.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { CALLS_PENDING_MAX, LARGE_BYTES } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { storeWithin } from '../../../store/readiness.ts';
-import { bytesOf } from '../../../store/recent-values.ts';
+import { storeWithin } from '../../../store/health/readiness.ts';
+import { bytesOf } from '../../../store/rows/recent-values.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
 import { type Shortened, shortened, withKnownValue } from '../known-values.ts';
 

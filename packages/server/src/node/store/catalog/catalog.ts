@@ -1,0 +1,309 @@
+import {
+  type NamespaceId,
+  namespaceIdOf,
+  type RecordKey,
+  type RegionName,
+  type StoreName,
+} from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { type Replica, shareRegion } from '@meridian/core/cluster/placement/by-distance';
+import { type ChangingPlacement, storesOf } from '@meridian/core/cluster/placement/changing-placement';
+import type { Side } from '@meridian/core/cluster/placement/layout-phases';
+import type { Namespace, Placed } from '@meridian/core/cluster/placement/namespace';
+import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { type PlacementTable, replicasIn } from '@meridian/core/cluster/placement/placement-table';
+import { haveSameStores, isAsStrict, majorityOf, type Quorum } from '@meridian/core/cluster/placement/quorum';
+import type { Hashes } from '../../../ports/hash.ts';
+import { KnownDefinitions } from './known-definitions.ts';
+
+/**
+ * What a store needs to know about a layout to bootstrap from it. During a layout change, quorums are formed in both the old and the new
+ * layout, so there is one of these for each.
+ */
+export interface DecidingLayout {
+  /** The stores from which this store may have to copy records. */
+  readonly sources: readonly StoreName[];
+  /**
+   * The replication factors in this layout: first that of the cluster's definitions, which every store holds, then that of each namespace.
+   */
+  readonly replicaCounts: readonly number[];
+}
+
+/**
+ * Maps keys to stores, by the namespace definitions and the layout that this node knows.
+ *
+ * The *replicas* of a key serve it and form its quorums. Its *holders* are the stores that receive its writes. They are the same stores,
+ * except during a layout change, when the holders also include stores that are gaining or giving up the key.
+ */
+export class Catalog extends KnownDefinitions {
+  readonly #placement: PlacementTable;
+  readonly #hashes: Hashes;
+  readonly #self: StoreName;
+  #everyStore: readonly Replica[];
+  /** Caches whether a store holds every key of a namespace, as when it is alone in its region. Then no key has to be hashed to place it. */
+  #wholeHolders = new WeakMap<Namespace, Map<StoreName, boolean>>();
+  /** The replicas of a namespace's keys, if they are the same for every key; else `null`. */
+  #commonReplicasOf = new WeakMap<Namespace, readonly Replica[] | null>();
+  #byRegion = new WeakMap<readonly Replica[], Map<RegionName, readonly Replica[]>>();
+  /** The placement during a layout change. `undefined` while no change is in progress. */
+  change: ChangingPlacement | undefined;
+  hasRegionOfSeveralStores: boolean;
+  readonly #mayLack: (key: RecordKey) => boolean;
+  /** The stages of a request ask where its key is many times in a row. */
+  #lastHashed: { key: RecordKey; partitionBy: Namespace['partitionBy']; partition: Partition } | undefined;
+
+  /** `mayLack` says whether this store is still waiting to receive a key after a layout change: see `isArriving`. */
+  constructor(placement: PlacementTable, hashes: Hashes, self: StoreName, mayLack: (key: RecordKey) => boolean) {
+    super(hashes);
+    this.#mayLack = mayLack;
+    this.#placement = placement;
+    this.#hashes = hashes;
+    this.#self = self;
+    this.#everyStore = storesOf(placement);
+    this.hasRegionOfSeveralStores = shareRegion(this.#everyStore);
+  }
+
+  /** Switches to a new layout or phase, and clears the cached placements. `change` is given while one layout is replacing another. */
+  placeBy(change: ChangingPlacement | undefined): void {
+    this.change = change;
+    this.#everyStore = change ? change.everyStore('deciding') : storesOf(this.#placement);
+    this.hasRegionOfSeveralStores = shareRegion(this.#everyStore);
+    this.#wholeHolders = new WeakMap();
+    this.#commonReplicasOf = new WeakMap();
+    this.#byRegion = new WeakMap();
+    this.placeAgain();
+  }
+
+  /** A new disk begins with the built-in definition of `default`, which heeds no hash tags. */
+  protected override placesAlike(one: Namespace, other: Namespace): boolean {
+    return super.placesAlike(one, other) && (one.partitionBy === other.partitionBy || !this.hasRegionOfSeveralStores);
+  }
+
+  /**
+   * The layouts in which quorums are formed: the current one, or the old and the new one during a change. Each lists the stores from which
+   * this store may have to bootstrap. If this store is joining the cluster, it skips retired stores, because it was never in a quorum with
+   * them.
+   */
+  decidingLayouts(): readonly DecidingLayout[] {
+    const layouts = this.change?.layouts ?? [this.#placement.layout];
+    const isNew = this.change?.isNew(this.#self) ?? false;
+    return layouts.map(({ regions }, at) => {
+      const stores = regions.flatMap((region) => region.stores.map(({ name }) => name));
+      const isBefore = layouts.length > 1 && at === 0;
+      const counts = this.held().map(({ placement, movingFrom = placement }) => {
+        const wanted = isBefore ? movingFrom : placement;
+        return regions.reduce((sum, { name }) => sum + replicasIn(wanted, name), 0);
+      });
+      return {
+        sources: stores.filter((name) => !(isNew && this.layout.isWithout(name))),
+        replicaCounts: [stores.length, ...counts],
+      };
+    });
+  }
+
+  /**
+   * The replicas of a key: the stores that serve it and form its quorums. Every store is a replica of the catalog's keys. Keys of dropped
+   * or unknown namespaces have no replicas.
+   */
+  replicas(key: RecordKey): readonly Replica[] {
+    const id = namespaceIdOf(key);
+    if (id === CATALOG_NAMESPACE) return this.#everyStore;
+    const namespace = this.byId(id);
+    if (!namespace || namespace === 'dropped') return [];
+    return this.replicasIn(namespace, key);
+  }
+
+  /** The different lists of replicas that a store is part of, that of the catalog included. It ignores a change of the layout. */
+  replicaListsOf(store: StoreName): readonly (readonly Replica[])[] {
+    const placements = new Map(this.held().map(({ placement }) => [JSON.stringify(placement), placement]));
+    const lists = [...placements.values()].flatMap((placement) =>
+      ALL_PARTITIONS.map((partition) => this.#placement.replicas(placement, partition)),
+    );
+    return [this.#everyStore, ...new Set(lists)].filter((replicas) =>
+      replicas.some((replica) => replica.store === store),
+    );
+  }
+
+  /** The quorum rule for `replicas`, which must be a list that this class has returned, or a subset of such a list. */
+  quorum(replicas: readonly Replica[]): Quorum {
+    return this.change?.quorum(replicas) ?? majorityOf(replicas.length);
+  }
+
+  /**
+   * Whether a decision by this quorum of these replicas is still valid for the key. After a layout change the key may have other
+   * replicas, which do not know of the decision.
+   */
+  isInForce(key: RecordKey, replicas: readonly Replica[], quorum: Quorum): boolean {
+    const now = this.replicas(key);
+    return now === replicas || (haveSameStores(now, replicas) && isAsStrict(quorum, this.quorum(now)));
+  }
+
+  /** The stores that get the writes of a key. While the layout changes, these are more than its replicas. */
+  holders(key: RecordKey): readonly Replica[] {
+    if (!this.change) return this.replicas(key);
+    const id = namespaceIdOf(key);
+    if (id === CATALOG_NAMESPACE) return this.change.everyStore('stored');
+    const namespace = this.byId(id);
+    if (!namespace || namespace === 'dropped') return [];
+    return this.change.holders(namespace, this.partitionIn(namespace, key));
+  }
+
+  partitionIn({ partitionBy }: Namespace, key: RecordKey): Partition {
+    if (this.#lastHashed?.key !== key || this.#lastHashed.partitionBy !== partitionBy)
+      this.#lastHashed = { key, partitionBy, partition: partitionOf(this.#hashes.text, key, partitionBy) };
+    return this.#lastHashed.partition;
+  }
+
+  replicasIn(namespace: Namespace, key: RecordKey): readonly Replica[] {
+    if (this.change) return this.change.replicas(namespace, this.partitionIn(namespace, key));
+    const common = this.#commonReplicas(namespace);
+    if (common) return common;
+    return this.#placement.replicas(namespace.placement, this.partitionIn(namespace, key));
+  }
+
+  /** The replicas that serve a partition of a namespace. During a layout change, `side` selects those of the old or of the new layout. */
+  replicasAt(namespace: Namespace, partition: Partition, side?: Side): readonly Replica[] {
+    const placed = this.#latest(namespace);
+    return this.change?.replicas(placed, partition, side) ?? this.#placement.replicas(placed.placement, partition);
+  }
+
+  /** Whether the store gets the writes of this partition of a namespace. */
+  isPartitionHeldBy(store: StoreName, namespace: Namespace, partition: Partition): boolean {
+    const placed = this.#latest(namespace);
+    return this.change?.hosts(store, placed, partition) ?? this.#placement.hosts(store, placed.placement, partition);
+  }
+
+  /** Returns the current definition of the namespace, whose placement may have changed since the caller looked it up. */
+  #latest(namespace: Namespace): Namespace {
+    const known = this.byId(namespace.id);
+    return known === undefined || known === 'dropped' ? namespace : known;
+  }
+
+  /** The replicas that must have merged all writes of a deleted or expired record before it may be removed: all but the retired ones. */
+  mustHaveSeen(key: RecordKey): readonly Replica[] {
+    const replicas = this.replicas(key);
+    const isAnyAway = replicas.some(({ store }) => this.layout.isWithout(store));
+    return isAnyAway ? replicas.filter(({ store }) => !this.layout.isWithout(store)) : replicas;
+  }
+
+  /**
+   * The replicas of a key in one region. During a layout change, the result never mixes the old and the new layout. While both serve the
+   * key, the old layout is used if it makes this store a replica of the key, and otherwise the new one.
+   */
+  replicasInRegion(key: RecordKey, region: RegionName): readonly Replica[] {
+    const replicas = this.change ? this.#replicasBeside(this.change, key) : this.replicas(key);
+    let byRegion = this.#byRegion.get(replicas);
+    if (!byRegion) {
+      byRegion = new Map();
+      this.#byRegion.set(replicas, byRegion);
+    }
+    let inRegion = byRegion.get(region);
+    if (!inRegion) {
+      inRegion = replicas.filter((replica) => replica.region === region);
+      byRegion.set(region, inRegion);
+    }
+    return inRegion;
+  }
+
+  #replicasBeside(change: ChangingPlacement, key: RecordKey): readonly Replica[] {
+    const namespace = this.byId(namespaceIdOf(key));
+    if (!namespace || namespace === 'dropped') return [];
+    return change.replicasBeside(this.#self, namespace, this.partitionIn(namespace, key));
+  }
+
+  /** The replicas of the namespace, if they are the same for all its keys. That is so if every store in its regions holds every key. */
+  #commonReplicas(namespace: Namespace): readonly Replica[] | undefined {
+    let common = this.#commonReplicasOf.get(namespace);
+    if (common === undefined) {
+      const holders = this.#placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
+      const isSame = holders.every(({ name }) => this.#holdsAllOf(namespace, name));
+      common = isSame ? this.#placement.replicas(namespace.placement, 0 as Partition) : null;
+      this.#commonReplicasOf.set(namespace, common);
+    }
+    return common ?? undefined;
+  }
+
+  /** Whether a region may get the values of a namespace. During a move, the regions of both placements may. */
+  isPlacedIn(id: NamespaceId, region: RegionName): boolean {
+    if (id === CATALOG_NAMESPACE) return true;
+    const namespace = this.byId(id);
+    return namespace !== undefined && namespace !== 'dropped' && replicasPerRegion(namespace, region) > 0;
+  }
+
+  /** Whether the store gets the writes of a key. */
+  isHeldBy(store: StoreName, key: RecordKey): boolean {
+    const id = namespaceIdOf(key);
+    if (id === CATALOG_NAMESPACE) return true;
+    const namespace = this.byId(id);
+    if (!namespace || namespace === 'dropped') return false;
+    if (this.change) return this.change.hosts(store, namespace, this.partitionIn(namespace, key));
+    if (this.#holdsAllOf(namespace, store)) return true;
+    return this.#placement.hosts(store, namespace.placement, this.partitionIn(namespace, key));
+  }
+
+  #holdsAllOf(namespace: Namespace, store: StoreName): boolean {
+    let holders = this.#wholeHolders.get(namespace);
+    if (!holders) {
+      holders = new Map();
+      this.#wholeHolders.set(namespace, holders);
+    }
+    let holdsAll = holders.get(store);
+    if (holdsAll === undefined) {
+      const region = this.#placement.regionOfStore(store);
+      const replicas = region === undefined ? 0 : replicasPerRegion(namespace, region);
+      holdsAll = region !== undefined && replicas >= this.#placement.storesOf(region).length;
+      holders.set(store, holdsAll);
+    }
+    return holdsAll;
+  }
+
+  isHeldHere(key: RecordKey): boolean {
+    return this.isHeldBy(this.#self, key);
+  }
+
+  /** The number that new versions of the key must be above: see `Namespace.versionBase`. */
+  versionBaseOf(key: RecordKey): number {
+    const namespace = this.byId(namespaceIdOf(key));
+    return namespace === 'dropped' ? 0 : (namespace?.versionBase ?? 0);
+  }
+
+  /** Whether the key's namespace has `localReads: home`. */
+  hasHome(key: RecordKey): boolean {
+    const namespace = this.byId(namespaceIdOf(key));
+    return namespace !== 'dropped' && namespace?.localReads === 'home';
+  }
+
+  /** Whether this store serves the key. */
+  isReplicaHere(key: RecordKey): boolean {
+    return this.change ? this.replicas(key).some(({ store }) => store === this.#self) : this.isHeldBy(this.#self, key);
+  }
+
+  /** Whether this store serves all keys of a namespace, and no other store of its region serves any. */
+  isAloneWith(namespace: Namespace): boolean {
+    const region = this.#placement.regionOfStore(this.#self);
+    const isAlone = !this.change && region !== undefined && this.#placement.storesOf(region).length === 1;
+    return isAlone && this.byId(namespace.id) === namespace && this.#holdsAllOf(namespace, this.#self);
+  }
+
+  /** The same for the namespace of a key. */
+  isAloneWithKeysLike(key: RecordKey): boolean {
+    const namespace = this.byId(namespaceIdOf(key));
+    return namespace !== undefined && namespace !== 'dropped' && this.isAloneWith(namespace);
+  }
+
+  /**
+   * Whether this store may still lack writes of the key because of a layout change, whatever its claims say. If so, every incoming record
+   * must be merged, and a missing record does not prove a deletion.
+   *
+   * This holds while the store gains the key in a layout change, or is being bootstrapped after one. Its claims can mislead then, because the
+   * peer that made a write may have handed the key over, and left the write out of its replication stream.
+   */
+  isArriving(key: RecordKey): boolean {
+    return this.layout.epoch > 0 && this.#mayLack(key);
+  }
+}
+
+/** How many replicas a namespace has in a region. While its placement is changing, this is the higher of the old and the new number. */
+export function replicasPerRegion({ placement, movingFrom = placement }: Placed, region: RegionName): number {
+  return Math.max(replicasIn(placement, region), replicasIn(movingFrom, region));
+}

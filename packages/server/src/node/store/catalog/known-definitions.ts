@@ -1,0 +1,247 @@
+import { type NamespaceId, namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import {
+  ACCESS_NAME,
+  type AccessDefinition,
+  NO_ACCESS_DEFINITION,
+} from '@meridian/core/cluster/definitions/access-definition';
+import { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
+import {
+  LAYOUT_NAME,
+  type LayoutDefinition,
+  placedIn,
+  type RunningLayout,
+} from '@meridian/core/cluster/definitions/layout-definition';
+import { droppedIn } from '@meridian/core/cluster/definitions/namespace-changes';
+import {
+  CATALOG_NAMESPACE,
+  DEFAULT_DEFINITION,
+  type Definition,
+  type DroppedNamespace,
+  definitionKey,
+  lastGenerationOf,
+  namespaceIdFor,
+  namespaceOf,
+} from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { RowEntries } from '@meridian/core/protocol/message-fields';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
+import { decodeStored } from '@meridian/core/replication/stored-record';
+import type { Hashes } from '../../../ports/hash.ts';
+import type { Store, StoredRow } from '../../../ports/store.ts';
+import { pagesOf } from '../rows/pages.ts';
+import { definitionIn } from './stored-definition.ts';
+
+export const CATALOG_PREFIX = `${CATALOG_NAMESPACE}\0`;
+const DEFAULT_KEY = definitionKey(DEFAULT_NAMESPACE);
+const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
+const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
+
+/**
+ * What a namespace id refers to. `dropped` means that its data is to be deleted. A dropped namespace that can still be restored is a
+ * normal `Namespace` here.
+ */
+export type Known = Namespace | 'dropped';
+
+/** The generations of one namespace name. Each time that a name is created again, it gets a new generation. */
+interface Name {
+  readonly lastGeneration: number;
+  /**
+   * The live and the restorable namespaces of this name, placed as their definitions ask. `held` has the same namespaces with the
+   * placements that are in effect, which a layout change may have overridden.
+   */
+  readonly defined: readonly Namespace[];
+  /** The generations whose data the stores keep: the live one, and dropped ones that can still be restored. */
+  readonly held: readonly Namespace[];
+  readonly dropped: readonly DroppedNamespace[];
+}
+
+/** The events that the catalog sends. */
+export interface CatalogListener {
+  /** The layout has entered a new epoch, as in each phase of a change. This is called before any other part sees the new layout. */
+  onLayoutChange(layout: RunningLayout): void;
+  onPlacementChange(namespace: Namespace): void;
+  /** The data of the namespace is to be deleted. */
+  onDrop(id: NamespaceId): void;
+  /** There are new tokens or roles. */
+  onAccessChange(access: AccessDefinition): void;
+}
+
+/**
+ * This node's in-memory copy of the cluster's definitions: namespaces, access tokens, roles and the layout. It learns only definitions
+ * that consensus has chosen, and never goes back to an older version of one. It may lag behind other nodes.
+ */
+export class KnownDefinitions {
+  readonly #hashes: Hashes;
+  readonly #byName = new Map<string, Namespace>();
+  readonly #byId = new Map<NamespaceId, Known>();
+  readonly #names = new Map<string, Name>();
+  /** For each name, the version of its definition. */
+  readonly #versions = new Map<string, number>();
+  /**
+   * A 32-bit hash of the versions of all definitions, those of dropped namespaces included. Nodes compare it to detect that one is
+   * behind.
+   */
+  fingerprint = 0;
+  /** `false` as long as no namespace has had a quota. */
+  mayHaveQuotas = false;
+  /** Set while this node does not know which definition of the namespace `default` holds. `get` then finds none. */
+  isDefaultWithheld = false;
+  /** How many rows this node's store has for the definition of `default`. */
+  rowsOfDefault = 0;
+  #listener: Partial<CatalogListener> = {};
+  /** The layout that the nodes agreed on, and the retired stores. */
+  readonly layout = new KnownLayout();
+  /** The tokens and roles that were created while the cluster ran. */
+  access = NO_ACCESS_DEFINITION;
+
+  constructor(hashes: Hashes) {
+    this.#hashes = hashes;
+    this.#set(DEFAULT_NAMESPACE, DEFAULT_DEFINITION);
+  }
+
+  listen(listener: Partial<CatalogListener>): void {
+    this.#listener = listener;
+  }
+
+  /** Recomputes the placement of every namespace after the layout has changed. */
+  protected placeAgain(): void {
+    for (const [name, entry] of this.#names) this.#hold(name, { ...entry, held: entry.defined.map(this.placed) });
+  }
+
+  /** Returns the namespace with the placement that is in effect. The running layout may override the one in its definition. */
+  readonly placed = (namespace: Namespace): Namespace => {
+    const running = this.layout.latest?.running;
+    return running?.placements ? { ...namespace, ...placedIn(running, namespace.id, namespace.placement) } : namespace;
+  };
+
+  #hold(name: string, entry: Name): void {
+    this.#names.set(name, entry);
+    for (const namespace of entry.held) this.#byId.set(namespace.id, namespace);
+    this.mayHaveQuotas ||= entry.held.some(({ quotaBytes }) => quotaBytes !== undefined);
+    const [first] = entry.held;
+    if (first && this.#byName.has(name)) this.#byName.set(name, first);
+  }
+
+  async load(store: Store): Promise<void> {
+    for await (const rows of pagesOf(store, CATALOG_NAMESPACE, PAGE)) this.onRows(rows);
+  }
+
+  /** Learns the definitions among rows that are committed to this node's store. */
+  onRows(rows: readonly StoredRow[]): void {
+    for (const { key, record } of rows) {
+      if (!key.startsWith(CATALOG_PREFIX)) continue;
+      if (key === DEFAULT_KEY) this.rowsOfDefault = 1;
+      const definition = this.#learnRow(key, record);
+      if (definition && key === LAYOUT_KEY) this.layout.saved(definitionIn<LayoutDefinition>(definition));
+    }
+  }
+
+  /** Learns the definitions among rows that another node has sent. */
+  learnRows(rows: RowEntries): void {
+    for (const [key, bytes] of rows) if (key.startsWith(CATALOG_PREFIX)) this.#learnRow(key, bytes);
+  }
+
+  #learnRow(key: RecordKey, bytes: Uint8Array): VersionedRecord | undefined {
+    const record = decodeStored(bytes);
+    if (record) this.learn(plainKeyOf(key), record);
+    return record;
+  }
+
+  /** Learns a definition that was chosen, unless a newer one is known. */
+  learn(name: string, record: VersionedRecord): void {
+    const version = record.siblings[0]?.dot.sequence ?? 0;
+    const before = this.#versions.get(name) ?? 0;
+    if (version <= before) return;
+    this.#versions.set(name, version);
+    const added = this.#hashOf(name, version) - (before === 0 ? 0 : this.#hashOf(name, before));
+    this.fingerprint = (this.fingerprint + added) >>> 0;
+    if (name === ACCESS_NAME) {
+      this.access = definitionIn<AccessDefinition>(record) ?? NO_ACCESS_DEFINITION;
+      this.#listener.onAccessChange?.(this.access);
+      return;
+    }
+    if (name === LAYOUT_NAME) {
+      const { epoch } = this.layout;
+      this.layout.learn(definitionIn<LayoutDefinition>(record));
+      const running = this.layout.latest?.running;
+      if (running && running.epoch > epoch) this.#listener.onLayoutChange?.(running);
+      return;
+    }
+    const definition = definitionIn(record);
+    if (definition) this.#set(name, definition);
+    if (name === DEFAULT_NAMESPACE) this.isDefaultWithheld = false;
+  }
+
+  /** Whether consensus is known to have chosen a definition of this name. */
+  hasDefinitionOf(name: string): boolean {
+    return this.#versions.has(name);
+  }
+
+  #hashOf(name: string, version: number): number {
+    return Number(BigInt.asUintN(32, this.#hashes.text(`${name}:${version}`)));
+  }
+
+  #set(name: string, definition: Definition): void {
+    const before = this.#names.get(name);
+    const former = this.#byName.get(name);
+    const live = definition.isDropped ? undefined : namespaceOf(name, definition);
+    const kept = (definition.kept ?? []).map((drop) => namespaceOf(name, drop));
+    const defined = live ? [live, ...kept] : kept;
+    const held = defined.map(this.placed);
+    const lastGeneration = Math.max(lastGenerationOf(definition), before?.lastGeneration ?? 0);
+    if (live) this.#byName.set(name, live);
+    else this.#byName.delete(name);
+    this.#hold(name, { lastGeneration, defined, held, dropped: droppedIn(name, definition) });
+    // Check every generation since the last known one, because some may have been created and dropped while this node was down.
+    const past = before?.held.map(({ id }) => id) ?? [];
+    for (let next = (before?.lastGeneration ?? 0) + 1; next <= lastGeneration; next++)
+      past.push(namespaceIdFor(name, next));
+    for (const id of past) if (!held.some((namespace) => namespace.id === id)) this.#drop(id);
+    const now = this.#byName.get(name);
+    if (former && now && former.id === now.id && !this.placesAlike(former, now))
+      this.#listener.onPlacementChange?.(now);
+  }
+
+  protected placesAlike(one: Namespace, other: Namespace): boolean {
+    return JSON.stringify(one.placement) === JSON.stringify(other.placement);
+  }
+
+  #drop(id: NamespaceId): void {
+    const was = this.#byId.get(id);
+    this.#byId.set(id, 'dropped');
+    if (was !== 'dropped') this.#listener.onDrop?.(id);
+  }
+
+  get(name: string): Namespace | undefined {
+    return this.isDefaultWithheld && name === DEFAULT_NAMESPACE ? undefined : this.#byName.get(name);
+  }
+
+  all(): readonly Namespace[] {
+    return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The namespaces whose data the stores keep: the live ones, and dropped ones that can still be restored. */
+  held(): readonly Namespace[] {
+    return [...this.#names.values()].flatMap(({ held }) => held);
+  }
+
+  /** The dropped namespaces that can still be restored, ordered by name. */
+  restorable(): readonly DroppedNamespace[] {
+    const found = [...this.#names.values()].flatMap(({ dropped }) => dropped);
+    return found.sort((a, b) => (a.name === b.name ? a.droppedAtMs - b.droppedAtMs : a.name < b.name ? -1 : 1));
+  }
+
+  /** The ids of the dropped namespaces whose data must be deleted. */
+  dropped(): readonly NamespaceId[] {
+    return [...this.#byId].filter(([, known]) => known === 'dropped').map(([id]) => id);
+  }
+
+  byId(id: NamespaceId): Known | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Whether the key's namespace is known here. */
+  knows(key: RecordKey): boolean {
+    return key.startsWith(CATALOG_PREFIX) || this.#byId.has(namespaceIdOf(key));
+  }
+}

@@ -1,0 +1,166 @@
+import {
+  NO_SEQUENCE,
+  type RecordKey,
+  type Sequence,
+  type StoreId,
+  type StoreName,
+  storeNameOf,
+} from '@meridian/core/base/ids';
+import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { coversSession, type SessionToken } from '@meridian/core/replication/quorums/session';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Store } from '../../../ports/store.ts';
+import type { Peers } from '../../cluster/peers.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+
+interface Waiter {
+  readonly isCovered: () => boolean;
+  readonly settle: (isCovered: boolean) => void;
+}
+
+/** Writes that a session token names, but that no known store has: those of one store id, up to `sequence`. */
+interface UnknownWrites {
+  readonly sequence: Sequence;
+  readonly firstSeenAtMs: number;
+}
+
+/** How many store ids with possibly lost writes are remembered. Forgetting one only makes the next session that names it wait again. */
+const UNKNOWN_IDS_MAX = 1_000;
+
+/**
+ * Tracks up to which sequence this store has merged the writes of each other store (its *claims*), and so which sessions it may serve.
+ *
+ * Invariant: a session is served only if this store has every relevant write that its token names, except writes that are lost for good.
+ */
+export class Coverage {
+  readonly #hasAllOfLostStores: () => boolean;
+  readonly #store: Store;
+  readonly #catalog: Catalog;
+  readonly #peers: Peers;
+  readonly #clock: Clock;
+  readonly #waiters = new Set<Waiter>();
+  /** For each store id whose writes may be lost: when a session token first named them. */
+  readonly #unknown = new Map<StoreId, UnknownWrites>();
+
+  /**
+   * Sessions stop waiting for a write that was lost with a disk, but only once this store has every write of that disk that survives on
+   * other stores. `hasAllOfLostStores` says whether it has.
+   */
+  constructor(store: Store, catalog: Catalog, peers: Peers, clock: Clock, hasAllOfLostStores: () => boolean) {
+    this.#hasAllOfLostStores = hasAllOfLostStores;
+    this.#store = store;
+    this.#catalog = catalog;
+    this.#peers = peers;
+    this.#clock = clock;
+  }
+
+  /** This store's claim about `store`: the sequence up to which it has merged all of that store's writes. */
+  appliedOf = (store: StoreId): Sequence =>
+    store === this.#store.id ? this.#store.sequence : (this.#store.positions.get(store)?.applied ?? NO_SEQUENCE);
+
+  /** For each other store, the sequence up to which this store has merged its writes. */
+  claims(): VersionVector {
+    const claims = new Map<StoreId, Sequence>();
+    for (const [origin, { applied }] of this.#store.positions) if (applied > 0) claims.set(origin, applied);
+    return claims;
+  }
+
+  /** Like `claims`, with an entry for this store itself: its latest sequence. */
+  allClaims(): VersionVector {
+    return new Map([...this.claims(), [this.#store.id, this.#store.sequence]]);
+  }
+
+  /** Whether this store has everything that the session has seen, as far as it matters for this key. */
+  isCovered(key: RecordKey, token: SessionToken): boolean {
+    return token.size === 0 || this.isListingCovered(token, this.#holders(key));
+  }
+
+  /**
+   * Whether a cached copy of a record is recent enough for the session. `claims` says which writes this store had when the copy was made,
+   * its own included. A session that has seen writes which were lost with a disk gets no cached copy, because other writes of that disk may
+   * have survived and arrived since.
+   */
+  isCopyEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
+    return token.size === 0 || coversSession((store) => sequenceIn(claims, store), token, this.#holders(key));
+  }
+
+  #holders(key: RecordKey): (store: StoreName) => boolean {
+    const replicas = this.#catalog.holders(key);
+    return (name) => replicas.some((replica) => replica.store === name);
+  }
+
+  /**
+   * Whether this store may serve a listing to the session: it has every write that the session has seen, except those that are lost for
+   * good. Only writes of the stores for which `matters` is true are considered.
+   */
+  isListingCovered(token: SessionToken, matters: (store: StoreName) => boolean): boolean {
+    if (coversSession(this.appliedOf, token, matters)) return true;
+    const existing = new Map([...token].filter(([id, sequence]) => !this.#isLost(id, sequence)));
+    return existing.size < token.size && coversSession(this.appliedOf, existing, matters);
+  }
+
+  /**
+   * Whether the writes of the store `id` up to `sequence` are lost for good. Sessions do not wait for such writes, because no replica could
+   * ever serve them. Writes are lost with their disk. They also count as lost if they were made in an earlier cluster with the same store
+   * names, and only imported records name them.
+   *
+   * The proof is a report from every other node that its store has another id and lacks the writes. The reports must be newer than the
+   * first session that named the writes, because a store may take a new id at any time. If some stores still have a part of the writes,
+   * anti-entropy repair spreads that part.
+   */
+  #isLost(id: StoreId, sequence: Sequence): boolean {
+    const name = storeNameOf(id);
+    if (id === this.#store.id || this.appliedOf(id) >= sequence) return false;
+    const isOwn = name === storeNameOf(this.#store.id);
+    const nodes = this.#peers.nodesOf(name);
+    if (!(isOwn || nodes.length > 0) || nodes.some(({ storeId }) => storeId === id)) return false;
+    const firstSeenAtMs = this.#firstSeenAtMs(id, sequence);
+    for (const { reportedAtMs, storeId, applied } of this.#peers.all()) {
+      if (reportedAtMs <= firstSeenAtMs || storeId === id || sequenceIn(applied, id) >= sequence) return false;
+    }
+    return this.#hasAllOfLostStores();
+  }
+
+  #firstSeenAtMs(id: StoreId, sequence: Sequence): number {
+    const known = this.#unknown.get(id);
+    if (known && known.sequence >= sequence) return known.firstSeenAtMs;
+    const firstSeenAtMs = this.#clock.monotonicMs();
+    this.#unknown.delete(id);
+    for (const oldest of this.#unknown.keys()) {
+      if (this.#unknown.size < UNKNOWN_IDS_MAX) break;
+      this.#unknown.delete(oldest);
+    }
+    this.#unknown.set(id, { sequence, firstSeenAtMs });
+    return firstSeenAtMs;
+  }
+
+  /** Resolves with `true` as soon as `isCovered` holds, or with `false` after the timeout. */
+  wait(isCovered: () => boolean, timeoutMs: number): Promise<boolean> {
+    if (isCovered()) return Promise.resolve(true);
+    if (timeoutMs <= 0) return Promise.resolve(false);
+    // Refresh from the database: another node of a shared store may already have merged the missing writes.
+    this.#store.shared?.refresh().then(
+      () => this.onProgress(),
+      () => undefined,
+    );
+    return new Promise((resolve) => {
+      const cancelTimer = this.#clock.timer(timeoutMs, () => settle(false));
+      const settle = (result: boolean): void => {
+        this.#waiters.delete(waiter);
+        cancelTimer();
+        resolve(result);
+      };
+      const waiter: Waiter = { isCovered, settle };
+      this.#waiters.add(waiter);
+    });
+  }
+
+  /** Wakes the sessions that can now be served. Call this after merging changes, and when a peer has reported its replication progress. */
+  onProgress(): void {
+    for (const waiter of this.#waiters) if (waiter.isCovered()) waiter.settle(true);
+  }
+
+  stop(): void {
+    for (const waiter of [...this.#waiters]) waiter.settle(false);
+  }
+}

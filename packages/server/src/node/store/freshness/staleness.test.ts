@@ -1,0 +1,56 @@
+import { describe, expect, it } from 'vitest';
+import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
+import { PING_MS, UNFLAGGED_MS } from '../../runtime/limits.ts';
+import type { NamespaceChange } from '../../service/namespaces.ts';
+
+/** The most that a healthy cluster states: a ping, and the report that follows it. */
+const USUAL_MS = 2 * PING_MS + 300;
+
+async function create(cluster: TestCluster, namespaces: Readonly<Record<string, NamespaceChange>>): Promise<void> {
+  for (const [name, settings] of Object.entries(namespaces))
+    await cluster.node('us-1').service.namespaces.put(name, settings, optionsOf());
+  await cluster.settle();
+}
+
+/** What an eventual read at us-1 states. */
+async function stalenessIn(cluster: TestCluster, namespace: string): Promise<number | null> {
+  const { head } = await cluster.node('us-1').service.keyValues.get(namespace, 'key', optionsOf());
+  return head.receipt.stalenessMs;
+}
+
+const about = (ms: number) => expect.toSatisfy((stated: number) => stated >= ms && stated <= ms + USUAL_MS);
+
+describe('the staleness that an answer states', () => {
+  it('grows while a replica is away, is unknown until that has reported, and ignores other regions', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await create(cluster, { pair: { placement: { us: 1, eu: 1 } } });
+      const both = async () => [await stalenessIn(cluster, 'default'), await stalenessIn(cluster, 'pair')];
+      expect(await both()).toEqual([about(0), about(0)]);
+      cluster.crash('ap-1');
+      await cluster.time.sleep(5_000);
+      expect(await both()).toEqual([about(5_000), about(0)]);
+      cluster.crash('us-1');
+      await cluster.start('us-1');
+      await cluster.settle();
+      expect(await both()).toEqual([null, about(0)]);
+    }));
+
+  it('counts an absent node of a shared store only for strong keys, and only until streams have its values', () =>
+    onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {
+      await create(cluster, { exact: { mode: 'strong' } });
+      const both = async () => [await stalenessIn(cluster, 'default'), await stalenessIn(cluster, 'exact')];
+      cluster.crash('eu-2');
+      await cluster.time.sleep(5_000);
+      expect(await both()).toEqual([about(0), about(5_000)]);
+      await cluster.time.sleep(UNFLAGGED_MS);
+      expect(await both()).toEqual([about(0), about(UNFLAGGED_MS)]);
+    }));
+
+  it('is that of the store which has taken a write, and unknown if the write was forwarded', () =>
+    onCluster({ us: 1, eu: 1 }, async (cluster) => {
+      await create(cluster, { far: { placement: { eu: 1 } } });
+      const stated = async (node: string) =>
+        (await cluster.put(node, 'key', 'value', { in: 'far' })).head.receipt.stalenessMs;
+      expect([await stated('eu-1'), await stated('us-1')]).toEqual([0, null]);
+    }));
+});

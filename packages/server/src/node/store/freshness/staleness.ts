@@ -1,0 +1,76 @@
+import type { NamespaceId } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { Peer } from '../../cluster/peer.ts';
+import { UNFLAGGED_MS } from '../../runtime/limits.ts';
+import { replicasPerRegion } from '../catalog/catalog.ts';
+import type { NodeContext } from '../context.ts';
+
+type Dependencies = Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>;
+
+/**
+ * An upper bound on this store's replication lag: how long ago it was last known to hold everything that the namespace's other replicas
+ * held. `null` if one of them has not reported yet. Without a namespace, all stores count.
+ */
+export function stalenessMs(context: Dependencies, id?: NamespaceId): number | null {
+  return stalenessMsIn(context, namespaceOf(context, id));
+}
+
+/**
+ * How stale this store's rows are. In a strong namespace, `stalenessMs` counts a value once this node has heard that it was chosen, but the
+ * value itself may come later, at worst by replication. So only a reader that checks its key for such a value may state that shorter time.
+ */
+export function rowStalenessMs(context: Dependencies, id: NamespaceId): number | null {
+  const namespace = namespaceOf(context, id);
+  const behindMs = stalenessMsIn(context, namespace);
+  return behindMs !== null && namespace?.mode === 'strong' ? behindMs + UNFLAGGED_MS : behindMs;
+}
+
+function namespaceOf({ catalog }: Dependencies, id: NamespaceId | undefined): Namespace | undefined {
+  const namespace = id === undefined ? undefined : catalog.byId(id);
+  return namespace === 'dropped' ? undefined : namespace;
+}
+
+/** All that the staleness of a namespace depends on. */
+export type NamespaceKind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
+
+/** Like `stalenessMs`, for namespaces that need not exist. */
+export function stalenessMsIn(
+  { peers, clock, sleeps }: Pick<NodeContext, 'peers' | 'clock' | 'sleeps'>,
+  namespace: NamespaceKind | undefined,
+): number | null {
+  const ofRegisters = namespace?.mode === 'strong';
+  let oldestMs = Number.POSITIVE_INFINITY;
+  for (const [, nodes] of peers.otherStores()) {
+    if (namespace && replicasPerRegion(namespace, (nodes[0] as Peer).region) === 0) continue;
+    const latestMs = latest(nodes, ofRegisters);
+    if (latestMs === undefined) return null;
+    oldestMs = Math.min(oldestMs, ofRegisters ? registersFreshAtMs(nodes, latestMs) : latestMs);
+  }
+  const nowMs = clock.monotonicMs();
+  // The other nodes of this store have values chosen too, and its rows say so only later.
+  const siblings = peers.sharingStore();
+  if (ofRegisters && siblings.length > 0) oldestMs = Math.min(oldestMs, registersFreshAtMs(siblings, nowMs));
+  // A report is dated by the ping that preceded it, so one that was sent before a sleep stays old when it arrives.
+  const sleptMs = sleeps.sleptSinceMs(oldestMs, nowMs);
+  return oldestMs === Number.POSITIVE_INFINITY ? 0 : Math.max(0, Math.round(nowMs - oldestMs + sleptMs));
+}
+
+/**
+ * Each node of a shared store sends the notices of its own proposals, so no node can vouch for another. But what a node that is out of reach
+ * has had chosen arrives by replication within `UNFLAGGED_MS`. `latestMs` is the latest time for which any node of that store vouches.
+ */
+function registersFreshAtMs(nodes: readonly Peer[], latestMs: number): number {
+  let earliestMs = latestMs;
+  for (const node of nodes) earliestMs = Math.min(earliestMs, node.registersFreshAtMs ?? Number.NEGATIVE_INFINITY);
+  return Math.max(earliestMs, latestMs - UNFLAGGED_MS);
+}
+
+/** The latest time at which this store was known to be caught up with another store, over all nodes of that store. */
+function latest(nodes: readonly Peer[], ofRegisters: boolean): number | undefined {
+  let latestMs: number | undefined;
+  for (const node of nodes) {
+    const freshAtMs = ofRegisters ? node.registersFreshAtMs : node.freshAtMs;
+    if (freshAtMs !== undefined && (latestMs === undefined || freshAtMs > latestMs)) latestMs = freshAtMs;
+  }
+  return latestMs;
+}

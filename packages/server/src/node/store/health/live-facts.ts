@@ -1,0 +1,132 @@
+import type { NodeFacts } from '@meridian/core/cluster/node-status';
+import type { NodeContext } from '../context.ts';
+import type { WriteGate } from '../identity/write-gate.ts';
+
+type Sources = Pick<
+  NodeContext,
+  | 'absence'
+  | 'bootstrap'
+  | 'clock'
+  | 'lifecycle'
+  | 'localStore'
+  | 'losses'
+  | 'lostKeys'
+  | 'peers'
+  | 'placement'
+  | 'refusals'
+  | 'self'
+  | 'store'
+> & {
+  readonly gate: Pick<WriteGate, 'isHeld' | 'isReady'>;
+  readonly hasMetOthers: () => boolean;
+};
+
+/** If the store's bootstrap is still running this long after the start, the node reports that it is ready all the same. */
+const BOOTSTRAP_WAIT_MS_MAX = 5_000;
+
+/** Reads each fact from the part of the node that keeps it. `packages/core/src/cluster/node-status.ts` says what follows from them. */
+export class LiveFacts implements NodeFacts {
+  readonly #from: Sources;
+  readonly #startedAtMs: number;
+
+  constructor(from: Sources) {
+    this.#from = from;
+    this.#startedAtMs = from.clock.monotonicMs();
+  }
+
+  get isStarting(): boolean {
+    return !this.#from.lifecycle.isStarted || !this.#from.hasMetOthers();
+  }
+
+  get isDraining(): boolean {
+    return this.#from.lifecycle.isDraining;
+  }
+
+  get hasMetPeer(): boolean {
+    return this.#from.peers.isAnyGreeted;
+  }
+
+  get hasLeft(): boolean {
+    return this.#from.placement.node(this.#from.self.node) === undefined;
+  }
+
+  get isShutOut(): boolean {
+    return this.#from.losses.isOwnDiskShutOut;
+  }
+
+  get isFileDisputed(): boolean {
+    return this.#from.bootstrap.isFileDisputed;
+  }
+
+  get isStranger(): boolean {
+    const { bootstrap, peers, refusals } = this.#from;
+    return (
+      bootstrap.isAlone ||
+      peers.isStranger ||
+      (bootstrap.isNeverBootstrapped && refusals.ofEmptyStore?.isStranger === true)
+    );
+  }
+
+  get isRefusedWhileEmpty(): boolean {
+    return this.#from.bootstrap.isNeverBootstrapped && this.#from.refusals.ofEmptyStore !== undefined;
+  }
+
+  get isRefused(): boolean {
+    return this.#from.refusals.isRefused;
+  }
+
+  get isCutOff(): boolean {
+    return this.#from.absence.isCutOff;
+  }
+
+  get isCatchingUp(): boolean {
+    return this.#from.absence.isCatchingUp;
+  }
+
+  get isVerified(): boolean {
+    return !this.#from.gate.isHeld;
+  }
+
+  get isNewIdOnDemand(): boolean {
+    return this.#from.gate.isHeld && this.#from.gate.isReady;
+  }
+
+  get isBootstrapped(): boolean {
+    return this.#from.bootstrap.isBootstrapped();
+  }
+
+  get isBootstrapLate(): boolean {
+    return this.#from.clock.monotonicMs() - this.#startedAtMs >= BOOTSTRAP_WAIT_MS_MAX;
+  }
+
+  get store(): NodeFacts['store'] {
+    const { store, localStore } = this.#from;
+    if (store.shared?.isAnswering === false) return 'unreachable';
+    return localStore.isStalled ? 'stalled' : 'answering';
+  }
+
+  get lastWrite(): NodeFacts['lastWrite'] {
+    const { localStore } = this.#from;
+    if (localStore.failure === undefined) return 'stored';
+    return localStore.isFull ? 'no-room' : 'failed';
+  }
+
+  get hasStandIn(): boolean {
+    const { store, peers } = this.#from;
+    if (store.shared) return peers.sharingStore().some((peer) => peers.isLive(peer) && peer.isServing);
+    const others = peers.otherStores();
+    return 2 * others.filter(([name]) => peers.isStoreServing(name)).length > others.length + 1;
+  }
+
+  get hasDamagedFiles(): boolean {
+    return this.#from.store.damagedFiles !== undefined;
+  }
+
+  get hasLostKeys(): boolean {
+    return this.#from.lostKeys.withoutReplica().length > 0;
+  }
+
+  get hasOpenLoss(): boolean {
+    return this.#from.losses.open.length > 0;
+  }
+}

@@ -1,0 +1,50 @@
+import { expect, it } from 'vitest';
+import { SLOW, WELL } from '../../cluster/grade.ts';
+import type { Peer } from '../../cluster/peer.ts';
+import { stub } from '../context.testing.ts';
+import { type ProblemSources, problemsOf } from './problems.ts';
+
+const HEALTHY = {
+  aheadMs: 0,
+  recordsDamaged: 0,
+  filesDamaged: 0,
+  damagedFiles: [],
+  isFailing: false,
+  isDiskSlow: false,
+  isLinkSlow: false,
+  isStarved: false,
+  isStoreWorking: true,
+};
+
+it.each([
+  [{}, []],
+  [{ aheadMs: 119_000 }, ['119 s ahead of']],
+  [{ aheadMs: -120_000 }, ['2 min behind']],
+  [{ aheadMs: 7_200_000 }, ['2 h ahead of']],
+  [{ recordsDamaged: 1 }, ['other bytes than were written']],
+  [{ filesDamaged: 1 }, ['other bytes than were written']],
+  [{ damagedFiles: ['a', 'b', 'c', 'd'] }, ['a, b, c and 1 more']],
+  [{ isFailing: true }, ['does not cross its link to eu-1']],
+  [{ isDiskSlow: true, isLinkSlow: true }, ['its disk is much slower', 'link to eu-1 is unsteady']],
+  [{ isDiskSlow: true, isStoreWorking: false }, []],
+  [{ isDiskSlow: true, isLinkSlow: true, isStarved: true }, ['processor is too busy']],
+])('a node with %j reports %j', (changes, phrases) => {
+  const facts = { ...HEALTHY, ...changes };
+  const { damagedFiles, isStarved } = facts;
+  const peer = stub<Peer>({ node: 'eu-1', link: { grading: { isLasting: facts.isLinkSlow } } });
+  const own = {
+    disk: { isLasting: facts.isDiskSlow },
+    links: isStarved ? SLOW : WELL,
+    processor: { isLasting: isStarved },
+  };
+  const sources = stub<ProblemSources>({
+    adapterProblems: () => [],
+    clusterClock: { ownAheadMs: () => facts.aheadMs },
+    links: { troubleOf: () => facts },
+    metrics: facts,
+    peers: { all: () => [peer].values(), count: 1, own },
+    status: { troubles: damagedFiles.length > 0 ? ['damaged'] : [], isStoreWorking: facts.isStoreWorking },
+    store: { damagedFiles },
+  });
+  expect(problemsOf(sources)).toEqual(phrases.map((phrase) => expect.stringContaining(phrase)));
+});

@@ -1,0 +1,77 @@
+import { reasonFor, type Trouble } from '@meridian/core/cluster/node-status';
+import type { NodeContext } from '../context.ts';
+import { storesIn } from '../losses/losses.ts';
+import { slowParts } from './slow-parts.ts';
+
+export type ProblemSources = Pick<
+  NodeContext,
+  | 'adapterProblems'
+  | 'clusterClock'
+  | 'links'
+  | 'localStore'
+  | 'losses'
+  | 'lostKeys'
+  | 'metrics'
+  | 'peers'
+  | 'status'
+  | 'store'
+>;
+
+/**
+ * Lists this node's problems for operators, one phrase for each. Peers receive the list and show it in their status too. So it contains
+ * no paths and no values: anyone who may read the status of any node can read it.
+ */
+export function problemsOf(context: ProblemSources): readonly string[] {
+  const { status, peers, clusterClock, metrics, adapterProblems } = context;
+  const aheadMs = clusterClock.ownAheadMs();
+  const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
+  return [
+    ...status.troubles.map((state) => reasonFor(state, named(namesIn(state, context)))),
+    ...slowProblems(context),
+    ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
+    ...linkProblems(context),
+    ...(aheadMs === 0
+      ? []
+      : [`its clock is ${durationText(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
+    ...(metrics.recordsDamaged + metrics.filesDamaged === 0
+      ? []
+      : ['its disk returns other bytes than were written: replace it soon']),
+    ...adapterProblems(),
+  ];
+}
+
+function linkProblems({ links, peers }: ProblemSources): readonly string[] {
+  const failing = [...peers.all()].filter(({ node }) => links.troubleOf(node).isFailing);
+  return failing.map(({ node }) => `large data does not cross its link to ${node}: check the MTU and packet loss`);
+}
+
+/** Formats a duration in the largest unit (s, min or h) of which it has at least two. */
+function durationText(ms: number): string {
+  const seconds = Math.round(Math.abs(ms) / 1_000);
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
+}
+
+/** How many file names a problem lists. The limit is low because problems are sent with every ping. */
+const NAMES_MAX = 3;
+
+function named(names: readonly string[]): string {
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
+  return names.slice(0, NAMES_MAX).join(', ') + more;
+}
+
+function namesIn(state: Trouble, { store, lostKeys, losses }: ProblemSources): readonly string[] {
+  if (state === 'damaged') return store.damagedFiles ?? [];
+  if (state === 'keys-lost') return lostKeys.salvage?.files ?? [];
+  return state === 'majority-lost' ? storesIn(losses.open) : [];
+}
+
+function slowProblems(context: ProblemSources): readonly string[] {
+  const { disk, node, links } = slowParts(context);
+  const part = context.store.shared ? 'database' : 'disk';
+  return [
+    ...(disk && context.status.isStoreWorking ? [`its ${part} is much slower than those of the other stores`] : []),
+    ...(node ? ['it answers late or comes and goes: its processor is too busy, or its network is unsteady'] : []),
+    ...links.map((peer) => `its link to ${peer} is unsteady: it loses packets, or comes and goes`),
+  ];
+}

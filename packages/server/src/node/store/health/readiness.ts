@@ -1,0 +1,73 @@
+// Checks and waits for requests. Whether a node may read, write, vote or be ready is decided in `packages/core/src/cluster/node-status.ts`.
+
+import { MeridianError } from '@meridian/core/base/errors';
+import type { StoreName } from '@meridian/core/base/ids';
+import type { Deadline } from '../../runtime/deadline.ts';
+import { notInLayout, storeTooSlow } from '../../runtime/errors.ts';
+import { within } from '../../runtime/timing.ts';
+import type { NodeContext } from '../context.ts';
+
+/** Whether this store is being bootstrapped onto an empty disk, or after damage. Other bootstraps keep what the store had. */
+export function lacksFormerData({ bootstrap, lostKeys }: Pick<NodeContext, 'bootstrap' | 'lostKeys'>): boolean {
+  if (bootstrap.isBootstrapped()) return false;
+  return bootstrap.isNeverBootstrapped || (lostKeys.salvage?.stage ?? 'filled') !== 'filled';
+}
+
+/**
+ * Asserts that the node may still read, before the answer to a request that has waited. New requests pass `access/status-guard.ts`.
+ * @throws REPLICA_UNAVAILABLE
+ */
+export function ensureMayRead({ status }: Pick<NodeContext, 'status'>): void {
+  if (!status.mayRead) throw notInLayout(status);
+}
+
+/**
+ * Whether a replica would probably answer. Another store needs a live node, and this store must have finished its bootstrap. A shared
+ * store's database must answer too, unless only one replica is `required`. Then no other could stand in, so the request has to wait for
+ * that database.
+ */
+export function isReachable(
+  { self, bootstrap, status, peers }: Pick<NodeContext, 'self' | 'bootstrap' | 'status' | 'peers'>,
+  name: StoreName,
+  required: number,
+): boolean {
+  if (name !== self.store) return peers.isStoreServing(name, required === 1);
+  return required === 1 ? bootstrap.isBootstrapped() : status.isStoreReadable;
+}
+
+/**
+ * Waits until this store is known not to have lost writes, so that it may write. It checks in a loop, because writes can be blocked again
+ * meanwhile.
+ * @throws the error from `late` if the deadline passes first, STORE_FULL, SHUTTING_DOWN
+ */
+export async function untilWritable(
+  { askToWrite }: Pick<NodeContext, 'askToWrite'>,
+  deadline: Deadline,
+  late: () => Error,
+): Promise<void> {
+  for (let held = askToWrite(); held; held = askToWrite()) await deadline.race(held, late);
+}
+
+/** Like `untilWritable`, for reads and votes. To them a full disk only means that this store does not count, so they fail with `late`. */
+export function untilReady(
+  context: Pick<NodeContext, 'askToWrite'>,
+  deadline: Deadline,
+  late: () => Error,
+): Promise<void> {
+  return untilWritable(context, deadline, late).catch((error: unknown) => {
+    throw error instanceof MeridianError && error.code === 'STORE_FULL' ? late() : error;
+  });
+}
+
+/**
+ * Applies a timeout to `work` on this node's own store, without cancelling the work. Only a shared store gets the timeout, because its
+ * database may hang or be unreachable.
+ * @throws REPLICA_UNAVAILABLE
+ */
+export function storeWithin<Result>(
+  { clock, store }: Pick<NodeContext, 'clock' | 'store'>,
+  timeoutMs: number,
+  work: Promise<Result>,
+): Promise<Result> {
+  return store.shared ? within(clock, timeoutMs, work, storeTooSlow) : work;
+}

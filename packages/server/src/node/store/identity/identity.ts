@@ -1,0 +1,450 @@
+import { NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
+import type { CancelTimer } from '../../../ports/clock.ts';
+import { StoreFullError } from '../../../ports/store.ts';
+import { claimsOf, type Peer } from '../../cluster/peer.ts';
+import { FIRST_GREETING_MS, GREETINGS_OF_COPY_MS } from '../../runtime/limits.ts';
+import { inBackground } from '../../runtime/timing.ts';
+import type { Rollback } from '../bootstrap/own-writes.ts';
+import type { NodeContext } from '../context.ts';
+import { forgetHeldAtStart, heldAtStart, mayBeCopy, noteFile, noteHeldAtStart } from '../notes/disk-notes.ts';
+import { changePositions } from '../notes/positions.ts';
+import { storeFull } from '../store-errors.ts';
+import type { WriteGate } from './write-gate.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'clock' | 'coverage' | 'bootstrap' | 'localStore' | 'log' | 'losses' | 'peers' | 'self' | 'store'
+>;
+
+/** The delay before a retry, after the disk failed to store a new id or the database did not answer. */
+const RENEW_AGAIN_MS = 500;
+/**
+ * How often the store records which file it runs on, so that it can later recognize a copy of that file. 120 ticks are one minute. A failed
+ * attempt is not retried sooner.
+ */
+const TICKS_PER_FILE_NOTE = 120;
+
+interface Renewal {
+  readonly seen?: Sequence;
+  readonly note?: () => Promise<void>;
+  readonly rollback?: Rollback;
+}
+
+export interface IdentityEvents {
+  /** Sends a peer the handshake with this store's id and replication progress. */
+  greet(peer: Peer): void;
+  /** Subscribes to every peer's replication stream again, because this store has a new id or is being bootstrapped. */
+  followAllAgain(): void;
+}
+
+/**
+ * Decides whether this store may keep its id after a start.
+ *
+ * A write is named by (store id, sequence), and no such name may be used twice. A store whose disk is older than what its peers have seen
+ * would reuse the sequences of lost writes, and the peers would drop the new writes as duplicates. So such a store takes a new id before
+ * its next write, and is bootstrapped from its peers again. `WriteGate` holds all writes back until this is decided.
+ */
+export class StoreIdentity {
+  readonly #context: Dependencies;
+  readonly #gate: WriteGate;
+  readonly #events: IdentityEvents;
+  #tickCount = 0;
+  #waitingSinceMs: number;
+  /**
+   * The sequence up to which this disk certainly holds all of the store's own writes. The store's current sequence may be higher, but can
+   * hide a loss: records merged from peers get sequences too, and may have reused those of lost writes. `undefined` for a shared store.
+   */
+  #surelyHeldTo: Sequence | undefined;
+  /**
+   * Whether the store's files may be an older copy. If so, the store keeps its id only after every other store has reported how many of
+   * this store's writes it has seen.
+   */
+  #mayBeCopy: boolean;
+  /** Whether the store is known to be up to date, or has a new id. Until then it sends no changes to its peers. */
+  #isVerified = false;
+  #cancelTimer: CancelTimer = () => {};
+  #isRenewing = false;
+  /**
+   * True from the decision to take a new store id until that id is on disk. Writes stay blocked meanwhile, because the next sequences of
+   * the old id may already belong to lost writes.
+   */
+  #mustRenew = false;
+  #isStopped = false;
+
+  constructor(context: Dependencies, gate: WriteGate, events: IdentityEvents) {
+    this.#context = context;
+    this.#gate = gate;
+    this.#events = events;
+    this.#waitingSinceMs = context.clock.monotonicMs();
+    this.#mayBeCopy = mayBeCopy(context.store);
+    this.#surelyHeldTo = context.store.shared ? undefined : heldAtStart(context.store);
+  }
+
+  /**
+   * Blocks writes while a restarted store asks its peers how many of its writes they have seen. If the store reaches no peer, it takes a
+   * new id when the first write arrives.
+   */
+  start(): void {
+    const { store, peers } = this.#context;
+    this.#isVerified = store.isNew || peers.count === 0;
+    if (this.#isVerified) return;
+    this.#gate.hold();
+    this.#noteHeld();
+    this.#waitForPeers();
+  }
+
+  /** Fails the writes that are still blocked, because the node is stopping. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer();
+    this.#gate.refuse();
+  }
+
+  onTick(): void {
+    this.#tickCount += 1;
+    this.#noteHeld();
+    if (this.#tickCount % TICKS_PER_FILE_NOTE === 1) this.#noteFile();
+  }
+
+  /** Whether this node has exchanged handshakes with all peers, or has waited for them long enough. */
+  get hasMetOthers(): boolean {
+    const { peers, clock } = this.#context;
+    const isOver = clock.monotonicMs() - this.#waitingSinceMs >= this.#patienceMs;
+    return peers.count === 0 || peers.areAllMet || isOver;
+  }
+
+  get #patienceMs(): number {
+    return this.#mayBeCopy ? GREETINGS_OF_COPY_MS : FIRST_GREETING_MS;
+  }
+
+  #waitForPeers(): void {
+    const { peers, clock } = this.#context;
+    if (this.#isStopped) return;
+    this.#waitingSinceMs = clock.monotonicMs();
+    // Peers send Paxos messages as soon as they reconnect, and those count as writes. So during this wait, do not let a blocked write make
+    // the store take a new id.
+    this.#gate.holdStill();
+    this.#cancelTimer();
+    this.#cancelTimer = clock.timer(this.#patienceMs, () => {
+      if (peers.isAnyGreeted) this.#stopWaiting();
+      else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewCopy() : this.#renewUnasked()));
+    });
+  }
+
+  /** Called on the first handshake with a peer. `isFirst` is true if no other peer has been met before. */
+  onMet(isFirst: boolean): void {
+    // Restart the wait at the first handshake: the network may have been down until now, and the other peers need time to connect too.
+    if (isFirst && this.#mustAskAll && this.#gate.isHeld && !this.#mustRenew) this.#waitForPeers();
+    if (this.hasMetOthers) this.#stopWaiting();
+  }
+
+  #stopWaiting(): void {
+    const { peers, clock } = this.#context;
+    // If a new id is pending, there is nothing to decide: a failed attempt to store it has already scheduled its retry.
+    if (!this.#gate.isHeld || this.#mustRenew) return;
+    const leftMs = this.#waitingSinceMs + GREETINGS_OF_COPY_MS - clock.monotonicMs();
+    if (!this.#mustAskAll || peers.areAllStoresGreeted) this.#openIfCurrent();
+    else if (this.#mayBeCopy) this.#renewCopy();
+    else if (leftMs > 0) this.#stopWaitingIn(leftMs);
+    // A store has not answered, so take a new id as a precaution. Skip the bootstrap, because probably nothing was lost, and quorums may
+    // need this store while the other is away.
+    else this.#renewUnasked();
+  }
+
+  #stopWaitingIn(delayMs: number): void {
+    if (this.#isStopped) return;
+    this.#cancelTimer();
+    this.#cancelTimer = this.#context.clock.timer(delayMs, () => this.#stopWaiting());
+  }
+
+  /**
+   * Whether this store must hear from every other store before it may keep its id. If its disk is an old copy, a single absent store may be
+   * the only one that saw the lost writes. So all must be asked in two cases:
+   * - The store's files are not those on which it last ran.
+   * - Copies cannot be detected, as in a shared database or on a file system without creation times, and no other node uses the store yet.
+   */
+  get #mustAskAll(): boolean {
+    const { store, peers } = this.#context;
+    const isInUse = peers.sharingStore().some(({ storeId }) => storeId !== undefined);
+    return this.#mayBeCopy || (store.birth === undefined && !isInUse);
+  }
+
+  /**
+   * Unblocks writes, unless peers have seen writes that this store has lost. A shared store first rereads its sequence from the database,
+   * because this node's copy of it may be outdated. Writes stay blocked meanwhile, because they could reuse the sequences of lost writes.
+   */
+  #openIfCurrent(): void {
+    const { store, peers } = this.#context;
+    if (!store.shared) {
+      this.#openGate();
+      return;
+    }
+    // Collect the peers' reports before querying the database. Another node may write after the query, and a report of that write would
+    // make it look lost.
+    const seen = Math.max(
+      ...[...peers.all()].map((peer) => sequenceIn(claimsOf(peer)?.claims ?? EMPTY_VECTOR, store.id)),
+    );
+    store.shared.refresh().then(
+      () => {
+        if (!this.#gate.isHeld || this.#mustRenew) return;
+        if (seen > store.sequence) this.#renewBehind(seen as Sequence);
+        else this.#openGate();
+      },
+      () => {
+        if (!this.#mustRenew) this.#stopWaitingIn(RENEW_AGAIN_MS);
+      },
+    );
+  }
+
+  #openGate(): void {
+    if (this.#isRenewing || this.#mustRenew || !this.#gate.isHeld) return;
+    this.#isVerified = true;
+    this.#mayBeCopy = false;
+    // Start writing the metadata that marks the store as up to date before unblocking writes, so that it reaches the disk ahead of them.
+    this.#noteHeld();
+    this.#noteFile();
+    this.#gate.open();
+    for (const peer of this.#context.peers.sharingStore()) if (peer.isUp) this.#events.greet(peer);
+  }
+
+  /**
+   * Keeps the store's sequence from its start on disk until the check for lost writes is over, and then deletes it. The next start needs it
+   * if this run ends before the check. Each tick calls this again, in case the write failed.
+   */
+  #noteHeld(): void {
+    const { store, log } = this.#context;
+    if (this.#isVerified) inBackground(log, 'noting that the store is up to date', forgetHeldAtStart(store));
+    else if (this.#surelyHeldTo !== undefined)
+      inBackground(log, 'noting what the store held at its start', noteHeldAtStart(store, this.#surelyHeldTo));
+  }
+
+  /**
+   * Records which file the store runs on, so that a copy of it can be recognized later. This waits until the store is known to be up to
+   * date. A node without peers records nothing, because it may be a trial run on a copy, which would then pass for the original.
+   */
+  #noteFile(): void {
+    const { store, peers, log } = this.#context;
+    if (this.#isVerified && peers.count > 0) inBackground(log, 'noting the file of the store', noteFile(store));
+  }
+
+  /** Detects lost writes, by comparing how many of this store's writes a peer has seen with how many the store holds. */
+  compareWith(peer: Peer): void {
+    const { store, peers } = this.#context;
+    if (!peers.sharesStore(peer)) this.#compareClaims(peer);
+    // The peer uses the same database, so every sequence that it has seen must be there.
+    else if (peer.storeId === store.id) this.takeNewIdIfBehind(peer.sequence);
+    else this.#afterRefresh(() => undefined);
+  }
+
+  /** Checks whether the peer has seen writes that this store has lost, under its current id or an earlier one. */
+  #compareClaims(peer: Peer): void {
+    const { store, bootstrap } = this.#context;
+    const seen = sequenceIn(peer.applied, store.id);
+    // Compare with the store's sequence at startup too, because records merged from other stores may have advanced the current sequence
+    // past the lost writes.
+    const isSurelyBehind = !this.#isVerified && this.#surelyHeldTo !== undefined && seen > this.#surelyHeldTo;
+    this.takeNewIdIfBehind(seen, isSurelyBehind);
+    if (!bootstrap.isBootstrapped() || this.#isRenewing) return;
+    if (this.#lacksWritesSeenBy(peer)) this.#afterRefresh(() => this.#bootstrapAgainIfLacking(peer));
+  }
+
+  /** Calls `then` with current state. A shared store is first reread from its database, which another node may have changed. */
+  #afterRefresh(then: () => void): void {
+    const { shared } = this.#context.store;
+    // A failure can be ignored: nothing is written while the database is down, and the next ping repeats the check.
+    if (shared) shared.refresh().then(then, () => undefined);
+    else then();
+  }
+
+  /**
+   * Whether the peer has seen more writes of an earlier id of this store than the store holds. A retired peer does not count until it is
+   * back in the layout. It cannot be read before that, and the majority that takes it back may need this store, so this store must not
+   * begin a bootstrap for its sake.
+   */
+  #lacksWritesSeenBy(peer: Peer): boolean {
+    const { self, store, coverage, peers } = this.#context;
+    if (peers.isRetired(peer)) return false;
+    return [...peer.applied].some(
+      ([id, seen]) => id !== store.id && storeNameOf(id) === self.store && seen > coverage.appliedOf(id),
+    );
+  }
+
+  #bootstrapAgainIfLacking(peer: Peer): void {
+    const { bootstrap, log } = this.#context;
+    if (!bootstrap.isBootstrapped() || this.#isRenewing || !this.#lacksWritesSeenBy(peer)) return;
+    const refilled = bootstrap.begin(
+      'peers have seen more writes of an earlier id of this store than it holds',
+      'suspected',
+    );
+    refilled
+      .then(() => this.#events.followAllAgain())
+      .catch((error: unknown) =>
+        log.error({ reason: (error as Error).message }, 'the store could not begin to be filled'),
+      );
+  }
+
+  /**
+   * Takes a new store id if this store has lost writes: a peer has seen its writes up to `seen`, but its own sequence is lower. Set
+   * `isSurelyBehind` if the loss is already proven. The new id is then taken even if the sequence has passed `seen` since.
+   */
+  takeNewIdIfBehind(seen: Sequence, isSurelyBehind = false): void {
+    const { store } = this.#context;
+    if (this.#isRenewing || (seen <= store.sequence && !isSurelyBehind)) return;
+    if (!store.shared || isSurelyBehind) this.#renewBehind(seen);
+    else {
+      const { id } = store;
+      this.#afterRefresh(() => {
+        if (!this.#isRenewing && store.id === id && seen > store.sequence) this.#renewBehind(seen);
+      });
+    }
+  }
+
+  #renewBehind(seen: Sequence): void {
+    const warning = 'peers have seen more of this store than it holds itself';
+    const reason = 'its disk is older than what its peers have seen of it';
+    this.#renew(warning, reason, () => this.takeNewIdIfBehind(seen, true), { seen, rollback: 'proven' });
+  }
+
+  /**
+   * Takes a new id and bootstraps the store again, because the store was retired while it was away. The other stores may have removed
+   * tombstones that this store never saw, so neither its data nor its replication positions can be trusted. `note` is called once the store
+   * has the new id.
+   */
+  renewRetired(note: () => Promise<void>): void {
+    if (this.#isRenewing) return;
+    // Taking a new id normally lowers the store's claim to the writes of its old id, in case some were lost. Skip that if the disk is known
+    // to have lost nothing, because it may be the only disk that has all of those writes.
+    if (this.#isVerified) this.#surelyHeldTo = undefined;
+    const reason = 'it was retired while it was away';
+    this.#renew('this store was retired while it was away', reason, () => this.renewRetired(note), { note });
+  }
+
+  /**
+   * Takes a new id and bootstraps the store again, because the store rejoins after it left the layout. When it left, it handed all its data
+   * to other stores, even its own writes. So its claim to the writes of its old id is reset to 0. Otherwise it would drop them as
+   * superseded when the peers send them back. `note` is called once the store has the new id.
+   */
+  renewRejoined(note: () => Promise<void>): void {
+    if (this.#isRenewing) return;
+    this.#surelyHeldTo = NO_SEQUENCE;
+    const reason = 'it comes back after it had left the layout';
+    this.#renew('this store comes back after it had left the layout', reason, () => this.renewRejoined(note), { note });
+  }
+
+  /**
+   * Takes a new id as a precaution, because a peer that could prove lost writes has not answered. A new id only costs an entry in version
+   * vectors, while a reused sequence loses a write.
+   */
+  #renewUnasked(): void {
+    if (this.#isRenewing) return;
+    const warning = 'not all peers could be asked how much they have seen of this store';
+    this.#renew(warning, undefined, (wasFull) => {
+      const { bootstrap, peers } = this.#context;
+      // Every other reason for a new id begins a bootstrap.
+      const isOnlyPrecaution = bootstrap.isBootstrapped();
+      if (wasFull && isOnlyPrecaution && peers.isAnyGreeted && peers.areAllStoresGreeted) this.#dropPrecaution();
+      else this.#renewUnasked();
+    });
+  }
+
+  /**
+   * Goes by the word of the peers after all, since they have answered while the disk had no room for a new id. Otherwise the store could
+   * not even remove dead keys to make that room.
+   */
+  #dropPrecaution(): void {
+    if (this.#isRenewing) return;
+    this.#mustRenew = false;
+    // What they said during an attempt was ignored.
+    for (const peer of this.#context.peers.all()) if (peer.storeId && !peer.isShutOut) this.compareWith(peer);
+    this.#stopWaiting();
+  }
+
+  /**
+   * Takes a new id and bootstraps the store again, because its files may be an older copy, and a store that did not answer may have seen
+   * writes that the copy lacks.
+   */
+  #renewCopy(): void {
+    if (this.#isRenewing || !this.#gate.isHeld) return;
+    const warning = 'the files of this store may be an older copy, and not all peers could be asked';
+    this.#renew(warning, 'it may be an older copy', () => this.#renewCopy(), { rollback: 'suspected' });
+  }
+
+  /**
+   * Blocks writes, stores a new id, and unblocks them. With a `bootstrapReason`, the store is also bootstrapped again. `again` is the retry, which
+   * is called later if the id cannot be stored.
+   */
+  #renew(
+    warning: string,
+    bootstrapReason: string | undefined,
+    again: (wasFull: boolean) => void,
+    { seen, note, rollback }: Renewal = {},
+  ): void {
+    const { store, log, losses } = this.#context;
+    // Under a new id, the peers would let a lost disk in again.
+    if (losses.isOwnDiskShutOut) return;
+    this.#isRenewing = true;
+    this.#mustRenew = true;
+    this.#gate.hold();
+    log.warn({ store: store.id, sequence: store.sequence, seen }, `${warning}: it takes a new id`);
+    const renewed =
+      bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, rollback);
+    // If the new id cannot be stored, writes stay blocked and a timer retries. The retry is not left to the next client write, because
+    // replication is blocked too.
+    renewed.then(note).then(
+      () => {
+        this.#isRenewing = false;
+        this.#mustRenew = false;
+        this.#openGate();
+      },
+      (error: unknown) => {
+        this.#isRenewing = false;
+        this.#context.log.error({ reason: (error as Error).message }, 'the store could not take a new id');
+        if (this.#isStopped) return;
+        // Another failure may pass within a write's timeout, but a full disk needs an operator.
+        const isFull = error instanceof StoreFullError;
+        if (isFull) {
+          this.#context.localStore.noteFailure(error);
+          this.#gate.turnAway(storeFull());
+        }
+        this.#cancelTimer();
+        this.#cancelTimer = this.#context.clock.timer(RENEW_AGAIN_MS, () => again(isFull));
+      },
+    );
+  }
+
+  /**
+   * Records that a bootstrap has begun, and only then takes the new id. In the other order, a crash between the two steps would leave a
+   * store that believes it has all its data.
+   */
+  async #bootstrapUnderNewId(why: string, rollback: Rollback | undefined): Promise<void> {
+    const { peers, bootstrap } = this.#context;
+    // Forget when this store was last up to date with each peer, because a shared database can be rolled back while this process runs.
+    for (const peer of peers.all()) peers.forgetFresh(peer);
+    await bootstrap.begin(why, rollback);
+    await this.#takeNewId();
+  }
+
+  async #takeNewId(): Promise<void> {
+    const { store, peers } = this.#context;
+    const { id } = store;
+    const heldTo = this.#surelyHeldTo;
+    // Start both calls together, so that one commit stores the new id and lowers this store's claim to the writes of its old id.
+    await Promise.all([store.renewId(), heldTo === undefined ? undefined : this.#lowerClaim(id, heldTo)]);
+    this.#surelyHeldTo = undefined;
+    for (const peer of peers.all()) if (peer.isUp) this.#events.greet(peer);
+    this.#events.followAllAgain();
+  }
+
+  /**
+   * Records that this store has the writes of its former id only up to `heldTo`. If it claimed more, it would drop the lost writes as
+   * superseded when its peers send them back.
+   */
+  async #lowerClaim(formerId: StoreId, heldTo: Sequence): Promise<void> {
+    await changePositions(this.#context.store, (view) => {
+      const position = view.position(formerId);
+      if (position === undefined || position.applied <= heldTo) return [];
+      return [[formerId, { ...position, cursor: heldTo, applied: heldTo }]];
+    });
+  }
+}

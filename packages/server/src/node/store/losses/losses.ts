@@ -1,0 +1,162 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/base/ids';
+import { areMajorityOf, type Loss, withLosses } from '@meridian/core/cluster/definitions/loss';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import type { WallClock } from '../../../ports/clock.ts';
+import type { Log } from '../../../ports/log.ts';
+import type { Store } from '../../../ports/store.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+
+const NOTE = 'losses';
+/** So many pings name all losses after one has changed. */
+const NEWS_PINGS = 10;
+
+interface Parts {
+  readonly store: Store;
+  readonly catalog: Catalog;
+  readonly clusterClock: WallClock;
+  readonly layoutFingerprint: number;
+  readonly log: Log;
+}
+
+/**
+ * The losses of a majority that this node knows of. Pings spread them, and each store keeps them on its disk.
+ *
+ * Invariant: a store that came back empty or older has the loss on its disk before it votes, and votes on no lost key until the loss is accepted.
+ * Every majority of such a key includes one of these stores, so it does not matter how late the other nodes hear of it.
+ */
+export class Losses {
+  readonly #parts: Parts;
+  #known: readonly Loss[] = [];
+  #note: string | undefined;
+  #open: readonly Loss[] = [];
+  /** What `#open` was computed from. Every strong request needs it. */
+  #openFor: { readonly known: readonly Loss[]; readonly definitions: number } | undefined;
+  #told = { known: this.#known, pings: 0 };
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Includes the accepted ones. The note is read each time, because another node of a shared store may have written it. */
+  get known(): readonly Loss[] {
+    const note = this.#parts.store.note(NOTE);
+    if (note !== this.#note) this.#known = withLosses(this.#known, lossesIn(note));
+    this.#note = note;
+    return this.#known;
+  }
+
+  /** The losses that wait for an operator, each with only the namespaces in which it does. */
+  get open(): readonly Loss[] {
+    const { known } = this;
+    if (known.length === 0) return known;
+    const definitions = this.#parts.catalog.fingerprint;
+    if (this.#openFor?.known !== known || this.#openFor.definitions !== definitions) {
+      this.#openFor = { known, definitions };
+      this.#open = known
+        .map((loss) => ({ ...loss, namespaces: loss.namespaces.filter((id) => this.#acceptedBelow(id) <= loss.mark) }))
+        .filter(({ namespaces }) => namespaces.length > 0);
+    }
+    return this.#open;
+  }
+
+  /** What the next pings tell: the open losses, and for a while the accepted ones too. Call it once in each tick. */
+  news(): readonly Loss[] {
+    const { known } = this;
+    if (this.#told.known !== known) this.#told = { known, pings: 0 };
+    return this.#told.pings++ < NEWS_PINGS ? known : this.open;
+  }
+
+  #acceptedBelow(id: NamespaceId): number {
+    const { catalog } = this.#parts;
+    if (id === CATALOG_NAMESPACE) return catalog.layout.latest?.lossesAcceptedBelow ?? 0;
+    const namespace = catalog.byId(id);
+    return namespace === undefined || namespace === 'dropped' ? Number.POSITIVE_INFINITY : (namespace.versionBase ?? 0);
+  }
+
+  get #placedBy(): number {
+    return this.#parts.catalog.layout.epoch || this.#parts.layoutFingerprint;
+  }
+
+  /** Whether this id belongs to a disk whose loss has been accepted. */
+  shutsOut(id: StoreId | undefined): boolean {
+    return id !== undefined && this.known.some(({ shutOut }) => shutOut?.includes(id));
+  }
+
+  get isOwnDiskShutOut(): boolean {
+    return this.known.length > 0 && this.shutsOut(this.#parts.store.id);
+  }
+
+  /** The loss for which a register is refused. Definitions never are, because accepting a loss changes them. */
+  of(key: RecordKey): Loss | undefined {
+    const { open } = this;
+    if (open.length === 0) return undefined;
+    const { catalog } = this.#parts;
+    const id = namespaceIdOf(key);
+    if (id === CATALOG_NAMESPACE) return undefined;
+    const mayHaveHeld = ({ placedBy, stores }: Loss): boolean =>
+      placedBy !== this.#placedBy || catalog.layout.isChanging || areMajorityOf(stores, catalog.replicas(key));
+    return open.find((loss) => loss.namespaces.includes(id) && mayHaveHeld(loss));
+  }
+
+  /** @throws QUORUM_UNAVAILABLE if the register may have lost writes */
+  refuse(key: RecordKey): void {
+    const loss = this.of(key);
+    if (loss) throw notAccepted(loss);
+  }
+
+  /** @throws QUORUM_UNAVAILABLE if any key of the namespace may have lost writes */
+  refuseNamespace(id: NamespaceId): void {
+    const loss = this.open.find(({ namespaces }) => namespaces.includes(id));
+    if (loss) throw notAccepted(loss);
+  }
+
+  /** Records a loss that this node has found. It is durable when the promise resolves. */
+  add(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback = false): Promise<void> {
+    this.#parts.log.error({ stores, namespaces }, 'acknowledged writes may be lost with a majority of their replicas');
+    return this.learn([this.describe(stores, namespaces, isRollback)]);
+  }
+
+  /** A loss as of now. This does not record it. */
+  describe(stores: readonly StoreName[], namespaces: readonly NamespaceId[], isRollback: boolean): Loss {
+    // The clock covers a base that was chosen, but that no surviving store knows to be chosen yet.
+    const bases = namespaces.map((id) => this.#acceptedBelow(id)).filter(Number.isFinite);
+    const highest = Math.max(versionByClock(this.#parts.clusterClock.wallMs()), ...bases);
+    // Pings name a rollback by its mark, so that must differ from the mark of empty disks that are found at the same time.
+    const mark = isRollback ? highest + 1 : highest;
+    return { stores: stores.toSorted(), namespaces, mark, placedBy: this.#placedBy, isRollback };
+  }
+
+  /** The losses take effect at once, and are durable when the promise resolves. */
+  learn(losses: readonly Loss[]): Promise<void> {
+    this.#known = withLosses(this.known, losses);
+    return this.save();
+  }
+
+  async save(): Promise<void> {
+    const { known } = this;
+    const saved = lossesIn(this.#note);
+    if (withLosses(saved, known) === saved) return;
+    await this.#parts.store.update([], (view) => {
+      const all = withLosses(lossesIn(view.note(NOTE)), known);
+      return { writes: [], notes: new Map([[NOTE, JSON.stringify(all)]]), result: undefined };
+    });
+  }
+}
+
+export function storesIn(losses: readonly Loss[]): readonly StoreName[] {
+  return [...new Set(losses.flatMap(({ stores }) => stores))].sort();
+}
+
+function lossesIn(note: string | undefined): readonly Loss[] {
+  return note ? (JSON.parse(note) as Loss[]) : [];
+}
+
+function notAccepted({ stores }: Loss): MeridianError {
+  return new MeridianError(
+    'QUORUM_UNAVAILABLE',
+    `Acknowledged writes may have been lost with ${stores.join(', ')}. Nothing was done. An operator has to run "meridian layout accept-loss".`,
+    { stores },
+  );
+}

@@ -1,0 +1,126 @@
+import { compareKeys, endOfNamespace, type RecordKey, type RegionName, recordKey } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { type KeySpan, SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '../../../ports/store.ts';
+import { type Catalog, replicasPerRegion } from '../catalog/catalog.ts';
+import { lostWithDamage } from '../store-errors.ts';
+
+interface Parts {
+  readonly store: Store;
+  readonly catalog: Catalog;
+  readonly placement: PlacementTable;
+  readonly region: RegionName;
+  readonly isBootstrapped: () => boolean;
+}
+
+/**
+ * Tracks the key ranges that a store may have lost when it was salvaged from damaged files.
+ *
+ * Invariant: the store never reports such a key as absent, and never shows what may be an older value of it. Most keys come back when the
+ * store is bootstrapped from other replicas. Keys without another replica stay unavailable until the operator accepts their loss.
+ */
+export class LostKeys {
+  readonly #parts: Parts;
+  #note: string | undefined;
+  #salvage: Salvage | undefined;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** The record of the last salvage from damaged files: the lost key ranges, and how far recovery is. `undefined` if there was none. */
+  get salvage(): Salvage | undefined {
+    const note = this.#parts.store.note(SALVAGE_NOTE);
+    if (note !== this.#note) this.#salvage = salvageIn(note);
+    this.#note = note;
+    return this.#salvage;
+  }
+
+  /** The lost key ranges that no other replica can restore, in the given namespaces. The default is all live namespaces. */
+  withoutReplica(namespaces?: readonly Namespace[]): readonly KeySpan[] {
+    const { catalog, placement, region } = this.#parts;
+    const { lost = [], stage } = this.salvage ?? {};
+    if (lost.length === 0) return [];
+    const isOnlyHere = (namespace: Namespace): boolean =>
+      placement.layout.regions.every(({ name }) => replicasPerRegion(namespace, name) === (name === region ? 1 : 0));
+    // After a repeated bootstrap has finished, the list has only the keys that could not be recovered. They stay lost even if their namespace has
+    // gained replicas since.
+    return (namespaces ?? catalog.all())
+      .filter((namespace) => stage === 'filled' || isOnlyHere(namespace))
+      .flatMap(({ id }) =>
+        lost.flatMap((span) => shared(span, { from: recordKey(id, ''), to: endOfNamespace(id) }) ?? []),
+      );
+  }
+
+  /** The keys that this store cannot answer for at the moment. */
+  #lost(): readonly KeySpan[] {
+    const { lost = [], stage } = this.salvage ?? {};
+    const isBootstrapped = stage === 'filled' || (stage === 'filling' && this.#parts.isBootstrapped());
+    return isBootstrapped ? this.withoutReplica() : lost;
+  }
+
+  /** Whether any keys that were lost with damaged files are still missing, so that a backup of the store would be incomplete. */
+  get hasAny(): boolean {
+    return this.#lost().length > 0;
+  }
+
+  /** Whether any key from `from` up to `to` may be lost. Without `to`, it checks only the key `from`. */
+  has(from: RecordKey, to?: RecordKey): boolean {
+    return isAmong(this.#lost(), from, to);
+  }
+
+  /**
+   * Throws if any of these keys may be lost. Call it before this store answers for them without another replica.
+   * @throws REPLICA_UNAVAILABLE
+   */
+  refuse(from: RecordKey, to?: RecordKey): void {
+    if (this.has(from, to)) throw lostWithDamage();
+  }
+
+  /** Whether any of these keys is lost and has no other replica. The store refuses to read or update such keys. */
+  isWithoutReplica(from: RecordKey, to?: RecordKey): boolean {
+    return isAmong(this.salvage?.lost ?? [], from, to) && isAmong(this.withoutReplica(), from, to);
+  }
+
+  /**
+   * Wraps the store so that reads and updates fail for lost keys that have no other replica. A store that has lost nothing is returned
+   * unwrapped.
+   */
+  guardedStore(): Store {
+    const { store } = this.#parts;
+    if (!this.salvage?.lost.length) return store;
+    const guard = <Result>(keys: readonly RecordKey[], call: () => Result, to?: RecordKey) =>
+      keys.some((key) => this.isWithoutReplica(key, to)) ? Promise.reject<never>(lostWithDamage()) : call();
+    const guarded: Partial<Store> = {
+      get: (key) => guard([key], () => store.get(key)),
+      getRow: (key) => guard([key], () => store.getRow(key)),
+      getTogether: (keys) => guard(keys, () => store.getTogether?.(keys)),
+      getRecent: (key, isEnough) => guard([key], () => store.getRecent(key, isEnough)),
+      update: (keys, decide) => guard(keys, () => store.update(keys, decide)),
+      scan: (from, to, limits, mayLeaveOut) => guard([from], () => store.scan(from, to, limits, mayLeaveOut), to),
+      // Hide lost keys from the garbage collection of tombstones, because updates of lost keys fail, which would block the removal of the
+      // other rows.
+      deadRows: async (...page) => {
+        const { rows, next } = await store.deadRows(...page);
+        return { rows: rows.filter(({ key }) => !this.isWithoutReplica(key)), next };
+      },
+    };
+    return new Proxy(store, {
+      get: (_store, name) => {
+        const value: unknown = Reflect.get(guarded, name) ?? Reflect.get(store, name);
+        return typeof value === 'function' ? value.bind(store) : value;
+      },
+    });
+  }
+}
+
+function isAmong(spans: readonly KeySpan[], from: RecordKey, to?: RecordKey): boolean {
+  return spans.some((span) => shared(span, { from, to: to ?? (`${from}\0` as RecordKey) }) !== undefined);
+}
+
+/** The keys that are in both spans; `undefined` if there are none. */
+function shared(one: KeySpan, other: KeySpan): KeySpan | undefined {
+  const from = compareKeys(one.from, other.from) > 0 ? one.from : other.from;
+  const to = compareKeys(one.to, other.to) < 0 ? one.to : other.to;
+  return compareKeys(from, to) < 0 ? { from, to } : undefined;
+}

@@ -1,0 +1,85 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import {
+  decodeBallots,
+  decodeRegister,
+  hasTracesInRegister,
+  isRegisterBytes,
+} from '@meridian/core/consensus/codec/register-codec';
+import { sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
+import { mayResolveIntent } from '@meridian/core/consensus/transactions/traces';
+import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import type { WallClock } from '../../../ports/clock.ts';
+import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
+
+/*
+ * Holds keep a backup consistent across stores. While the stores are copied for a cut (`node/backup/cuts.ts`), each store is held: it
+ * accepts no commit marker and no resolved idempotency record, and removes no register. So no transaction can be resolved and lose its traces
+ * between the copies of two stores. Holds are saved in the store's own metadata (`Store.note`),
+ * so that they apply to all nodes that share the store.
+ */
+
+export const HELD_RETRY_MS = 40;
+const HOLDS_NOTE = 'backup-holds';
+const NO_HOLDS = '[]';
+
+type Hold = readonly [cut: string, sinceMs: number];
+
+const holdsIn = (view: UpdateView): readonly Hold[] => JSON.parse(view.note(HOLDS_NOTE) ?? NO_HOLDS);
+const noteOf = (holds: readonly Hold[]): readonly [string, string] => [HOLDS_NOTE, JSON.stringify(holds)];
+/** Uses the absolute difference, so that a clock that has jumped back cannot prolong a hold. */
+const isRecent = ([, sinceMs]: Hold, nowMs: number): boolean => Math.abs(nowMs - sinceMs) < HOLD_MS_MAX;
+
+export function wasEverHeld(store: Store): boolean {
+  return store.note(HOLDS_NOTE) !== undefined;
+}
+
+/** Makes `wasEverHeld` true, without a hold. @throws StoreFullError, StoreFailedError */
+export function expectHolds(store: Store): Promise<void> {
+  return store.update([], (view) => ({ writes: [], notes: new Map([noteOf(holdsIn(view))]), result: undefined }));
+}
+
+/** @throws StoreFullError, StoreFailedError */
+export function hold(store: Store, cut: string, nowMs: number): Promise<void> {
+  return store.update([], (view) => {
+    const others = holdsIn(view).filter((one) => isRecent(one, nowMs));
+    return { writes: [], notes: new Map([noteOf([...others, [cut, nowMs]])]), result: undefined };
+  });
+}
+
+/** Ends a hold. Returns `false` if the hold had already been removed as expired. @throws StoreFullError, StoreFailedError */
+export function release(store: Store, cut: string): Promise<boolean> {
+  return store.update([], (view) => {
+    const holds = holdsIn(view);
+    const others = holds.filter(([id]) => id !== cut);
+    return { writes: [], notes: new Map([noteOf(others)]), result: others.length < holds.length };
+  });
+}
+
+/**
+ * Applies the holds to a store update. Returns `undefined` if a hold blocks the update, and otherwise the decision to store. If only
+ * expired holds would block the update, the returned decision also removes them, so that `release` can tell that they were broken.
+ */
+export function unlessHeld<Result>(
+  decision: UpdateDecision<Result>,
+  keys: readonly RecordKey[],
+  view: UpdateView,
+  clock: WallClock,
+): UpdateDecision<Result> | undefined {
+  if (decision.writes.length === 0 || (view.note(HOLDS_NOTE) ?? NO_HOLDS) === NO_HOLDS) return decision;
+  if (!decision.writes.some(({ key, record }) => mustWait(key, record, () => view.record(keys.indexOf(key)))))
+    return decision;
+  if (holdsIn(view).some((one) => isRecent(one, clock.wallMs()))) return undefined;
+  return { ...decision, notes: new Map([...(decision.notes ?? []), noteOf([])]) };
+}
+
+function mustWait(key: RecordKey, record: Uint8Array | null, stored: () => Uint8Array | undefined): boolean {
+  if (record && !(isRegisterBytes(record) && (hasTracesInRegister(record) || isIdempotencyRecordKey(key))))
+    return false;
+  const before = stored();
+  if (!record) return before !== undefined && isRegisterBytes(before);
+  const { accepted } = decodeRegister(record);
+  if (!accepted || !mayResolveIntent(key, accepted.value)) return false;
+  return !before || !isReadable(before) || !sameBallot(decodeBallots(before).accepted, accepted.ballot);
+}

@@ -1,0 +1,107 @@
+import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import { join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { UpdateView } from '../../../ports/store.ts';
+
+/** A summary of the deleted and expired records that a store has removed from a namespace. */
+export interface Removed {
+  /** The highest sequence of a removed row. */
+  readonly upTo: Sequence;
+  /** The join of the version vectors of all removed records. */
+  readonly seen: VersionVector;
+  /** The latest time at which a removed row had expired. */
+  readonly expiredUpToMs?: number | undefined;
+  /** When a register was last removed whose row still showed a value, because only the node's memory knew of its deletion. */
+  readonly unshownAtMs?: number | undefined;
+}
+
+interface Known {
+  readonly text: string;
+  readonly removed: Removed;
+}
+
+const PREFIX = 'removed/';
+
+/**
+ * Remembers enough about removed tombstones and expired records that a later write of the same key supersedes them. Each namespace has one
+ * summary with a version vector, and a write to a key without a record starts from that vector (`core/replication/gc.ts`). The summary
+ * is a metadata entry, which is updated in the transaction that removes the records.
+ */
+export class RemovedNotes {
+  /** The name of the last note is kept, because a string that was just built is slow to look up. */
+  #last = { id: '', name: PREFIX };
+  /** Caches the parsed notes, because every write to a new key reads one. */
+  readonly #known = new Map<NamespaceId, Known>();
+
+  /** The summary of the records that were removed from a namespace. `undefined` if none were. */
+  of(view: Pick<UpdateView, 'note'>, id: NamespaceId): Removed | undefined {
+    if (id !== this.#last.id) this.#last = { id, name: PREFIX + id };
+    const text = view.note(this.#last.name);
+    if (text === undefined) return undefined;
+    const known = this.#known.get(id);
+    if (known?.text === text) return known.removed;
+    const noted = JSON.parse(text) as Omit<Removed, 'seen'> & { readonly seen: [StoreId, Sequence][] };
+    const removed = { ...noted, seen: new Map(noted.seen) };
+    this.#known.set(id, { text, removed });
+    return removed;
+  }
+
+  /** The metadata entries with the updated summaries of removed records. Store them in the transaction that removes the records. */
+  after(
+    view: Pick<UpdateView, 'note'>,
+    removed: ReadonlyMap<NamespaceId, Removed>,
+    nowMs = Number.POSITIVE_INFINITY,
+  ): ReadonlyMap<string, string> {
+    const notes = new Map<string, string>();
+    for (const [id, now] of removed) {
+      const before = this.of(view, id);
+      const upTo = Math.max(now.upTo, before?.upTo ?? 0);
+      const seen = before ? join(before.seen, now.seen) : now.seen;
+      // A time from a clock that was ahead must not hide all later ones.
+      const earlierMs = now.expiredUpToMs && (before?.expiredUpToMs ?? 0) > nowMs ? 0 : before?.expiredUpToMs;
+      const expiredUpToMs = Math.max(earlierMs ?? 0, now.expiredUpToMs ?? 0) || undefined;
+      const unshownAtMs = now.unshownAtMs ?? before?.unshownAtMs;
+      const text = JSON.stringify({ upTo, seen: [...seen], expiredUpToMs, unshownAtMs });
+      if (text !== view.note(PREFIX + id)) notes.set(PREFIX + id, text);
+    }
+    return notes;
+  }
+}
+
+const UNTRACED = 'removed-untraced';
+
+/**
+ * Returns the metadata entry that makes the next backup a full copy. Store it when this store removes values that were deleted elsewhere,
+ * and whose tombstones it never held. The existing backup still has those values, and would never get tombstones for them.
+ */
+export function untracedRemoval(nowMs: number): readonly [string, string] {
+  return [UNTRACED, String(nowMs)];
+}
+
+/** When this store last removed values without having held their tombstones, by the cluster's clock. 0 if it never did. */
+export function untracedRemovalMs(store: Pick<UpdateView, 'note'>): number {
+  return Number(store.note(UNTRACED) ?? 0);
+}
+
+interface RemovedRow {
+  readonly key: RecordKey;
+  readonly sequence: Sequence;
+  readonly vector: VersionVector;
+  readonly expiredAtMs?: number | undefined;
+  readonly unshownAtMs?: number | undefined;
+}
+
+/** Summarizes the rows that are being removed, for each namespace. */
+export function removedOf(rows: readonly RemovedRow[]): Map<NamespaceId, Removed> {
+  const removed = new Map<NamespaceId, Removed>();
+  for (const { key, sequence, vector, expiredAtMs = 0, unshownAtMs } of rows) {
+    const id = namespaceIdOf(key);
+    const before = removed.get(id);
+    removed.set(id, {
+      upTo: before && before.upTo > sequence ? before.upTo : sequence,
+      seen: before ? join(before.seen, vector) : vector,
+      expiredUpToMs: Math.max(before?.expiredUpToMs ?? 0, expiredAtMs),
+      unshownAtMs: unshownAtMs ?? before?.unshownAtMs,
+    });
+  }
+  return removed;
+}

@@ -1,0 +1,129 @@
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { type AddChosen, mergeRegister } from '@meridian/core/consensus/paxos/merge-register';
+import { descends, EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
+import { mergeRecords } from '@meridian/core/record/merge/merge';
+import type { Decompress } from '@meridian/core/record/values/compressed-value';
+import { KeyParts } from '@meridian/core/record/view/key-parts';
+import { isNewConflict } from '@meridian/core/record/view/new-conflict';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
+import { floorOf } from '../notes/register-floors.ts';
+
+export interface RowToMerge {
+  readonly key: RecordKey;
+  readonly bytes: Uint8Array;
+}
+
+export interface MergeResult {
+  /** The keys whose record the merge has changed. `isConflict` is true if it now has several live values, or rivals for a field. */
+  readonly changed: readonly { readonly key: RecordKey; readonly isConflict: boolean }[];
+  /** How many conflicts have arisen in this merge, and were in neither record before. */
+  readonly newConflicts: number;
+  /**
+   * Set if the merge shows that this store has lost writes that it once sent, so that it must take a new id. It is the highest of this
+   * store's sequences that an incoming record names, but that the store has not reached.
+   */
+  readonly missingOwnSequence: Sequence | undefined;
+}
+
+interface MergedRow {
+  readonly key: RecordKey;
+  readonly bytes: Uint8Array;
+  /** A register has none. */
+  readonly record: VersionedRecord | undefined;
+  readonly isConflict: boolean;
+}
+
+/** How rows are merged. Nothing here has a default, because a wrong answer loses data or brings deleted data back. */
+export interface MergeRules {
+  readonly wallMs: number;
+  /**
+   * Whether this store is being bootstrapped. If so, it accepts incoming registers regardless of its own Paxos promises. Otherwise it
+   * refuses proposals below the ballot that it has promised.
+   */
+  readonly isBootstrap: boolean;
+  /**
+   * Turns off a check that keeps deleted registers from coming back. Normally an incoming register is skipped if it may be older than a
+   * tombstone that this store has removed. Set this only if the rows are known to be newer, for example because they were read after this
+   * store's bootstrap began.
+   */
+  readonly takesAll: boolean;
+  readonly addChosen: AddChosen;
+  /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
+  readonly isArriving: (key: RecordKey) => boolean;
+  /** Only a caller that counts `newConflicts` needs it. */
+  readonly decompress?: Decompress | undefined;
+}
+
+/**
+ * Decides what to write when records of other stores arrive, by replication, repair or any other way. `view` has the local records in the
+ * order of `rows`. A key may occur more than once.
+ */
+export function mergeRows(
+  view: UpdateView,
+  rows: readonly RowToMerge[],
+  { wallMs, isBootstrap, takesAll, addChosen, isArriving, decompress }: MergeRules,
+): { readonly writes: readonly RecordWrite[]; readonly result: MergeResult } {
+  const written = new Map<RecordKey, MergedRow>();
+  let missingOwnSequence: Sequence | undefined;
+  let newConflicts = 0;
+  const merge = (row: RowToMerge, at: number): void => {
+    if (isRegisterBytes(row.bytes)) {
+      const before = written.get(row.key)?.bytes ?? view.record(at);
+      const floor = floorOf(view, row.key);
+      const bytes = mergeRegister(row.key, before, row.bytes, isBootstrap, addChosen, floor, takesAll);
+      if (bytes) written.set(row.key, { key: row.key, bytes, record: undefined, isConflict: false });
+      return;
+    }
+    const incoming = decodeRecord(row.bytes);
+    const ownSequence = incoming.vector.get(view.store);
+    if (ownSequence !== undefined && ownSequence >= view.nextSequence)
+      missingOwnSequence = Math.max(missingOwnSequence ?? 0, ownSequence) as Sequence;
+    const before = view.record(at);
+    const local = written.get(row.key)?.record ?? (before && decodeRecord(before));
+    let outcome = mergeRecords(local, incoming, isArriving(row.key) ? EMPTY_VECTOR : view.applied);
+    if (!outcome.changed) return;
+    // The claims of a new disk may cover the TTL that has ended a record, but not its changes. Taking only those would revive the key.
+    if (!local && !outcome.isIncoming && incoming.changes && isDeadAt(incoming, wallMs))
+      outcome = mergeRecords(undefined, incoming);
+    const { record } = outcome;
+    invariant(!local || descends(record.vector, local.vector), 'a merge never forgets what a record has seen');
+    if (
+      local &&
+      decompress &&
+      !outcome.isIncoming &&
+      (outcome.hasRivals || isNewConflict(record, [local, incoming], wallMs, decompress))
+    )
+      newConflicts += 1;
+    const bytes = outcome.isIncoming ? row.bytes : encodeRecord(record);
+    const isConflict = outcome.hasRivals || hasSeveralValues(record, wallMs);
+    written.set(row.key, { key: row.key, bytes, record, isConflict });
+  };
+  rows.forEach((row, at) => {
+    try {
+      merge(row, at);
+    } catch (error) {
+      // Skip the incoming row if the local record is damaged. The row is not lost, because `DamagedRecords` will replace the local record
+      // with the copies of all other replicas, which include this row.
+      const before = view.record(at);
+      if (before === undefined || isReadable(before)) throw error;
+    }
+  });
+  const merged = [...written.values()];
+  const result: MergeResult = {
+    changed: merged.map(({ key, isConflict }) => ({ key, isConflict })),
+    newConflicts,
+    missingOwnSequence,
+  };
+  return { writes: merged.map(({ key, bytes }) => ({ key, record: bytes })), result };
+}
+
+function hasSeveralValues(record: VersionedRecord, wallMs: number): boolean {
+  if (record.siblings.length < 2) return false;
+  const parts = new KeyParts(record);
+  return parts.values(false).filter((value) => parts.endOfValue(value) > wallMs).length > 1;
+}

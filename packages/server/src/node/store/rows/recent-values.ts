@@ -1,0 +1,105 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import {
+  decodeBallots,
+  decodeRegister,
+  isRegisterBytes,
+  withBytes,
+} from '@meridian/core/consensus/codec/register-codec';
+import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
+import type { Proposal } from '@meridian/core/consensus/paxos/register';
+import type { StoredRow } from '../../../ports/store.ts';
+import { AgedMap } from '../../runtime/aged-map.ts';
+import { LARGE_BYTES } from '../../runtime/limits.ts';
+import type { RowToMerge } from './merge-rows.ts';
+
+const BYTES_MAX = 32 * 1024 * 1024;
+const ROWS_MAX = 16;
+
+/** The encoded value of a proposal. */
+export interface ValueBytes {
+  readonly ballot: Ballot;
+  readonly bytes: Uint8Array;
+}
+
+/**
+ * Values of registers that this node has in memory, so that no other node has to send them again. They serve only as the bases of deltas,
+ * whose hashes prove that they fit. There are two kinds:
+ * - A large value that has crossed a link, until the store has it. The store may refuse it at first, because of a higher promise or its floor.
+ * - On a shared store, the values that were last read or written, because reading one would cost a request to the database.
+ */
+export class RecentValues {
+  /** The size from which stored values are kept. */
+  readonly #storedFromBytes: number;
+  readonly #values = new AgedMap<RecordKey, ValueBytes>();
+  #bytes = 0;
+  /** The large rows that were last stored, the oldest first. On a busy key, a stream brings values that are already replaced here. */
+  readonly #rows: Pick<StoredRow, 'key' | 'record'>[] = [];
+
+  constructor(storedFromBytes: number) {
+    this.#storedFromBytes = storedFromBytes;
+  }
+
+  get(key: RecordKey): ValueBytes | undefined {
+    return this.#values.get(key);
+  }
+
+  earlierRows(key: RecordKey): readonly Uint8Array[] {
+    return this.#rows.filter((row) => row.key === key).map(({ record }) => record);
+  }
+
+  #keepRow(key: RecordKey, record: Uint8Array): void {
+    const rows = this.#rows;
+    if (!rows.some((row) => row.record === record)) rows.push({ key, record });
+    while (rows.length > ROWS_MAX || rows.reduce((sum, row) => sum + row.record.length, 0) > BYTES_MAX) rows.shift();
+  }
+
+  onReceived(key: RecordKey, proposal: Proposal | undefined): void {
+    const value = valueBytesOf(proposal);
+    if (value && value.bytes.length >= LARGE_BYTES) this.#keep(key, value);
+  }
+
+  onReceivedRows(rows: readonly RowToMerge[]): void {
+    for (const { key, bytes } of rows)
+      if (bytes.length >= LARGE_BYTES && isRegisterBytes(bytes)) this.onReceived(key, decodeRegister(bytes).accepted);
+  }
+
+  /** Called with a register that was read from the store, or committed to it. */
+  onStored({ key, record }: Pick<StoredRow, 'key' | 'record'>): void {
+    if (record.length >= LARGE_BYTES) this.#keepRow(key, record);
+    const kept = this.#values.get(key);
+    if (!kept && record.length < this.#storedFromBytes) return;
+    const { accepted } = decodeBallots(record);
+    if (!accepted || (kept && compareBallots(accepted, kept.ballot) < 0)) return;
+    this.#forget(key);
+    const value = record.length >= this.#storedFromBytes && valueBytesOf(decodeRegister(record).accepted);
+    if (value) this.#keep(key, value);
+  }
+
+  #keep(key: RecordKey, { ballot, bytes }: ValueBytes): void {
+    const kept = this.#values.get(key);
+    if (kept && compareBallots(ballot, kept.ballot) < 0) return;
+    this.#forget(key);
+    // A view would keep all of its message in memory.
+    this.#values.put(key, {
+      ballot,
+      bytes: bytes.buffer.byteLength > 2 * bytes.length ? new Uint8Array(bytes) : bytes,
+    });
+    this.#bytes += bytes.length;
+    while (this.#bytes > BYTES_MAX) this.#forget(this.#values.oldest as RecordKey);
+  }
+
+  #forget(key: RecordKey): void {
+    this.#bytes -= this.#values.take(key)?.bytes.length ?? 0;
+  }
+}
+
+export function valueBytesOf(proposal: Proposal | undefined): ValueBytes | undefined {
+  return proposal?.value ? { ballot: proposal.ballot, bytes: withBytes(proposal.value).bytes } : undefined;
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+/** The encoded value of a proposal. */
+export function bytesOf({ value }: Pick<Proposal, 'value'>): Uint8Array {
+  return value ? withBytes(value).bytes : NO_BYTES;
+}

@@ -1,0 +1,64 @@
+import type { RecordKey } from '@meridian/core/base/ids';
+import { KeyMap } from '@meridian/core/base/key-map';
+import type { StoredRow } from '../../../ports/store.ts';
+
+/** A write that fails leaves its entry behind. So all entries are dropped when they would take more than this. */
+const BYTES_MAX = 32 * 1024 * 1024;
+
+/** The record that was committed last, and how many writes of its key have not been committed. */
+interface Committed {
+  readonly record: Uint8Array;
+  writes: number;
+}
+
+/**
+ * Remembers which large record a write has replaced, until replication has sent the new one as a delta on it. It is only a hint: with a
+ * missing or wrong base, the whole record is sent.
+ */
+export class ReplacedRows {
+  readonly #fromBytes: number;
+  /** The keys with a write under way. In a `Map`, their records would stay in memory until the next major collection. */
+  #committed = new KeyMap<Committed>();
+  #bytes = 0;
+  readonly #bases = new WeakMap<Uint8Array, Uint8Array>();
+
+  constructor(fromBytes: number) {
+    this.#fromBytes = fromBytes;
+  }
+
+  /** Called when a write is decided. `before` may be the result of an earlier write that is not committed yet. */
+  onWrite(key: RecordKey, before: Uint8Array | undefined): void {
+    if (!before || before.length < this.#fromBytes) return;
+    const known = this.#committed.get(key);
+    if (known) known.writes += 1;
+    else this.#keep(key, before, 1);
+  }
+
+  onCommit(rows: readonly StoredRow[]): void {
+    if (this.#committed.size === 0) return;
+    for (const { key, record } of rows) {
+      const known = this.#committed.get(key);
+      if (!known) continue;
+      this.#bases.set(record, known.record);
+      // Otherwise each version of a busy key would keep the one before it in memory.
+      this.#bases.delete(known.record);
+      this.#committed.delete(key);
+      this.#bytes -= known.record.length;
+      if (known.writes > 1) this.#keep(key, record, known.writes - 1);
+    }
+  }
+
+  /** The record that this one has replaced. Only the very array of a commit has one. */
+  baseOf(record: Uint8Array): Uint8Array | undefined {
+    return this.#bases.get(record);
+  }
+
+  #keep(key: RecordKey, record: Uint8Array, writes: number): void {
+    if (this.#bytes + record.length > BYTES_MAX) {
+      this.#committed = new KeyMap();
+      this.#bytes = 0;
+    }
+    this.#committed.set(key, { record, writes });
+    this.#bytes += record.length;
+  }
+}

@@ -1,0 +1,53 @@
+import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { bytesOfRow } from '@meridian/core/replication/digests/chunk-scan';
+import { countedUntilMs } from '@meridian/core/replication/stored-record';
+import type { RecordWrite, UpdateView } from '../../../ports/store.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+
+/** By how many bytes the row of a key grows; negative if it shrinks. */
+export interface Growth {
+  readonly key: RecordKey;
+  readonly bytes: number;
+}
+
+/** Computes how much each write grows its row, for namespaces with a quota. `keys` are the keys of the update, in the order of `view`. */
+export function growthOf(
+  writes: readonly RecordWrite[],
+  keys: readonly RecordKey[],
+  view: UpdateView,
+  catalog: Catalog,
+  wallMs: number,
+): readonly Growth[] {
+  if (!writes.some(({ key }) => hasQuota(key, catalog))) return [];
+  const places = new Map(keys.map((key, at) => [key, at]));
+  return writes.flatMap(
+    ({ key, record }) => growthBy(key, view.record(places.get(key) as number), record, catalog, wallMs) ?? [],
+  );
+}
+
+/** The same for one change of a row. */
+export function growthBy(
+  key: RecordKey,
+  before: Uint8Array | undefined,
+  after: Uint8Array | null | undefined,
+  catalog: Catalog,
+  wallMs: number,
+): Growth | undefined {
+  return hasQuota(key, catalog)
+    ? { key, bytes: liveBytes(key, after, wallMs) - liveBytes(key, before, wallMs) }
+    : undefined;
+}
+
+function hasQuota(key: RecordKey, catalog: Catalog): boolean {
+  const namespace = catalog.byId(namespaceIdOf(key));
+  return namespace !== undefined && namespace !== 'dropped' && namespace.quotaBytes !== undefined;
+}
+
+/**
+ * The size of a row as quotas count it. Deleted and expired values count as 0, as they do in the background scan that measures
+ * namespaces.
+ */
+function liveBytes(key: RecordKey, stored: Uint8Array | null | undefined, wallMs: number): number {
+  if (!stored || countedUntilMs(key, stored) <= wallMs) return 0;
+  return bytesOfRow(key, stored);
+}

@@ -1,0 +1,295 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import { type Context, NOTHING_SEEN, vectorBeyond } from '@meridian/core/record/causality/context';
+import {
+  descends,
+  EMPTY_VECTOR,
+  sameVector,
+  sequenceIn,
+  type VersionVector,
+} from '@meridian/core/record/causality/version-vector';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
+import { endOf } from '@meridian/core/record/edits/edit-value';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
+import { addsTooManySiblings, type NewValue, SIBLINGS_MAX } from '@meridian/core/record/merge/update';
+import {
+  dependsOnPresence,
+  type Mutation,
+  type UpdateSteps,
+  type ValueToStore,
+  valueIn,
+} from '@meridian/core/record/mutation';
+import { contextAfter, contextOfAll } from '@meridian/core/record/view/contexts';
+import { endsIn, holdsValue, plainBytesIn } from '@meridian/core/record/view/key-parts';
+import { isNewConflict } from '@meridian/core/record/view/new-conflict';
+import { shownValues } from '@meridian/core/record/view/whole-values';
+import type { EditedRecord } from '@meridian/core/record/write/edit-record';
+import { RecordWriter, type WriteSetting } from '@meridian/core/record/write/record-writer';
+import { besideUnseen, type RefusedOverlap } from '@meridian/core/record/write/unseen-writes';
+import type { UpdateDecision } from '../../../ports/store.ts';
+import type { WritePermit } from '../../runtime/deadline.ts';
+import { RECORD_BYTES_MAX } from '../../runtime/limits.ts';
+
+/** A change of one key, with what its writer had seen of this key (`context`) and of all keys (`session`). */
+export interface KeyWrite<Made = Mutation> {
+  readonly key: RecordKey;
+  readonly mutation: Made;
+  /**
+   * The versions of the key that the writer had seen, which a put or a delete replaces. Without a context, it replaces all that this replica
+   * holds.
+   */
+  readonly context: Context | undefined;
+  /** The writer's session token: the writes of all keys that it had seen. It is stored with the value, for causal order across keys. */
+  readonly session: VersionVector;
+  /** Set if the write ends a read-modify-write. `context` is then that of its read. */
+  readonly update?: UpdateSteps | undefined;
+  /** Further values that a put or create stores as concurrent with its own. The last one wins. */
+  readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
+  /** See `RequestOptions.refusesOverlap`. */
+  readonly refusesOverlap?: RefusedOverlap | undefined;
+  /** Set if another node has forwarded the write. */
+  readonly permit?: WritePermit | undefined;
+}
+
+/** A write, or without a change, a read in the same transaction. With `update`, the read checks that the key is still as it was found. */
+export type KeyAccess = KeyWrite<Mutation | undefined>;
+
+export interface LocalWriteResult {
+  readonly store: StoreId;
+  /** The record after the write; `undefined` if there is none. */
+  readonly record: VersionedRecord | undefined;
+  readonly bytes: Uint8Array | undefined;
+  /** The context to return to the client: the versions of the key that it has seen, including this write. */
+  readonly context: Context;
+  /** Whether the key had a live value before the write, or the client's context names one that has not arrived here. */
+  readonly existed: boolean;
+  /** When the value expires that was written or edited. */
+  readonly expiresAtMs: number | null;
+  /** The numbers after an increment (`Edited.counter`). */
+  readonly counter?: string | undefined;
+  /** The last sequence of the write. `undefined` if nothing was written: a create found a live value, or a delete had nothing to remove. */
+  readonly sequence: Sequence | undefined;
+  readonly isNewConflict: boolean;
+}
+
+export function hasEdits({ mutation, update }: KeyAccess): boolean {
+  return mutation?.kind === 'edit' || (update !== undefined && update.edits.length > 0);
+}
+
+/** What a store has for a key. */
+export interface StoredKey {
+  readonly bytes: Uint8Array | undefined;
+  /** The decoded record. It is missing if there are no bytes, or if they are damaged. */
+  readonly held: VersionedRecord | undefined;
+  /** What the write builds on: the held record, or an empty one that covers the removed records. */
+  readonly current: VersionedRecord | undefined;
+}
+
+/** A change of fields must decompress and scan the value. That costs about this many times as much as reading it. */
+const FIELDS_COST = 8;
+/** An update has normally read its key less than this long before it writes. */
+const READ_AGE_MS_MAX = 1_000;
+
+/**
+ * Decides what one write of a client stores, inside the store's transaction. The TTL of a put counts from `clockMs`.
+ * @throws CONDITION_FAILED if a read-modify-write has to begin again, REPLICA_UNAVAILABLE, WRONG_TYPE, VALUE_TOO_LARGE
+ */
+export function nextRecord(
+  write: KeyAccess,
+  stored: StoredKey,
+  clockMs: number,
+  setting: WriteSetting,
+): UpdateDecision<LocalWriteResult> {
+  const { key, mutation, context, session, update, refusesOverlap } = write;
+  const { held, current } = stored;
+  const { store, sequence: firstSequence } = setting.firstDot;
+  const writer = new RecordWriter(current, setting);
+  const hadValue = writer.hasValue;
+  // Reading again would not help, because reads go by the clock and keep showing the value.
+  if (
+    update?.hadValue &&
+    !hadValue &&
+    setting.wallMs > clockMs &&
+    new RecordWriter(current, { ...setting, wallMs: clockMs }).hasValue
+  )
+    throw expiredBeforeClockWentBack(key);
+  if (update && (hadValue !== update.hadValue || hasWrittenSince(held, context, store))) throw changedSinceRead(key);
+
+  if (context && typeof refusesOverlap === 'string' && writer.isOvertaken(context, refusesOverlap))
+    throw changedSinceRead(key);
+  // The context may name values that have not reached this replica. A tombstone must then be stored, or they would survive the delete.
+  const deletesUnseen = context !== undefined && !descends(current?.vector ?? EMPTY_VECTOR, vectorBeyond(context));
+  // A delete also replaces an expired value, so that its bytes leave all replicas. The client is still told that there was no value.
+  const isNeeded =
+    mutation?.kind === 'delete'
+      ? deletesUnseen || holdsValue(current) || (stored.bytes !== undefined && !held)
+      : mutation !== undefined && appliesTo(mutation, hadValue);
+  let made: Pick<EditedRecord, 'expiresAtMs' | 'counter'> | undefined;
+  if (isNeeded && mutation?.kind === 'edit') made = edited(writer, mutation.edit, write, held, setting.wallMs);
+  else if (isNeeded && mutation) {
+    const value = newValue(valueIn(mutation), session, clockMs);
+    const refusal = writer.overwrite(context, value, Boolean(refusesOverlap));
+    if (refusal) throw refusal === 'overtaken' ? changedSinceRead(key) : countedSinceRead(key);
+    if (write.siblings) for (const one of write.siblings) writer.overwrite(NOTHING_SEEN, { ...one, session });
+    made = value;
+  }
+  if (update) for (const edit of update.edits) made = edited(writer, edit, write, held, setting.wallMs);
+  else if (!isNeeded && mutation?.kind === 'edit') writer.touchDeleted(mutation.edit);
+
+  const { steps } = writer;
+  let { record } = writer;
+  if (
+    refusesOverlap &&
+    hadValue &&
+    context &&
+    held &&
+    record &&
+    mutation?.kind === 'edit' &&
+    mutation.edit.kind === 'merge'
+  ) {
+    // A merge cannot replace fields that this store lacks.
+    record = deletesUnseen ? undefined : besideUnseen(held, record, context);
+    if (!record) throw needsWholeWrite(key);
+  }
+  if (!record || !mutation || steps === 0) {
+    const result = {
+      store,
+      record: held,
+      bytes: stored.bytes,
+      context: contextOfAll(current, false),
+      existed: hadValue,
+      expiresAtMs: null,
+      sequence: undefined,
+      isNewConflict: false,
+    };
+    return { writes: [], result };
+  }
+  const bytes = encodedWithinLimits(current, record, setting);
+  const sequence = (firstSequence + steps - 1) as Sequence;
+  const changesFields =
+    mutation.kind === 'edit' && mutation.edit.kind !== 'increment' && mutation.edit.kind !== 'touch';
+  return {
+    writes: [{ key, record: bytes, sequences: steps }],
+    workBytes: changesFields ? FIELDS_COST * plainBytesIn(record) : 0,
+    result: {
+      store,
+      record,
+      bytes,
+      context: mutation.kind === 'edit' ? contextOfAll(record) : contextAfter(record, context, { store, sequence }),
+      existed: hadValue || deletesUnseen,
+      expiresAtMs: made?.expiresAtMs ?? null,
+      counter: made?.counter,
+      sequence,
+      isNewConflict:
+        held !== undefined &&
+        context !== undefined &&
+        mutation.kind === 'put' &&
+        isNewConflict(record, [held], clockMs, setting.compression.decompress),
+    },
+  };
+}
+
+/**
+ * Whether this store has written the key since a read. Writes of other stores do not count. They are concurrent anyway, and waiting for a
+ * pause in them could starve the update.
+ */
+export function hasWrittenSince(held: VersionedRecord | undefined, read: Context | undefined, store: StoreId): boolean {
+  return held !== undefined && sequenceIn(held.vector, store) > sequenceIn(read?.vector ?? EMPTY_VECTOR, store);
+}
+
+/**
+ * An update chose its edits for the value that it read. If an edit is refused because this store has other writes than the read had, or
+ * because that value may have expired and uncovered another, the update reads again.
+ */
+function edited(
+  writer: RecordWriter,
+  edit: Edit,
+  { key, update, context }: KeyAccess,
+  held: VersionedRecord | undefined,
+  wallMs: number,
+): EditedRecord {
+  const outcome = writer.edit(edit);
+  if (typeof outcome !== 'string') return outcome;
+  const isJustOver = (endMs: number): boolean => endMs <= wallMs && endMs > wallMs - READ_AGE_MS_MAX;
+  const isOutdated =
+    update && held && (!sameVector(context?.vector ?? EMPTY_VECTOR, held.vector) || endsIn(held).some(isJustOver));
+  throw isOutdated ? changedSinceRead(key) : refusedEdit(outcome, plainKeyOf(key));
+}
+
+/** Whether a change writes anything. A create needs a key without a value, and a touch or a plain merge needs one with a value. */
+function appliesTo(mutation: Mutation, hasValue: boolean): boolean {
+  return !dependsOnPresence(mutation) || hasValue !== (mutation.kind === 'create');
+}
+
+/** Builds the value to store for a write, or a tombstone if `value` is `undefined`. */
+function newValue(value: ValueToStore | undefined, session: VersionVector, wallMs: number): NewValue {
+  if (!value) return { body: null, contentType: '', expiresAtMs: null, session };
+  const { body, contentType, ttlMs, expiresAtMs = endOf(ttlMs, wallMs) } = value;
+  return { body, contentType, expiresAtMs, session };
+}
+
+/**
+ * A put of one version of an object stores the losers of its fields as siblings. Readers had those values before, so they do not count
+ * as added. Otherwise no whole update could follow a conflict of fields on a key that is at the limit.
+ */
+function storesOnlyLosers(before: VersionedRecord | undefined, after: VersionedRecord, setting: WriteSetting): boolean {
+  if (!before?.changes) return false;
+  const showing = { nowMs: setting.wallMs, isLww: false, decompress: setting.compression.decompress };
+  return shownValues(after, showing).length <= shownValues(before, showing).length;
+}
+
+function encodedWithinLimits(
+  before: VersionedRecord | undefined,
+  record: VersionedRecord,
+  setting: WriteSetting,
+): Uint8Array {
+  if (addsTooManySiblings(before, record) && !storesOnlyLosers(before, record, setting)) {
+    const siblings = record.siblings.length - 1;
+    throw new MeridianError(
+      'VALUE_TOO_LARGE',
+      `This key already has ${siblings} concurrent values, and the context of this write includes none of them. Nothing was written. Read the key, merge its values, and write the result with the context of that answer.`,
+      { siblings, siblingsMax: SIBLINGS_MAX },
+    );
+  }
+  const bytes = encodeRecord(record);
+  if (Math.max(bytes.length, plainBytesIn(record)) > RECORD_BYTES_MAX) {
+    throw new MeridianError(
+      'VALUE_TOO_LARGE',
+      'The concurrent values of this key are too large together. Read them all, and write what you need of them as one value, with the context of the answer.',
+      { recordBytesMax: RECORD_BYTES_MAX, siblings: record.siblings.length },
+    );
+  }
+  return bytes;
+}
+
+export function changedSinceRead(key: RecordKey): MeridianError {
+  return new MeridianError('CONDITION_FAILED', 'The key has changed since it was read. Nothing was written.', {
+    key: plainKeyOf(key),
+  });
+}
+
+function expiredBeforeClockWentBack(key: RecordKey): MeridianError {
+  return new MeridianError(
+    'REPLICA_UNAVAILABLE',
+    'A clock was set back, so this key shows a value that its store already treats as expired. Nothing was written. Delete the key or write it whole, or wait until it expires again.',
+    { key: plainKeyOf(key) },
+  );
+}
+
+function needsWholeWrite(key: RecordKey): MeridianError {
+  return new MeridianError(
+    'CONDITION_FAILED',
+    'This merge would replace an increment or a whole value that was not read, or this replica lacks what was read. Nothing was written. Read the key again, or write the whole value.',
+    { key: plainKeyOf(key), reason: 'needs-put' },
+  );
+}
+
+function countedSinceRead(key: RecordKey): MeridianError {
+  return new MeridianError(
+    'CONDITION_FAILED',
+    'This object has too many counters to tell which increments were read. Nothing was written. Read it again, or change it in place: a merge sets single fields, and an increment can subtract what you have read.',
+    { key: plainKeyOf(key) },
+  );
+}

@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { stub } from '../context.testing.ts';
+import { UpdatedKeys } from './updated-keys.ts';
+
+it('the update of an earlier client waits for merges only on keys that an update has merged', () => {
+  const keys = new UpdatedKeys();
+  keys.checked(stub({ key: 'updated', mutation: { kind: 'edit' }, refusesOverlap: 'region' }));
+  keys.checked(stub({ key: 'merged', mutation: { kind: 'edit' } }));
+  const checkOf = (key: string) =>
+    keys.checked(stub({ key, mutation: { kind: 'put' }, refusesOverlap: true })).refusesOverlap;
+  expect(['updated', 'merged'].map(checkOf)).toEqual(['region', true]);
+});

@@ -1,0 +1,74 @@
+import { isCompressedType } from '@meridian/core/base/media-types';
+import { type Compression, compressedValue, type TypedBytes } from '@meridian/core/record/values/compressed-value';
+import type { Compressor } from '../../../ports/compressor.ts';
+import type { SeenValue } from '../../service/key-values.ts';
+
+/** Values shorter than this are not compressed, because it would save too little. */
+export const COMPRESSED_FROM_BYTES = 1024;
+/** A value is stored compressed only if that shrinks it to this fraction of its size, or less. */
+const COMPRESSED_SHARE_MAX = 0.8;
+
+/** Compresses large values when clients write them, and decompresses them for readers. `record/values/compressed-value.ts` has the format. */
+export class ValueCompressor {
+  /** The total size of the values that this node has compressed, before and after compression. */
+  readonly bytes = { before: 0, after: 0 };
+  readonly atOnce: Compression;
+  /** Whether this node can compress with zstd. If not, it only decompresses. */
+  readonly canPack: boolean;
+  readonly #compressor: Compressor;
+
+  constructor(compressor: Compressor) {
+    this.#compressor = compressor;
+    this.canPack = compressor.codings.includes('zstd');
+    const { zstd, decompress } = compressor.atOnce;
+    const compress = (value: TypedBytes): TypedBytes =>
+      this.#isWorthTrying(value) ? this.#smaller(value, zstd(value.body)) : value;
+    this.atOnce = { compress, decompress };
+  }
+
+  /**
+   * Returns the form in which a value is stored: compressed if that pays, and unchanged if it does not or if the compressor is too busy.
+   */
+  compress(value: TypedBytes): TypedBytes | Promise<TypedBytes> {
+    if (!this.#isWorthTrying(value)) return value;
+    const frame = this.#compressor.compress(value.body, 'zstd');
+    return frame instanceof Promise ? frame.then((later) => this.#smaller(value, later)) : this.#smaller(value, frame);
+  }
+
+  #isWorthTrying({ body, contentType }: TypedBytes): boolean {
+    return body.length >= COMPRESSED_FROM_BYTES && this.canPack && !isCompressedType(contentType);
+  }
+
+  #smaller(value: TypedBytes, frame: Uint8Array | undefined): TypedBytes {
+    const plainBytes = value.body.length;
+    if (!frame || frame.length > COMPRESSED_SHARE_MAX * plainBytes) return value;
+    const compressed = compressedValue({ contentType: value.contentType, plainBytes, frame });
+    this.bytes.before += plainBytes;
+    this.bytes.after += compressed.body.length;
+    return compressed;
+  }
+
+  /**
+   * Decompresses values to the bytes that their writers sent. `onDecompress` is first called with the total decompressed size, and may
+   * refuse by throwing.
+   */
+  decompress(
+    values: readonly SeenValue[],
+    onDecompress?: (bytes: number) => void,
+  ): readonly SeenValue[] | Promise<readonly SeenValue[]> {
+    const frames = values.flatMap(({ body: frame, plainBytes }) =>
+      plainBytes === undefined ? [] : [{ frame, plainBytes }],
+    );
+    onDecompress?.(frames.reduce((sum, { plainBytes }) => sum + plainBytes, 0));
+    const withBodies = (bodies: readonly Uint8Array[]): readonly SeenValue[] => {
+      let next = 0;
+      return values.map((value) =>
+        value.plainBytes === undefined
+          ? value
+          : { ...value, body: bodies[next++] as Uint8Array, plainBytes: undefined },
+      );
+    };
+    const bodies = this.#compressor.decompress(frames);
+    return bodies instanceof Promise ? bodies.then(withBodies) : withBodies(bodies);
+  }
+}
