@@ -23,15 +23,15 @@ export const KEPT: Readonly<Record<string, string>> = {
   StoreChunks: '#former #namespaces',
 
   // An entry for each peer, store or namespace.
-  Absence: '#backlogs',
+  AppliedSequences: '#unknown',
   BulkReceiver: '#quietTicks',
   BulkSender: '#endsAt #endsAtLastTick',
   Calls: '#executed #permits',
   CatalogWatch: '#differing',
+  CatchUp: '#backlogs',
   ClaimReports: '#reports',
   ClaimsOfLostStores: '#compared',
   ClusterClock: '#rough',
-  Coverage: '#unknown',
   DivertedWrites: '#last',
   GrantNote: '#durable #wanted',
   Grants: '#grants',

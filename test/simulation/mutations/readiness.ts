@@ -15,12 +15,12 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'ready-while-behind': {
     rule: 'a restarted node catches up before it is ready',
-    edits: [{ file: `${NODE}/store/freshness/absence.ts`, find: 'applied >= backlog.to', replacement: 'true' }],
+    edits: [{ file: `${NODE}/store/freshness/catch-up.ts`, find: 'applied >= backlog.to', replacement: 'true' }],
     foundBy: scenario('readiness', 'readyNodeHasCaughtUpUnderLoad'),
   },
   'missed-writes-of-dead-node': {
     rule: 'a node that was away serves what its region has written, even if the writer is down',
-    edits: [{ file: `${NODE}/store/freshness/absence.ts`, find: 'this.#lacks(...claim)', replacement: 'false' }],
+    edits: [{ file: `${NODE}/store/freshness/catch-up.ts`, find: 'this.#lacks(...claim)', replacement: 'false' }],
     foundBy: scenario('readiness', 'writerIsDownWhenNodeReturns'),
   },
   'fresh-without-majority': {

@@ -133,7 +133,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a replica serves a session only where it has all that the session has seen',
     edits: [
       {
-        file: 'packages/server/src/node/store/freshness/coverage.ts',
+        file: 'packages/server/src/node/store/freshness/applied-sequences.ts',
         find: 'replicas.some((replica) => replica.store === name)',
         replacement: 'name === storeNameOf(this.#store.id)',
       },

@@ -117,7 +117,7 @@ export class MeridianNode {
     context.catalog.onRows(rows);
     context.localStore.replaced.onCommit(rows);
     replication.sender.onCommit(strong.onCommit(commit));
-    context.coverage.onProgress();
+    context.appliedSequences.onProgress();
     this.#parts.watches.onCommit(commit);
   };
 
@@ -165,7 +165,7 @@ export class MeridianNode {
   }
 
   /** Whether this node has lost the rest of its region. Front ends then close connections, so that a load balancer can move them. */
-  readonly isCutOff = (): boolean => this.#parts.context.absence.isCutOff;
+  readonly isCutOff = (): boolean => this.#parts.context.catchUp.isCutOff;
 
   get layoutProgress(): ReturnType<NodeParts['layout']['changes']['progress']> {
     return this.#parts.layout.changes.progress();

@@ -27,7 +27,10 @@ import { type SentRows, sendRows } from '../store/rows/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import { fromPortable } from './portable-record.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'coverage' | 'localStore' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'appliedSequences' | 'calls' | 'catalog' | 'localStore' | 'peers' | 'self' | 'store'
+>;
 
 /** Rows that go to the same replicas. */
 interface RowGroup {
@@ -132,10 +135,10 @@ export class RecordImport implements ImportService {
    * of the namespace's removed records. It is then ignored like any other old value.
    */
   async #refuseForeignWrites(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
-    const { catalog, coverage, localStore } = this.#context;
+    const { catalog, appliedSequences, localStore } = this.#context;
     if (!catalog.isHeldHere(key)) return;
     const written = [...siblings.filter(({ body }) => body !== null), ...(changes?.ofKey ?? [])];
-    const claimed = written.filter(({ dot }) => coverage.appliedOf(dot.store) >= dot.sequence);
+    const claimed = written.filter(({ dot }) => appliedSequences.appliedOf(dot.store) >= dot.sequence);
     if (claimed.length === 0) return;
     const bytes = await localStore.readBytes(key);
     const known = bytes ? decodeVector(bytes) : (localStore.removedFrom(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
@@ -153,11 +156,11 @@ export class RecordImport implements ImportService {
    * `atLeast`. Returns `undefined` if no store of this cluster has the id, in which case no future write can collide with the import.
    */
   async #lastSequenceOf(store: StoreId, atLeast: Sequence, options: RequestOptions): Promise<Sequence | undefined> {
-    const { peers, calls, coverage } = this.#context;
+    const { peers, calls, appliedSequences } = this.#context;
     if (store === this.#context.store.id) return this.#lastSequenceHere(atLeast);
     const peer = peers.ofStore(storeNameOf(store));
     if (!peer || (peer.storeId !== undefined && peer.storeId !== store)) return undefined;
-    const known = Math.max(coverage.appliedOf(store), peer.storeId === store ? peer.sequence : 0) as Sequence;
+    const known = Math.max(appliedSequences.appliedOf(store), peer.storeId === store ? peer.sequence : 0) as Sequence;
     if (known >= atLeast) return known;
     const cannotBeAsked = new MeridianError(
       'REPLICA_UNAVAILABLE',

@@ -13,7 +13,7 @@ it('tells a restore of lost disks, but of no rollback, even if release 0.6.0 has
     store: {},
     bootstrap: { isBootstrapped: () => true },
     catalog: { held: () => [] },
-    coverage: { allClaims: () => new Map() },
+    appliedSequences: { allClaims: () => new Map() },
     losses: { known: [{ mark: 1 }, { mark: 2, isRollback: true }, { mark: 2 }] },
   });
   const summarize = summarizerOf(context)(true);
@@ -37,7 +37,7 @@ it.each([
     },
     bootstrap: { isBootstrapped: () => true },
     catalog: { held: () => [{ id }] },
-    coverage: { allClaims: () => new Map() },
+    appliedSequences: { allClaims: () => new Map() },
     losses: { known: [] },
   });
   expect(summarizerOf(context)(isFirst)().removed[id]).toEqual({ seen: [], round: 9, isOwn: false, latest });

@@ -7,7 +7,7 @@ import { type Removals, type StoreSummary, shortHashOf } from './segment-summary
 
 type Dependencies = Pick<
   NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'coverage' | 'hashes' | 'localStore' | 'losses' | 'store'
+  'appliedSequences' | 'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'hashes' | 'localStore' | 'losses' | 'store'
 >;
 
 /**
@@ -18,11 +18,11 @@ export type Summarize = (isFirst: boolean) => () => StoreSummary;
 
 /** Call it when the node starts. */
 export function summarizerOf(context: Dependencies): Summarize {
-  const { bootstrap, catalog, clock, clusterClock, coverage, localStore, losses, store } = context;
+  const { bootstrap, catalog, clock, clusterClock, appliedSequences, localStore, losses, store } = context;
   const [{ id, sequence }, startedMs, startedAtMs] = [store, clock.monotonicMs(), clock.wallMs()];
   return (isFirst) => {
     // The copy is sure to have only the writes that were merged before it began.
-    const [claims, wasBootstrapped] = [coverage.allClaims(), bootstrap.isBootstrapped()];
+    const [claims, wasBootstrapped] = [appliedSequences.allClaims(), bootstrap.isBootstrapped()];
     return () => {
       const removed: Record<string, Removals> = {};
       for (const namespace of catalog.held()) {

@@ -23,7 +23,7 @@ function absentAt({ store, clock }: StoreAlone, before = {}, during = {}): Absen
       store,
       clusterClock: clock,
       storeChunks: { onRemoved: () => {} },
-      coverage: { allClaims: () => vector({ 'eu.a': 1 }) },
+      appliedSequences: { allClaims: () => vector({ 'eu.a': 1 }) },
       localStore: { readAllBytes, update: store.update.bind(store), removedNotes: new RemovedNotes() },
       catalog: { isHeldHere: () => facts.isHeld, isArriving: () => facts.isArriving },
       status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped })),

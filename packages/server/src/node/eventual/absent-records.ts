@@ -14,7 +14,7 @@ import { removedOf, untracedRemoval } from '../store/notes/removed-notes.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'catalog' | 'clusterClock' | 'coverage' | 'localStore' | 'status' | 'store' | 'storeChunks'
+  'appliedSequences' | 'calls' | 'catalog' | 'clusterClock' | 'localStore' | 'status' | 'store' | 'storeChunks'
 >;
 
 /** The maximum number of keys in one call that asks a peer which of them it lacks. */
@@ -39,10 +39,10 @@ export class AbsentRecords {
    * being bootstrapped or may have lost writes.
    */
   async onCall([, keys]: AbsentCall): Promise<AbsentResult> {
-    const { store, catalog, localStore, coverage } = this.#context;
+    const { store, catalog, localStore, appliedSequences } = this.#context;
     const { id } = store;
     const wasCounted = this.#context.status.isCounted;
-    const claims = coverage.allClaims();
+    const claims = appliedSequences.allClaims();
     const mustBeHere = keys.map((key) => catalog.isHeldHere(key) && !catalog.isArriving(key));
     const found = await localStore.readAllBytes(keys);
     const areAbsent = keys.map((_key, at) => mustBeHere[at] === true && holdsNothing(found[at]));

@@ -19,7 +19,7 @@ it.each<[string, Partial<typeof BEHIND>, number, boolean]>([
       stub({
         clock,
         store: { shared: {} },
-        coverage: { appliedOf: () => applied },
+        appliedSequences: { appliedOf: () => applied },
         peers: { isStoreServing: () => isServing, ofStore: () => ({ storeId }) },
       }),
     );

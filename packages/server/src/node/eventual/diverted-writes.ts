@@ -4,7 +4,7 @@ import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'coverage' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | 'store'>;
 
 /** How long a write waits before it is diverted too. Without that pause, the database would never catch up with a busy client. */
 const WAIT_MS = 1_000;
@@ -29,12 +29,12 @@ export class DivertedWrites {
   /** Whether the database lacks a diverted write that can still arrive. Forgets all others. */
   get areMissing(): boolean {
     if (this.#last.size === 0) return false;
-    const { clock, coverage, peers } = this.#context;
+    const { clock, appliedSequences, peers } = this.#context;
     const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
     for (const [store, last] of this.#last) {
       const isReached =
         peers.isStoreServing(storeNameOf(store)) && peers.ofStore(storeNameOf(store))?.storeId === store;
-      if (isLate || !isReached || coverage.appliedOf(store) >= last) this.#last.delete(store);
+      if (isLate || !isReached || appliedSequences.appliedOf(store) >= last) this.#last.delete(store);
     }
     if (this.#last.size === 0) this.#givesUpAtMs = undefined;
     return this.#last.size > 0;

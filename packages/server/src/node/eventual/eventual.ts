@@ -15,7 +15,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
   | ('store' | 'localStore' | 'storeChunks' | 'askToWrite')
-  | ('bootstrap' | 'coverage' | 'absence' | 'lostKeys' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'lostKeys' | 'status')
   // The other replicas, and the ways to them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'sharedCalls')
   // The process.

@@ -27,7 +27,7 @@ it.each([
   const self = { store: 'own', region: 'us' };
   const context = stub<Parameters<typeof mayHaveMissed>[0]>({
     self,
-    absence: { isBehind, awaits: () => isAwaited },
+    catchUp: { isBehind, awaits: () => isAwaited },
     status: statusWith(() => (isStalled ? { store: 'stalled' } : {})),
     catalog: {
       byId: () => ({ mode }),

@@ -8,12 +8,12 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 import { fetchFrom, mergeFetched } from './neighbours.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'absence' | 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'status'>;
+  Pick<NodeContext, 'calls' | 'catchUp' | 'clock' | 'lifecycle' | 'localStore' | 'status'>;
 type Request = Pick<RunningRequest, 'requestId' | 'deadline'>;
 
 /** Whether this region's clients may have written a key of an eventual namespace while this node was away, and this store lacks that. */
 export function mayHaveMissed(context: Dependencies, key: RecordKey): boolean {
-  if (!context.absence.isBehind) return false;
+  if (!context.catchUp.isBehind) return false;
   const { catalog, status } = context;
   const namespace = catalog.byId(namespaceIdOf(key));
   if (namespace === 'dropped' || namespace?.mode !== 'eventual' || !catalog.isReplicaHere(key)) return false;
@@ -56,11 +56,11 @@ async function fetchGroup(
  * A majority of the region's replicas has each of its writes. If this store is the only one, the region's other stores have sent their
  * writes to other regions. These are asked only until the node is ready, because a ready node promises local latency.
  */
-function sourcesOf({ absence, peers, self }: Dependencies, replicas: readonly Replica[]) {
+function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
   const others = replicas.filter(({ store }) => store !== self.store);
   const near = others.filter(({ region }) => region === self.region).map(({ store }) => store);
   if (near.length > 0) return { stores: near, needed: quorumOf(near.length + 1) - 1 };
   const hasNeighbours = peers.otherStores().some(([, [node]]) => node?.region === self.region);
-  const far = hasNeighbours ? others.map(({ store }) => store).filter((store) => absence.awaits(store)) : [];
+  const far = hasNeighbours ? others.map(({ store }) => store).filter((store) => catchUp.awaits(store)) : [];
   return { stores: far, needed: far.length };
 }

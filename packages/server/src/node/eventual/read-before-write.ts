@@ -14,7 +14,7 @@ import { fetchMissed, mayHaveMissed } from './missed-writes.ts';
 import { type QuorumContext, readQuorum } from './quorum-reads.ts';
 import type { RecordReads } from './record-reads.ts';
 
-type Dependencies = QuorumContext & Pick<NodeContext, 'absence' | 'coverage' | 'lifecycle'>;
+type Dependencies = QuorumContext & Pick<NodeContext, 'appliedSequences' | 'catchUp' | 'lifecycle'>;
 
 export interface ReadBefore extends Pick<ReadOutcome, 'rounds' | 'hops'> {
   /**
@@ -140,7 +140,7 @@ export class ReadBeforeWrite {
   }
 
   #lacksSession({ key, session }: KeyAccess, { level }: RunningRequest): boolean {
-    return level === 'session' && !this.#context.coverage.isCovered(key, session);
+    return level === 'session' && !this.#context.appliedSequences.isCovered(key, session);
   }
 
   #isLastWriterWins(key: RecordKey): boolean {

@@ -18,7 +18,7 @@ it.each<[string, Partial<typeof WELL>, number | undefined]>([
   const reports = new ClaimReports(
     stub({
       peers: { otherStores: () => [['eu']], ofStore: () => peer },
-      coverage: { allClaims: () => vector({ 'eu.a': merged }) },
+      appliedSequences: { allClaims: () => vector({ 'eu.a': merged }) },
     }),
     stub({ comparedAt: () => vector({ 'eu.a': compared }), pendingStores: () => pending }),
   );

@@ -4,7 +4,7 @@ import { addReport, NO_REPORTS, type Report, type Reports } from '@meridian/core
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'coverage' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'peers'>;
 
 /**
  * What `ClaimReports` needs to know about anti-entropy comparisons. They matter because the last writes of a lost disk spread only through
@@ -36,8 +36,8 @@ export class ClaimReports {
 
   /** Called every `PING_MS`. */
   onTick(): void {
-    const { peers, coverage } = this.#context;
-    const claims = coverage.allClaims();
+    const { peers, appliedSequences } = this.#context;
+    const claims = appliedSequences.allClaims();
     const uncompared = this.#comparisons.pendingStores();
     for (const [store] of peers.otherStores()) {
       const peer = peers.ofStore(store);

@@ -9,7 +9,7 @@ import type { NodeContext } from '../store/context.ts';
 import { notedPromise } from '../store/notes/promise-note.ts';
 import type { ClaimReports } from './claim-reports.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'peers' | 'self' | 'store'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self' | 'store'>;
 
 /** A deleted or expired ("dead") row that every replica has seen, so that it may be removed from the store. */
 export interface RemovableRow extends StoredRow {
@@ -34,11 +34,11 @@ export interface WaitingRow extends StoredRow {
  * `RegisterGc` handles, and rows of dropped namespaces, which are purged separately.
  */
 export function sortDeadRows(
-  { catalog, store, coverage, self, peers }: Dependencies,
+  { catalog, store, appliedSequences, self, peers }: Dependencies,
   reports: ClaimReports,
   rows: readonly StoredRow[],
 ) {
-  const ownClaims = coverage.allClaims();
+  const ownClaims = appliedSequences.allClaims();
   const own = { id: store.id, claims: ownClaims, pastMs: notedPromise(store).pastMs };
   const isLost = (id: StoreId) =>
     id !== store.id && peers.nodesOf(storeNameOf(id)).every(({ storeId }) => storeId !== id);

@@ -284,7 +284,7 @@ describe('a pass over the only replica', () => {
         self: { store: 'us-1' },
         catalog: { layout: facts, byId: () => ({}), mustHaveSeen: () => [{ store: 'us-1' }] },
         status: statusWith(() => ({ isBootstrapped: facts.isBootstrapped, isVerified: facts.isUpToDate })),
-        coverage: { allClaims: () => vector({ [store.id]: store.sequence }) },
+        appliedSequences: { allClaims: () => vector({ [store.id]: store.sequence }) },
         localStore: { removedNotes: new RemovedNotes() },
         storeChunks: { onRemoved: () => {} },
       }),

@@ -25,7 +25,7 @@ import type { WriterBrake } from './writer-brake.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'calls' | 'coverage' | 'localStore' | 'log' | 'status' | 'storeChunks'>;
+  Pick<NodeContext, 'appliedSequences' | 'calls' | 'localStore' | 'log' | 'status' | 'storeChunks'>;
 
 /**
  * The longest pause between two passes of garbage collection. After a slow pass that removed little, the pause is made longer, up to this

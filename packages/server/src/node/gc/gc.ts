@@ -30,7 +30,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
   | ('store' | 'localStore' | 'storeChunks' | 'valueCompressor')
-  | ('bootstrap' | 'coverage' | 'losses' | 'lostKeys' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'status')
   // The other replicas.
   | ('self' | 'catalog' | 'peers' | 'links' | 'calls')
   // The process.

@@ -21,7 +21,7 @@ import { collectReports, deliverReports, type Reporters } from './reports.ts';
 import { learnLosses } from './told-losses.ts';
 import { UnansweredPings } from './unanswered-pings.ts';
 
-type Dependencies = StateSources & Reporters & Pick<NodeContext, 'absence' | 'calls' | 'coverage' | 'log'>;
+type Dependencies = StateSources & Reporters & Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log'>;
 
 interface Parts extends GreetingParts {
   readonly replication: Pick<Replication, 'identity' | 'receiver' | 'sender'>;
@@ -86,8 +86,8 @@ export class Heartbeat {
 
   greet(peer: Peer): void {
     if (!this.#mayTell(peer)) return;
-    const { self, store, bootstrap, coverage } = this.#context;
-    const claims = vectorEntries(coverage.claims());
+    const { self, store, bootstrap, appliedSequences } = this.#context;
+    const claims = vectorEntries(appliedSequences.claims());
     this.#context.links.send(peer.node, [
       GREETING,
       self.store,
@@ -163,12 +163,12 @@ export class Heartbeat {
 
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
   #state(losses = this.#context.losses.open): Extras {
-    this.#claims.take(this.#context.coverage.claims());
+    this.#claims.take(this.#context.appliedSequences.claims());
     return ownState(this.#context, this.#parts.layout, losses, this.#isLeaving);
   }
 
   #onPing(peer: Peer, ping: Ping): void {
-    const { peers, coverage, clusterClock } = this.#context;
+    const { peers, appliedSequences, clusterClock } = this.#context;
     const { identity } = this.#parts.replication;
     const [, wallMs, storeId, sequence, isBootstrapped] = ping;
     const claims = this.#claims.onPing(peer, ping);
@@ -201,9 +201,9 @@ export class Heartbeat {
     this.#context.upgrade.onPing(peer);
     identity.compareWith(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
-    peers.refresh(peer, coverage.appliedOf);
-    coverage.onProgress();
-    this.#context.absence.onProgress();
+    peers.refresh(peer, appliedSequences.appliedOf);
+    appliedSequences.onProgress();
+    this.#context.catchUp.onProgress();
     if (isFirst) identity.onMet(false);
   }
 

@@ -30,7 +30,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
   | ('store' | 'localStore' | 'valueCompressor' | 'askToWrite' | 'quotas')
-  | ('bootstrap' | 'coverage' | 'losses' | 'lostKeys' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'status')
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'calls')
   // The process.

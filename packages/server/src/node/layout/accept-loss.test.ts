@@ -20,7 +20,7 @@ async function accept(namespaces: readonly string[], nowMs = 0, lossesAcceptedBe
     store: { id: 'us.new' },
     log: { warn },
     clusterClock: { wallMs: () => nowMs },
-    coverage: { allClaims: () => vector({ 'eu.old': 1, 'eu.new': 1, 'ap.old': 1 }) },
+    appliedSequences: { allClaims: () => vector({ 'eu.old': 1, 'eu.new': 1, 'ap.old': 1 }) },
     losses: { learn, open: [1, MARK].map((mark) => ({ mark, namespaces, stores: ['ap', 'eu', 'us'] })) },
     peers: {
       all: () => ['eu.new', 'ap.new', 'sa.new'].map((storeId) => ({ storeId, applied })),

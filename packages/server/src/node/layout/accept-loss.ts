@@ -16,7 +16,7 @@ import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'bootstrap' | 'catalog' | 'clusterClock' | 'coverage' | 'log' | 'losses' | 'peers' | 'store'
+  'appliedSequences' | 'bootstrap' | 'catalog' | 'clusterClock' | 'log' | 'losses' | 'peers' | 'store'
 >;
 
 /**
@@ -98,12 +98,15 @@ function namesIn(losses: readonly Loss[]): readonly string[] {
 }
 
 /** The earlier ids of these stores. A store that is down is left out, because it may have got its old disk back. */
-function replacedIds({ coverage, peers, store }: Dependencies, stores: readonly StoreName[]): readonly StoreId[] {
+function replacedIds(
+  { appliedSequences, peers, store }: Dependencies,
+  stores: readonly StoreName[],
+): readonly StoreId[] {
   const live = [...peers.all()].filter((peer) => peers.isLive(peer));
   const present = [store.id, ...live.flatMap(({ storeId }) => storeId ?? [])];
   const names = present.map(storeNameOf).filter((name) => stores.includes(name));
   const known = new Set(
-    [coverage.allClaims(), ...live.map(({ applied }) => applied)].flatMap((claims) => [...claims.keys()]),
+    [appliedSequences.allClaims(), ...live.map(({ applied }) => applied)].flatMap((claims) => [...claims.keys()]),
   );
   return [...known].filter((id) => names.includes(storeNameOf(id)) && !present.includes(id));
 }

@@ -38,7 +38,7 @@ const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 type Dependencies = Pick<
   NodeContext,
   // The store, and the keys that it holds.
-  | ('store' | 'localStore' | 'storeChunks' | 'askToWrite' | 'bootstrap' | 'coverage' | 'losses' | 'lostKeys')
+  | ('appliedSequences' | 'askToWrite' | 'bootstrap' | 'localStore' | 'losses' | 'lostKeys' | 'store' | 'storeChunks')
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls')
   // The process.

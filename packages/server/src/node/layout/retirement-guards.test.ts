@@ -31,7 +31,7 @@ function retire(situation: Partial<typeof LOST> = {}) {
     self: { store: 'us', node: 'us-1' },
     placement: { allStores: () => [{ name: 'us' }, { name: 'eu' }, { name: 'ap' }] },
     clusterClock: { wallMs: () => 50 },
-    coverage: { claims: () => vector({ 'ap.b': 1, 'eu.a': 1 }) },
+    appliedSequences: { claims: () => vector({ 'ap.b': 1, 'eu.a': 1 }) },
     peers: { all: () => [eu], isLive: () => isEuLive, isStoreLive: () => isLive },
     catalog: {
       all: () => [{ name: 'shop' }],

@@ -7,7 +7,7 @@ import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'coverage' | 'peers' | 'placement' | 'self'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clusterClock' | 'peers' | 'placement' | 'self'>;
 
 /**
  * Retires a store that is permanently lost, so that the other stores remove tombstones without waiting for it. A retired store may still
@@ -77,13 +77,13 @@ function refuseOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
 
 /** All ids that the store is known to have had. */
 function idsOf(
-  { peers, coverage }: Dependencies,
+  { peers, appliedSequences }: Dependencies,
   knownStores: Strong['knownStores'],
   store: StoreName,
 ): ReadonlySet<StoreId> {
   const known = knownStores.idOf(store);
   const ids = new Set<StoreId>(known === undefined ? [] : [known]);
-  for (const claims of [coverage.claims(), ...[...peers.all()].map(({ applied }) => applied)])
+  for (const claims of [appliedSequences.claims(), ...[...peers.all()].map(({ applied }) => applied)])
     for (const id of claims.keys()) if (storeNameOf(id) === store) ids.add(id);
   return ids;
 }

@@ -31,7 +31,7 @@ import { checkCounted } from './topics.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'catalog' | 'clock' | 'coverage' | 'peers' | 'placement' | 'self' | 'status'
+  'appliedSequences' | 'calls' | 'catalog' | 'clock' | 'peers' | 'placement' | 'self' | 'status'
 >;
 
 /**
@@ -56,7 +56,7 @@ export class Channels implements ChannelService {
     this.#context = context;
     this.#namespaces = namespaces;
     this.#relay = relay;
-    this.#inbox = new Inbox(context.coverage, context.clock);
+    this.#inbox = new Inbox(context.appliedSequences, context.clock);
     this.#subscriptions = new Subscriptions(context.clock);
   }
 

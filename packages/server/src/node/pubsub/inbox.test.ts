@@ -6,16 +6,16 @@ import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import { Inbox } from './inbox.ts';
 
 it('delivers the oldest messages without their writes once too many wait', async () => {
-  const coverage = {
+  const appliedSequences = {
     isListingCovered: () => false,
     onProgress() {},
     wait: (isOver: () => boolean) =>
       new Promise<void>((resolve) => {
-        coverage.onProgress = () => void (isOver() && resolve());
-        coverage.onProgress();
+        appliedSequences.onProgress = () => void (isOver() && resolve());
+        appliedSequences.onProgress();
       }),
   };
-  const inbox = new Inbox(coverage as never, new ProcessClock(new VirtualTime(), 0));
+  const inbox = new Inbox(appliedSequences as never, new ProcessClock(new VirtualTime(), 0));
   const delivered: number[] = [];
   const afterTaking = async (bytes: number) => {
     inbox.take('eu-1' as NodeName, { after: EMPTY_VECTOR, bytes, deliver: () => delivered.push(bytes) });

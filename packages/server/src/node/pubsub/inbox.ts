@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../ports/clock.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
-import type { Coverage } from '../store/freshness/coverage.ts';
+import type { AppliedSequences } from '../store/freshness/applied-sequences.ts';
 
 /** Messages that another node has sent together. */
 export interface Arrival {
@@ -22,12 +22,12 @@ interface Queue {
  * old value. The messages of one node keep their order. If replication is far behind, they are delivered without those writes.
  */
 export class Inbox {
-  readonly #coverage: Coverage;
+  readonly #appliedSequences: AppliedSequences;
   readonly #clock: Clock;
   readonly #queues = new Map<NodeName, Queue>();
 
-  constructor(coverage: Coverage, clock: Clock) {
-    this.#coverage = coverage;
+  constructor(appliedSequences: AppliedSequences, clock: Clock) {
+    this.#appliedSequences = appliedSequences;
     this.#clock = clock;
   }
 
@@ -41,14 +41,14 @@ export class Inbox {
     queue.arrivals.push({ ...arrival, untilMs: this.#clock.monotonicMs() + CHANNEL_LIMITS.waitingMsMax });
     queue.bytes += arrival.bytes;
     if (!waiting) void this.#drain(from, queue);
-    else if (isFull(queue)) this.#coverage.onProgress();
+    else if (isFull(queue)) this.#appliedSequences.onProgress();
   }
 
   async #drain(from: NodeName, queue: Queue): Promise<void> {
     this.#queues.set(from, queue);
     while (queue.arrivals.length > 0)
       for (const next of queue.arrivals.splice(0)) {
-        await this.#coverage.wait(
+        await this.#appliedSequences.wait(
           () => isFull(queue) || this.#hasWritesOf(next),
           next.untilMs - this.#clock.monotonicMs(),
         );
@@ -59,7 +59,7 @@ export class Inbox {
   }
 
   #hasWritesOf({ after }: Arrival): boolean {
-    return this.#coverage.isListingCovered(after, () => true);
+    return this.#appliedSequences.isListingCovered(after, () => true);
   }
 }
 

@@ -7,7 +7,10 @@ import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changePositions } from '../store/notes/positions.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'store'>;
+type Dependencies = Pick<
+  NodeContext,
+  'appliedSequences' | 'bootstrap' | 'catalog' | 'peers' | 'placement' | 'self' | 'store'
+>;
 
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */
 interface BeforeComparison extends Report {
@@ -100,8 +103,8 @@ export class ClaimsOfLostStores {
   }
 
   #lostDisks(): ReadonlySet<StoreId> {
-    const { coverage, peers } = this.#context;
-    const known = [coverage.claims(), ...[...peers.all()].map(({ applied }) => applied)];
+    const { appliedSequences, peers } = this.#context;
+    const known = [appliedSequences.claims(), ...[...peers.all()].map(({ applied }) => applied)];
     return new Set(known.flatMap((claims) => [...claims.keys()]).filter((id) => this.#isDiskLost(id)));
   }
 
@@ -110,14 +113,14 @@ export class ClaimsOfLostStores {
    * Empty if no peer has more of those writes than this store.
    */
   due(): readonly StoreName[] {
-    const { peers, bootstrap, coverage } = this.#context;
+    const { peers, bootstrap, appliedSequences } = this.#context;
     if (!bootstrap.isBootstrapped()) return [];
     const live = this.#others().flatMap((name) => {
       const peer = peers.ofStore(name);
       return peer && peers.isLive(peer) && peer.isBootstrapped ? [peer] : [];
     });
     const isBehind = live.some((peer) =>
-      this.#claimsOfLost(peer).some(([id, sequence]) => coverage.appliedOf(id) < sequence),
+      this.#claimsOfLost(peer).some(([id, sequence]) => appliedSequences.appliedOf(id) < sequence),
     );
     return isBehind ? live.filter((peer) => !this.#isCompared(peer)).map(({ storeName }) => storeName) : [];
   }
@@ -150,13 +153,13 @@ export class ClaimsOfLostStores {
 
   /** The claims that this store may take over after anti-entropy comparisons with all other stores. */
   #claimsAfter(compared: readonly Compared[]): VersionVector {
-    const { catalog, placement, self, coverage } = this.#context;
+    const { catalog, placement, self, appliedSequences } = this.#context;
     const most = compared.reduce((claims, other) => join(claims, other.claims), EMPTY_VECTOR);
     const lostDisks = [...most].filter(([id]) => compared.every((other) => other.lostDisks.has(id)));
     // A store that seems lost may come back with writes that nobody else has. If this store claimed too much, it would drop those writes as
     // already seen. So raise a claim only to a sequence that, for every key held here, some replica has reached.
     const placements = placementsOf(catalog.held());
-    const holders = [...compared, { store: self.store, claims: coverage.allClaims() }];
+    const holders = [...compared, { store: self.store, claims: appliedSequences.allClaims() }];
     const inherited = inheritedClaims(self.store, holders, placements, placement);
     // A store that left in an online change of the layout has handed over all its keys, and never comes back with data. The comparisons
     // have brought all its writes here, so take the highest claim of any peer about it.

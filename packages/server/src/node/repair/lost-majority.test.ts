@@ -34,7 +34,7 @@ async function lossesOf(situation: Situation) {
     self: { store: 'us' },
     store: { id: 'us.new', positions: { has: (id) => id === 'us.renamed' } },
     losses: { add, save, shutsOut: () => false },
-    coverage: { claims: () => vector({}) },
+    appliedSequences: { claims: () => vector({}) },
     lostKeys: { salvage: { stage: 'filling' } },
     bootstrap: { isBootstrapped: () => given.isBootstrapped, isNeverBootstrapped: !given.isDamaged },
     peers: {

@@ -11,7 +11,7 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 import { lacksFormerData } from '../store/health/readiness.ts';
 import { olderStores, seemsOlder, seenByAny } from './older-disks.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'clock' | 'coverage' | 'losses' | 'lostKeys'>;
+type Dependencies = ClusterView & Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'clock' | 'losses' | 'lostKeys'>;
 
 /** Enough for two pings and their answers over a slow link. */
 const FRESH_PINGS_MS_MAX = 10_000;

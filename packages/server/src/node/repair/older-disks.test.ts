@@ -10,7 +10,7 @@ it('believes no retired or shut out witness, and nothing about a disk whose loss
   const all = [witness('well', 2), witness('retired', 3), witness('shut out', 4)];
   const seen = seenByAny(
     stub({
-      coverage: { claims: () => vector({ 'eu.a': 1 }) },
+      appliedSequences: { claims: () => vector({ 'eu.a': 1 }) },
       losses: { shutsOut: (id) => id === 'lost.a' },
       peers: { all: () => all.values(), isRetired: (peer) => peer === all[1] },
     }),

@@ -8,12 +8,12 @@ import type { NodeContext } from '../store/context.ts';
 // A disk counts as older only if somebody has seen a write of its store that it lacks. Stores send only what is durable, so no crash
 // can make a disk look older, and neither can a move.
 
-type Dependencies = Pick<NodeContext, 'bootstrap' | 'coverage' | 'losses' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'losses' | 'peers' | 'store'>;
 
 /** The highest claims of all stores, except about disks whose loss was accepted. */
-export function seenByAny({ coverage, losses, peers }: Dependencies): VersionVector {
+export function seenByAny({ appliedSequences, losses, peers }: Dependencies): VersionVector {
   const witnesses = [...peers.all()].filter((peer) => !peers.isRetired(peer) && !peer.isShutOut);
-  const seen = witnesses.reduce((all, { applied }) => join(all, applied), coverage.claims());
+  const seen = witnesses.reduce((all, { applied }) => join(all, applied), appliedSequences.claims());
   return new Map([...seen].filter(([id]) => !losses.shutsOut(id)));
 }
 

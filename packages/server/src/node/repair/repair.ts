@@ -23,7 +23,7 @@ import { backUpRepairedStore } from './repaired-store.ts';
 type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
-  | ('store' | 'localStore' | 'storeChunks' | 'bootstrap' | 'coverage' | 'losses' | 'lostKeys')
+  | ('appliedSequences' | 'bootstrap' | 'localStore' | 'losses' | 'lostKeys' | 'store' | 'storeChunks')
   // The other replicas.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls')
   // The process.

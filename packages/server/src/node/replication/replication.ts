@@ -17,7 +17,7 @@ import { StreamSender } from './sender.ts';
 type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
-  | ('store' | 'localStore' | 'valueCompressor' | 'bootstrap' | 'coverage' | 'absence' | 'losses' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'localStore' | 'losses' | 'status' | 'store' | 'valueCompressor')
   // The other replicas, and the ways to them.
   | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'links' | 'calls' | 'sharedCalls')
   // The process.
@@ -89,9 +89,9 @@ export function buildReplication(context: Dependencies, needs: Needs): Replicati
  * Called after changes from the store `origin` were merged. Notifies what may be waiting for those changes: reads with a session token, the
  * tracking of this store's staleness, its readiness, and the bootstrap of this store.
  */
-function onProgress({ absence, peers, coverage, bootstrap }: Dependencies, origin: StoreId): void {
-  for (const peer of peers.all()) if (peer.storeId === origin) peers.refresh(peer, coverage.appliedOf);
-  coverage.onProgress();
-  absence.onProgress();
+function onProgress({ catchUp, peers, appliedSequences, bootstrap }: Dependencies, origin: StoreId): void {
+  for (const peer of peers.all()) if (peer.storeId === origin) peers.refresh(peer, appliedSequences.appliedOf);
+  appliedSequences.onProgress();
+  catchUp.onProgress();
   bootstrap.onProgress();
 }

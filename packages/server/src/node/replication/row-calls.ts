@@ -15,7 +15,7 @@ import type { StreamSender } from './sender.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'calls' | 'catalog' | 'clock' | 'coverage' | 'hashes' | 'links' | 'localStore' | 'peers' | 'store'
+  'appliedSequences' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'store'
 >;
 
 /** Answers the calls by which peers give and take single rows outside the streams, and ask for the latest commit of a shared store. */

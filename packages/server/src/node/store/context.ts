@@ -23,8 +23,8 @@ import type { Bootstrap } from './bootstrap/bootstrap.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
-import type { Absence } from './freshness/absence.ts';
-import type { Coverage } from './freshness/coverage.ts';
+import type { AppliedSequences } from './freshness/applied-sequences.ts';
+import type { CatchUp } from './freshness/catch-up.ts';
 import type { LocalStore } from './local-store.ts';
 import type { Losses } from './losses/losses.ts';
 import type { LostKeys } from './losses/lost-keys.ts';
@@ -90,9 +90,9 @@ export interface NodeContext {
   readonly catalog: Catalog;
   /** Digests, key counts and sizes of the store's key ranges, for anti-entropy repair and for quotas. */
   readonly storeChunks: StoreChunks;
-  readonly coverage: Coverage;
+  readonly appliedSequences: AppliedSequences;
   readonly bootstrap: Bootstrap;
-  readonly absence: Absence;
+  readonly catchUp: CatchUp;
   readonly peers: Peers;
   readonly refusals: Refusals;
   readonly links: Links;

@@ -6,7 +6,7 @@ import type { CommitNotice, StoredRow, TransactionRef } from '../../ports/store.
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
 
-type Dependencies = Pick<NodeContext, 'links' | 'calls' | 'clock' | 'coverage' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'calls' | 'clock' | 'links' | 'peers' | 'store'>;
 
 /**
  * The timeout and the number of attempts for asking another node of this shared store for the latest transaction that it knows. Both are
@@ -77,7 +77,7 @@ export function onCommitted(
   if (!changesState) return;
   // Reload the store's state and wake waiting sessions. They may be waiting for claims, which can advance without any row changing.
   shared.refresh().then(
-    () => context.coverage.onProgress(),
+    () => context.appliedSequences.onProgress(),
     () => undefined,
   );
 }

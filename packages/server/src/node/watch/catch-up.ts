@@ -34,7 +34,7 @@ interface CatchUpParts {
 }
 
 /** Brings watchers up to date that are new, have moved, or were too slow for their feed. They read pages of their own, a few at a time. */
-export class CatchUp {
+export class WatcherCatchUp {
   readonly #parts: CatchUpParts;
   /** In the order of their turns. */
   readonly #waiting = new Set<Watcher>();

@@ -8,7 +8,7 @@ import type { Log } from '../../ports/log.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import { sleep, yieldToOthers } from '../runtime/timing.ts';
 import type { KeyEvent } from '../service/watch.ts';
-import type { CatchUp } from './catch-up.ts';
+import type { WatcherCatchUp } from './catch-up.ts';
 import type { WantedKeys } from './page.ts';
 import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
 import { afterPage, placeIn, type Reading, withPartsUntil, withPlace } from './reading.ts';
@@ -25,7 +25,7 @@ export interface FeedParts {
   readonly clock: Clock;
   readonly log: Log;
   readonly pages: Pages;
-  readonly catchUp: CatchUp;
+  readonly catchUp: WatcherCatchUp;
   readonly watchersInTurn: number;
   /** Whether the node still reads the namespace in this way. */
   readonly isCurrent: (view: NamespaceView) => boolean;

@@ -14,7 +14,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
-import { CatchUp } from './catch-up.ts';
+import { WatcherCatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
 import { Cuts } from './cuts.ts';
 import { Feed, type FeedParts } from './feed.ts';
@@ -54,8 +54,8 @@ interface WatchParts extends UnshownParts {
 }
 
 /**
- * The watchers of this node. A new one reads pages of its own until it has caught up (`CatchUp`), and then joins the `Feed` of its namespace.
- * The pages come from `WatchSource`, at this node or at another. docs/internals/watch.md has the rules.
+ * The watchers of this node. A new one reads pages of its own until it has caught up (`WatcherCatchUp`), and then joins the `Feed` of its
+ * namespace. The pages come from `WatchSource`, at this node or at another. docs/internals/watch.md has the rules.
  */
 export class Watches implements WatchService {
   readonly calls: CallHandlers<typeof WATCH> = {
@@ -67,7 +67,7 @@ export class Watches implements WatchService {
   readonly #cuts: Cuts;
   readonly #source: WatchSource;
   readonly #views: Views;
-  readonly #catchUp: CatchUp;
+  readonly #catchUp: WatcherCatchUp;
   readonly #watcherParts: WatcherParts;
   readonly #feedParts: FeedParts;
   readonly #seats: Seats;
@@ -91,7 +91,7 @@ export class Watches implements WatchService {
     );
     const views = new Views(context);
     const pages = new Pages(context, this.#source, views, parts.tokens);
-    const catchUp = new CatchUp({
+    const catchUp = new WatcherCatchUp({
       clock,
       views,
       pages,

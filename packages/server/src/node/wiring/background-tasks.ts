@@ -58,7 +58,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     { start: () => context.sleeps.listen((ms) => onWake(parts, ms)) }, // Tells the parts that must act on it.
     context.peers, // Notices pauses of this process, so that it does not blame its peers for them.
     context.links, // Keeps the bulk lanes moving.
-    context.absence, // Notices that this node is cut off, or has caught up.
+    context.catchUp, // Notices that this node is cut off, or has caught up.
     new PauseWatch(context.clock, context.peers.own.processor), // Notices a starved processor.
     { onTick: () => gradeParts(context) }, // Grades the disk and the links.
     parts.catalogWatch, // Rereads the namespaces after the process was suspended.
@@ -88,7 +88,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     replication.receiver, // Merges their streams, and asks again for those that have stopped.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
     context.calls, // Forgets answers that have been sent.
-    context.coverage, // At the stop, ends the waits for the writes of a session.
+    context.appliedSequences, // At the stop, ends the waits for the writes of a session.
 
     // Strong namespaces.
     strong.tasks.chosenFlags, // Writes to the disk which values are chosen.
@@ -126,7 +126,7 @@ function onWake({ context, closedAccess }: NodeParts, sleptMs: number): void {
   context.clusterClock.onWake();
   context.store.shared?.onWake();
   if (sleptMs <= SUSPECT_MS) return;
-  context.absence.onMissed();
+  context.catchUp.onMissed();
   closedAccess?.onWake();
 }
 

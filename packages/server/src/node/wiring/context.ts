@@ -21,8 +21,8 @@ import { Catalog } from '../store/catalog/catalog.ts';
 import { NamespaceQuotas } from '../store/chunks/namespace-quotas.ts';
 import { StoreChunks } from '../store/chunks/store-chunks.ts';
 import { type NodeContext, newMetrics, type Self } from '../store/context.ts';
-import { Absence } from '../store/freshness/absence.ts';
-import { Coverage } from '../store/freshness/coverage.ts';
+import { AppliedSequences } from '../store/freshness/applied-sequences.ts';
+import { CatchUp } from '../store/freshness/catch-up.ts';
 import { LiveFacts } from '../store/health/live-facts.ts';
 import { untilWritable } from '../store/health/readiness.ts';
 import type { WriteGate } from '../store/identity/write-gate.ts';
@@ -115,7 +115,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     valueCompressor,
     catalog,
     storeChunks,
-    coverage: new Coverage(
+    appliedSequences: new AppliedSequences(
       store,
       catalog,
       peers,
@@ -124,7 +124,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     ),
     bootstrap,
     peers,
-    absence: new Absence({ bootstrap, clock, isRetired, peers, region, store }),
+    catchUp: new CatchUp({ bootstrap, clock, isRetired, peers, region, store }),
     refusals: new Refusals(peers),
     links,
     calls,

@@ -53,10 +53,10 @@ type Dependencies = Clocks &
   ClusterView &
   Pick<
     NodeContext,
+    | 'appliedSequences'
     | 'askToWrite'
     | 'bootstrap'
     | 'calls'
-    | 'coverage'
     | 'hashes'
     | 'localStore'
     | 'losses'
@@ -64,9 +64,9 @@ type Dependencies = Clocks &
     | 'placement'
     | 'seal'
     | 'shedding'
+    | 'sleeps'
     | 'status'
     | 'valueCompressor'
-    | 'sleeps'
   >;
 
 /**

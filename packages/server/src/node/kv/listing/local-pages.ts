@@ -28,17 +28,17 @@ import { edgeAfter, rowsWithout } from './rows-without-deleted.ts';
 
 type Dependencies = Pick<
   NodeContext,
+  | 'appliedSequences'
   | 'askToWrite'
   | 'catalog'
   | 'clock'
   | 'clusterClock'
-  | 'coverage'
   | 'lostKeys'
   | 'peers'
   | 'placement'
+  | 'sleeps'
   | 'status'
   | 'store'
-  | 'sleeps'
 >;
 
 /** One page of the rows that a store holds in a range of keys. */
@@ -134,7 +134,7 @@ export class LocalPages {
   }
 
   async #waitFor(cover: SessionToken, from: RecordKey, deadline: Deadline): Promise<void> {
-    const { coverage, catalog, placement } = this.#context;
+    const { appliedSequences, catalog, placement } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(from));
     const matters = (name: StoreName): boolean => {
       const region = placement.regionOfStore(name);
@@ -142,7 +142,10 @@ export class LocalPages {
       // A namespace that this node does not know yet may be in any region.
       return namespace === undefined || replicasPerRegion(namespace, region) > 0;
     };
-    const isCovered = await coverage.wait(() => coverage.isListingCovered(cover, matters), deadline.leftMs);
+    const isCovered = await appliedSequences.wait(
+      () => appliedSequences.isListingCovered(cover, matters),
+      deadline.leftMs,
+    );
     if (!isCovered)
       throw new MeridianError(
         'SESSION_NOT_COVERED',

@@ -2,7 +2,7 @@ import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'coverage' | 'bootstrap' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalog' | 'peers'>;
 
 /**
  * A barrier in a change of the layout: it tells when this store has merged all writes that the other stores had when they reached a phase.
@@ -22,7 +22,7 @@ export class CaughtUp {
   }
 
   isSince(epoch: number): boolean {
-    const { bootstrap, coverage } = this.#context;
+    const { bootstrap, appliedSequences } = this.#context;
     if (!bootstrap.isBootstrapped()) return false;
     // Compute the goal again if a store has a new id, because no stream will ever reach the sequence of its old id.
     const isOutdated = [...this.#goal.keys()].some((id) => !this.#others().some(([peer]) => peer?.storeId === id));
@@ -32,7 +32,7 @@ export class CaughtUp {
       this.#goal = goal;
       this.#epoch = epoch;
     }
-    return [...this.#goal].every(([id, sequence]) => coverage.appliedOf(id) >= sequence);
+    return [...this.#goal].every(([id, sequence]) => appliedSequences.appliedOf(id) >= sequence);
   }
 
   /** The live nodes of each other store, except for retired ones. */

@@ -28,7 +28,7 @@ import { completeRegions } from './wanted-regions.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'bootstrap' | 'coverage' | 'hashes' | 'log' | 'losses' | 'placement' | 'storeChunks'>;
+  Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'hashes' | 'log' | 'losses' | 'placement' | 'storeChunks'>;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
 const SETTLE_MS_MAX = 3_000;

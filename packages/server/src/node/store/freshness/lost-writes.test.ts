@@ -5,14 +5,14 @@ import type { Peers } from '../../cluster/peers.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { replicasOn } from '../catalog/replicas.testing.ts';
 import { manualClock, storedKey, stub } from '../context.testing.ts';
-import { Coverage } from './coverage.ts';
+import { AppliedSequences } from './applied-sequences.ts';
 
 const LOST = { storeId: 'eu.new', reportedAtMs: 1, applied: vector({ 'eu.old': 4 }), hasSurvivors: true };
 
 function covering(situation: Partial<typeof LOST> = {}) {
   const { hasSurvivors, ...peer } = { ...LOST, ...situation };
   const clock = manualClock();
-  const coverage = new Coverage(
+  const appliedSequences = new AppliedSequences(
     stub<Store>({ id: 'us.new', sequence: 0, positions: { get: () => undefined } }),
     stub<Catalog>({ holders: () => replicasOn('us', 'eu', 'ap') }),
     stub<Peers>({ all: () => [peer], nodesOf: (name) => (name === 'eu' ? [peer] : []) }),
@@ -20,9 +20,9 @@ function covering(situation: Partial<typeof LOST> = {}) {
     () => hasSurvivors,
   );
   return {
-    coverage,
+    appliedSequences,
     clock,
-    serves: (seen: Record<string, number>) => coverage.isCovered(storedKey('a'), vector(seen)),
+    serves: (seen: Record<string, number>) => appliedSequences.isCovered(storedKey('a'), vector(seen)),
   };
 }
 
@@ -54,7 +54,7 @@ describe('a session that has seen a write of a lost disk', () => {
 
   it('gets no cached copy that lacks the write', () => {
     const isEnough = (upTo: number) =>
-      covering().coverage.isCopyEnough(vector({ 'eu.old': upTo }), storedKey('a'), vector({ 'eu.old': 5 }));
+      covering().appliedSequences.isCopyEnough(vector({ 'eu.old': upTo }), storedKey('a'), vector({ 'eu.old': 5 }));
     expect([isEnough(4), isEnough(5)]).toEqual([false, true]);
   });
 });

@@ -4,8 +4,8 @@ import type { WriteGate } from '../identity/write-gate.ts';
 
 type Sources = Pick<
   NodeContext,
-  | 'absence'
   | 'bootstrap'
+  | 'catchUp'
   | 'clock'
   | 'lifecycle'
   | 'localStore'
@@ -76,11 +76,11 @@ export class LiveFacts implements NodeFacts {
   }
 
   get isCutOff(): boolean {
-    return this.#from.absence.isCutOff;
+    return this.#from.catchUp.isCutOff;
   }
 
   get isCatchingUp(): boolean {
-    return this.#from.absence.isCatchingUp;
+    return this.#from.catchUp.isCatchingUp;
   }
 
   get isVerified(): boolean {

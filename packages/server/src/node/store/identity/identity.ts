@@ -14,7 +14,7 @@ import type { WriteGate } from './write-gate.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'clock' | 'coverage' | 'bootstrap' | 'localStore' | 'log' | 'losses' | 'peers' | 'self' | 'store'
+  'appliedSequences' | 'bootstrap' | 'clock' | 'localStore' | 'log' | 'losses' | 'peers' | 'self' | 'store'
 >;
 
 /** The delay before a retry, after the disk failed to store a new id or the database did not answer. */
@@ -263,10 +263,10 @@ export class StoreIdentity {
    * begin a bootstrap for its sake.
    */
   #lacksWritesSeenBy(peer: Peer): boolean {
-    const { self, store, coverage, peers } = this.#context;
+    const { self, store, appliedSequences, peers } = this.#context;
     if (peers.isRetired(peer)) return false;
     return [...peer.applied].some(
-      ([id, seen]) => id !== store.id && storeNameOf(id) === self.store && seen > coverage.appliedOf(id),
+      ([id, seen]) => id !== store.id && storeNameOf(id) === self.store && seen > appliedSequences.appliedOf(id),
     );
   }
 

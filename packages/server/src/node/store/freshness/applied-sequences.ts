@@ -32,7 +32,7 @@ const UNKNOWN_IDS_MAX = 1_000;
  *
  * Invariant: a session is served only if this store has every relevant write that its token names, except writes that are lost for good.
  */
-export class Coverage {
+export class AppliedSequences {
   readonly #hasAllOfLostStores: () => boolean;
   readonly #store: Store;
   readonly #catalog: Catalog;

@@ -34,7 +34,7 @@ interface Backlog {
  * Knows whether this store still lacks what was written while its node was down, cut off, paused or asleep. Until it has that, requests fetch
  * their keys from other replicas (`node/eventual/missed-writes.ts`). That is slower, so the node is not ready while the end is in sight.
  */
-export class Absence {
+export class CatchUp {
   readonly #context: Dependencies;
   readonly #backlogs = new Map<StoreName, Backlog>();
   #isBehind = true;

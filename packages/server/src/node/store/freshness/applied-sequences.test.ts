@@ -19,7 +19,7 @@ import {
 } from '../../cluster.testing.ts';
 import { Catalog } from '../catalog/catalog.ts';
 import { onStore, type StoreAlone } from '../store.testing.ts';
-import { Coverage } from './coverage.ts';
+import { AppliedSequences } from './applied-sequences.ts';
 
 const eu = 'eu-1.bbbb' as StoreId;
 const otherUs = 'us-2.dddd' as StoreId;
@@ -38,8 +38,8 @@ const key = (() => {
   return held;
 })();
 
-function coverageOf({ store, clock }: StoreAlone): Coverage {
-  return new Coverage(store, catalog, new Peers([], 'us-1' as NodeName, clock, () => false), clock, () => true);
+function appliedSequencesOf({ store, clock }: StoreAlone): AppliedSequences {
+  return new AppliedSequences(store, catalog, new Peers([], 'us-1' as NodeName, clock, () => false), clock, () => true);
 }
 
 async function follow({ store }: StoreAlone, origin: StoreId, cursor: number, applied: number): Promise<void> {
@@ -53,52 +53,55 @@ const write = ({ store }: StoreAlone): Promise<undefined> =>
 describe('what a store claims', () => {
   it('is all of its own writes and what it has merged of others', () =>
     onStore(async (alone) => {
-      const coverage = coverageOf(alone);
+      const appliedSequences = appliedSequencesOf(alone);
       await write(alone);
       await write(alone);
       await follow(alone, eu, 9, 4);
-      expect([alone.store.id, eu, unknown].map(coverage.appliedOf)).toEqual([2, 4, 0]);
+      expect([alone.store.id, eu, unknown].map(appliedSequences.appliedOf)).toEqual([2, 4, 0]);
     }));
 
   it('names neither itself nor stores whose index it has only begun to read', () =>
     onStore(async (alone) => {
-      const coverage = coverageOf(alone);
+      const appliedSequences = appliedSequencesOf(alone);
       await write(alone);
       await follow(alone, eu, 9, 4);
       await follow(alone, otherUs, 9, 0);
-      expect(coverage.claims()).toEqual(token([eu, 4]));
+      expect(appliedSequences.claims()).toEqual(token([eu, 4]));
     }));
 });
 
 describe('a session', () => {
   it('is covered for a key by what its replicas have written, whatever other stores have', () =>
     onStore(async (alone) => {
-      const coverage = coverageOf(alone);
+      const appliedSequences = appliedSequencesOf(alone);
       await follow(alone, eu, 4, 4);
-      expect(coverage.isCovered(key, token())).toBe(true);
-      expect(coverage.isCovered(key, token([eu, 4], [otherUs, 7], [unknown, 1]))).toBe(true);
-      expect(coverage.isCovered(key, token([eu, 5]))).toBe(false);
-      expect(coverage.isCovered(key, token([alone.store.id, 1]))).toBe(false);
+      expect(appliedSequences.isCovered(key, token())).toBe(true);
+      expect(appliedSequences.isCovered(key, token([eu, 4], [otherUs, 7], [unknown, 1]))).toBe(true);
+      expect(appliedSequences.isCovered(key, token([eu, 5]))).toBe(false);
+      expect(appliedSequences.isCovered(key, token([alone.store.id, 1]))).toBe(false);
       await write(alone);
-      expect(coverage.isCovered(key, token([alone.store.id, 1]))).toBe(true);
+      expect(appliedSequences.isCovered(key, token([alone.store.id, 1]))).toBe(true);
     }));
 
   it('is covered for a listing only by all stores that matter', () =>
     onStore(async (alone) => {
-      const coverage = coverageOf(alone);
+      const appliedSequences = appliedSequencesOf(alone);
       await follow(alone, eu, 4, 4);
       const isCovered = (...entries: (readonly [StoreId, number])[]): boolean =>
-        coverage.isListingCovered(token(...entries), () => true);
+        appliedSequences.isListingCovered(token(...entries), () => true);
       expect(isCovered([eu, 4])).toBe(true);
       expect(isCovered([eu, 4], [otherUs, 1])).toBe(false);
     }));
 
   it('is waited for until a claim moves far enough', () =>
     onStore(async (alone) => {
-      const coverage = coverageOf(alone);
+      const appliedSequences = appliedSequencesOf(alone);
       const seen: string[] = [];
       const waitFor = async (sequence: number): Promise<void> => {
-        const isCovered = await coverage.wait(() => coverage.isCovered(key, token([eu, sequence])), 1_000);
+        const isCovered = await appliedSequences.wait(
+          () => appliedSequences.isCovered(key, token([eu, sequence])),
+          1_000,
+        );
         seen.push(`${sequence} ${isCovered} at ${Math.round(alone.time.nowMs - startedAtMs)}`);
       };
       const startedAtMs = alone.time.nowMs;
@@ -107,18 +110,18 @@ describe('a session', () => {
       await follow(alone, eu, 5, 3);
       await alone.time.sleep(startedAtMs + 300 - alone.time.nowMs);
       expect(seen).toEqual(['0 true at 0']);
-      coverage.onProgress();
+      appliedSequences.onProgress();
       await alone.time.sleep(100);
       await follow(alone, eu, 5, 5);
       await alone.time.sleep(startedAtMs + 500 - alone.time.nowMs);
-      coverage.onProgress();
+      appliedSequences.onProgress();
       await Promise.all(waiting);
       expect(seen).toEqual(['0 true at 0', '3 true at 300', '5 true at 500', '6 false at 1000']);
     }));
 
   it('is not waited for without time left, or when the node stops', () =>
     onStore(async (alone) => {
-      const coverage = coverageOf(alone);
+      const appliedSequences = appliedSequencesOf(alone);
       const startedAtMs = alone.time.nowMs;
       let timersSet = 0;
       const timer = alone.clock.timer.bind(alone.clock);
@@ -126,9 +129,9 @@ describe('a session', () => {
         timersSet += 1;
         return timer(...given);
       };
-      expect([await coverage.wait(() => false, 0), timersSet]).toEqual([false, 0]);
-      const waiting = [coverage.wait(() => false, 60_000), coverage.wait(() => false, 60_000)];
-      coverage.stop();
+      expect([await appliedSequences.wait(() => false, 0), timersSet]).toEqual([false, 0]);
+      const waiting = [appliedSequences.wait(() => false, 60_000), appliedSequences.wait(() => false, 60_000)];
+      appliedSequences.stop();
       expect(await Promise.all(waiting)).toEqual([false, false]);
       expect(alone.time.nowMs).toBe(startedAtMs);
     }));
