@@ -24,14 +24,15 @@ const USUAL: Limits = { testMs: 180_000, waitMs: 60_000 };
 /** These only end tests that hang. With `CI=true` they hold for all tests, because nobody waits for the result. */
 const GENEROUS: Limits = { testMs: 600_000, waitMs: 300_000 };
 
-/** The limits grow with `TEST_PATIENCE`, and with the number of processes that compete for each processor. */
-const PATIENCE = Number(process.env.TEST_PATIENCE ?? 1) * Math.max(1, (loadavg()[0] ?? 0) / availableParallelism());
+/** The limits grow with `TEST_TIMEOUT_FACTOR`, and with the number of processes that compete for each processor. */
+const TIMEOUT_FACTOR =
+  Number(process.env.TEST_TIMEOUT_FACTOR ?? 1) * Math.max(1, (loadavg()[0] ?? 0) / availableParallelism());
 
 function within(limits: Limits, env: Readonly<Record<string, string>> = {}) {
   const { testMs, waitMs } = process.env.CI === 'true' ? GENEROUS : limits;
-  const timeout = Math.min(Math.round(waitMs * PATIENCE), GENEROUS.waitMs);
+  const timeout = Math.min(Math.round(waitMs * TIMEOUT_FACTOR), GENEROUS.waitMs);
   return {
-    testTimeout: Math.min(Math.round(testMs * PATIENCE), GENEROUS.testMs),
+    testTimeout: Math.min(Math.round(testMs * TIMEOUT_FACTOR), GENEROUS.testMs),
     expect: { poll: { timeout, interval: 10 } },
     env: { ...env, TEST_WAIT_MS: String(timeout) },
   };

@@ -11,7 +11,7 @@ import { io as connect } from 'socket.io-client';
 
 const urls = process.argv.slice(2);
 /** The adapter gives up after 5 s by default, which a busy machine can take. */
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 const CLIENTS = {
   ioredis: (url) => new Redis(url),
@@ -22,7 +22,7 @@ const CLIENTS = {
 async function startSite(t, url, open, adapterOf) {
   const [publisher, subscriber] = await Promise.all([open(url), open(url)]);
   const http = createServer();
-  const server = new Server(http, { adapter: adapterOf(publisher, subscriber, { requestsTimeout: PATIENCE_MS }) });
+  const server = new Server(http, { adapter: adapterOf(publisher, subscriber, { requestsTimeout: TIMEOUT_MS }) });
   await once(http.listen(0, '127.0.0.1'), 'listening');
   const browser = connect(`http://127.0.0.1:${http.address().port}`, { transports: ['websocket'] });
   const [[socket]] = await Promise.all([once(server, 'connection'), once(browser, 'connect')]);
@@ -41,7 +41,7 @@ for (const [client, adapterOf] of [
   ...Object.keys(CLIENTS).map((name) => [name, createAdapter]),
   ['node-redis', createShardedAdapter],
 ])
-  void test(`${adapterOf.name} with ${client}`, { timeout: PATIENCE_MS }, async (t) => {
+  void test(`${adapterOf.name} with ${client}`, { timeout: TIMEOUT_MS }, async (t) => {
     const sites = await Promise.all(urls.map((url) => startSite(t, url, CLIENTS[client], adapterOf)));
     const [first, ...others] = sites;
 
@@ -62,7 +62,7 @@ for (const [client, adapterOf] of [
       assert.deepEqual((await server.in('room').fetchSockets()).map(({ id }) => id).sort(), ids);
 
     for (const { browser } of sites) browser.on('who', (answer) => answer(browser.id));
-    assert.deepEqual((await first.server.timeout(PATIENCE_MS).emitWithAck('who')).sort(), ids);
+    assert.deepEqual((await first.server.timeout(TIMEOUT_MS).emitWithAck('who')).sort(), ids);
 
     for (const { server } of others) server.on('ask', (answer) => answer('here'));
     assert.deepEqual(await first.server.serverSideEmitWithAck('ask'), ['here', 'here']);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { WAIT_MS_MAX } from './patience.ts';
+import { WAIT_MS_MAX } from './timeouts.ts';
 
 export interface WaitOptions {
   /** What is awaited, for the error message. */

@@ -2,7 +2,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { WAIT_MS_MAX } from './patience.ts';
+import { WAIT_MS_MAX } from './timeouts.ts';
 
 const EXECUTABLE = fileURLToPath(new URL('../../bin/meridian', import.meta.url));
 

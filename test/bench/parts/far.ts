@@ -13,7 +13,7 @@ import type { Part } from './part.ts';
 import { timesMs } from './rounds.ts';
 
 const SAMPLES = 9;
-const PATIENCE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 const WRITE_EVERY_MS = 200;
 const BEFORE_FAULT_MS = 3_000;
 /** A pause that lasts longer is reported as this long. */
@@ -76,7 +76,7 @@ export const farPart: Part = async ({ session, options, say }) => {
 /** Both run at the same time, because their load is light. */
 async function withBoth(session: Session, work: (sides: readonly Side[]) => Promise<void>): Promise<void> {
   const demo = await startDemo(session, true);
-  const http = new HttpClient(100, PATIENCE_MS);
+  const http = new HttpClient(100, TIMEOUT_MS);
   const wan = await Wan.of(http, demo);
   const etcd = await startEtcd(session, REGIONS.length, (from, to) =>
     wan.oneWayMs(REGIONS[from] as Region, REGIONS[to] as Region),

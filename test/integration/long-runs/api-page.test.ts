@@ -3,8 +3,8 @@
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Demo, startDemo } from '../../support/demo.ts';
-import { WAIT_MS_MAX } from '../../support/patience.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
+import { WAIT_MS_MAX } from '../../support/timeouts.ts';
 
 /** The endpoints of the README, each with the status and a part of the answer that the page must show. */
 const BASIC_ENDPOINTS = [

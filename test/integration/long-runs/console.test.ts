@@ -12,7 +12,7 @@ import { requireSystemPackage } from '../../support/system-packages.ts';
 
 const VALUE_BYTES = 8 * 1024 * 1024 - 1024;
 const PHONE = { width: 375, height: 740 };
-const PATIENCE_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 
 let browser: Browser;
 /** What no page may do: fail, break its policy, or ask another server. */
@@ -32,7 +32,7 @@ afterEach(async () => {
 async function open(url: string, options: BrowserContextOptions = {}): Promise<Page> {
   faults = [];
   const context = await browser.newContext(options);
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(TIMEOUT_MS);
   const page = await context.newPage();
   page.on('pageerror', ({ message }) => faults.push(message));
   page.on('dialog', (dialog) => {

@@ -59,7 +59,7 @@ async function open(port: number, changes: Partial<PostgresDatabaseOptions> = {}
   return database;
 }
 const direct = (changes?: Partial<PostgresDatabaseOptions>) => open(server.port, changes);
-const patient = (port = server.port): Partial<PostgresDatabaseOptions> => ({
+const withLongTimeout = (port = server.port): Partial<PostgresDatabaseOptions> => ({
   settings: server.settings(name, { port, statementTimeoutMs: LONG_MS }),
   retryMs: LONG_MS,
 });
@@ -367,7 +367,7 @@ describe('the last state that a node knows', () => {
 
 describe('a node that stops during its transaction', () => {
   it('blocks the others only for seconds, and repeats its transaction when it continues', async () => {
-    const [frozen, other] = [await behindProxy(patient(proxy.port)), await direct(patient())];
+    const [frozen, other] = [await behindProxy(withLongTimeout(proxy.port)), await direct(withLongTimeout())];
     await append(frozen, 'list', 'a');
     proxy.onNextCommit('frozen');
     const turn = append(frozen, 'list', 'b');
@@ -381,7 +381,7 @@ describe('a node that stops during its transaction', () => {
   });
 
   it('blocks the others only for seconds if it stops while it reads rows', async () => {
-    const [frozen, other] = [await behindProxy(patient(proxy.port)), await direct(patient())];
+    const [frozen, other] = [await behindProxy(withLongTimeout(proxy.port)), await direct(withLongTimeout())];
     await put(frozen, 'large', 'x'.repeat(12 * 1024 * 1024));
     await append(other, 'list', 'a');
     proxy.stopReadingAtNextBegin();
@@ -401,7 +401,7 @@ describe('a server that is restarted under load', () => {
     ['stopped', () => server.stop()],
     ['killed', () => server.kill()],
   ] as const)('%s: no acknowledged write is lost or repeated, and writes continue', async (_, end) => {
-    const nodes = [await direct(patient()), await direct(patient())];
+    const nodes = [await direct(withLongTimeout()), await direct(withLongTimeout())];
     const acknowledged: string[] = [];
     let isOver = false;
     const workers = Array.from({ length: 6 }, async (_each, worker) => {

@@ -17,9 +17,9 @@ import { systemRandom } from '../../support/system-random.ts';
 
 const KEYS = Array.from({ length: 20 }, (_, at) => cacheKey(`key ${at}`));
 /** Longer than a working Redis can take, even on a slow machine. */
-const PATIENT_MS = 60_000;
+const LONG_TIMEOUT_MS = 60_000;
 /** For tests in which Redis does not answer. */
-const IMPATIENT_MS = 20;
+const SHORT_TIMEOUT_MS = 20;
 const decoder = new TextDecoder();
 
 interface BenchOptions {
@@ -52,7 +52,7 @@ function openCache(url: string): RedisCache {
 }
 
 /** A simulated store with this Redis as its cache. */
-async function openBench(url: string, { timeoutMs = PATIENT_MS, refusal }: BenchOptions = {}): Promise<Bench> {
+async function openBench(url: string, { timeoutMs = LONG_TIMEOUT_MS, refusal }: BenchOptions = {}): Promise<Bench> {
   const settings = parseRedisUrl(url);
   const logged: string[] = [];
   const note = (fields: object, event: string): void => void logged.push(`${event} ${JSON.stringify(fields)}`);
@@ -148,7 +148,7 @@ class Readers {
 describe('a cache whose Redis fails under reads and writes', () => {
   it('never serves stale values to a session, and never blocks, while Redis is killed, restarted, paused and flushed', async () => {
     const server = await startRedis();
-    const bench = await openBench(server.url, { timeoutMs: IMPATIENT_MS });
+    const bench = await openBench(server.url, { timeoutMs: SHORT_TIMEOUT_MS });
     const { cached } = bench;
     const isBack = () =>
       eventually(async () => cached.cacheMetrics.breaker === 'closed', { what: 'a closed breaker', everyMs: 20 });
@@ -185,7 +185,7 @@ describe('a cache whose Redis fails under reads and writes', () => {
 
   it('does not delay reads while Redis is known to be down', async () => {
     const server = await startRedis();
-    const { cached } = await openBench(server.url, { timeoutMs: IMPATIENT_MS });
+    const { cached } = await openBench(server.url, { timeoutMs: SHORT_TIMEOUT_MS });
     await put(cached, KEYS[0] as RecordKey, 'one');
     server.pause();
     await eventually(
@@ -329,7 +329,7 @@ describe('a connection that the network dropped silently', () => {
   it('is replaced, although neither end closes it', async () => {
     const server = await startRedis();
     const port = await startGate(server.port);
-    const { cached } = await openBench(`redis://127.0.0.1:${port}`, { timeoutMs: IMPATIENT_MS });
+    const { cached } = await openBench(`redis://127.0.0.1:${port}`, { timeoutMs: SHORT_TIMEOUT_MS });
     await put(cached, KEYS[0] as RecordKey, 'one');
     await readText(cached, KEYS[0] as RecordKey);
     isSilent = true;
@@ -361,7 +361,7 @@ describe('a Redis Cluster that loses a server', () => {
   it('uses the other servers, and all again when it is back', async () => {
     const cluster = await RedisClusterProcesses.start();
     cleanUps.push(() => cluster.stop());
-    const { cached } = await openBench(cluster.url, { timeoutMs: IMPATIENT_MS });
+    const { cached } = await openBench(cluster.url, { timeoutMs: SHORT_TIMEOUT_MS });
     for (const [at, key] of KEYS.entries()) await put(cached, key, `${at}`);
     const entries = [...KEYS.entries()];
     const readAll = async () => {

@@ -42,7 +42,7 @@ const SYNC_MS_SPREAD = 2;
 /** A transaction whose client is silent this long is rolled back, and the next one begins. */
 const IDLE_MS = 1_000;
 /** How long a client retries before it reports that the store failed. */
-const PATIENCE_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 const RETRY_MS = 50;
 /** A standby that takes over lacks at most the commits of this time. */
 const LAG_MS = 200;
@@ -282,7 +282,7 @@ export class SimulatedDatabase implements SharedDatabase {
       await this.#wait(TRIP_MS);
       const state = this.#server.isDown ? undefined : await this.#attempt(keys, decide, latest);
       if (state) return state;
-      if (this.#clock.monotonicMs() - startedAtMs > PATIENCE_MS)
+      if (this.#clock.monotonicMs() - startedAtMs > TIMEOUT_MS)
         throw new StoreFailedError('the database cannot be reached');
       await this.#wait(RETRY_MS);
     }
@@ -319,7 +319,7 @@ export class SimulatedDatabase implements SharedDatabase {
     return new Promise((resolve) => {
       const turn = this.#server.lock(() => this.#clock.soon(() => settle(turn.isOver ? undefined : turn)));
       this.#turns.add(turn);
-      const cancelWait = this.#clock.timer(PATIENCE_MS, () => {
+      const cancelWait = this.#clock.timer(TIMEOUT_MS, () => {
         this.#turns.delete(turn);
         this.#server.release(turn);
         settle(undefined);
@@ -411,7 +411,7 @@ export class SimulatedDatabase implements SharedDatabase {
     const startedAtMs = this.#clock.monotonicMs();
     await this.#wait(TRIP_MS);
     while (this.#server.isDown) {
-      if (this.#clock.monotonicMs() - startedAtMs > PATIENCE_MS)
+      if (this.#clock.monotonicMs() - startedAtMs > TIMEOUT_MS)
         throw new StoreFailedError('the database cannot be reached');
       await this.#wait(RETRY_MS);
     }

@@ -23,7 +23,7 @@ import {
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 import { ABSENT, isApplied, lock, STRONG, transaction, unlock, update } from './busy-clients.testing.ts';
 
-const PATIENT = { ...STRONG, timeoutMs: 30_000 };
+const LONG_TIMEOUT = { ...STRONG, timeoutMs: 30_000 };
 
 type Work = (cluster: TestCluster, node: string, name: string) => Promise<unknown>;
 
@@ -173,9 +173,11 @@ export function regionsThatMissEachOthersNoticesMeet(): Promise<void> {
 export function regionThatWaitsCountsAsAUser(): Promise<void> {
   return inDemo(async (cluster) => {
     const readAndWrite = async (_cluster: TestCluster, node: string, turn: string): Promise<boolean> => {
-      const { head } = await cluster.node(node).service.keyValues.get('bank', 'key', optionsOf({ ...PATIENT, turn }));
+      const { head } = await cluster
+        .node(node)
+        .service.keyValues.get('bank', 'key', optionsOf({ ...LONG_TIMEOUT, turn }));
       await cluster.time.sleep(600);
-      return isApplied(cluster.put(node, 'key', turn, { ...PATIENT, turn, context: head.context }));
+      return isApplied(cluster.put(node, 'key', turn, { ...LONG_TIMEOUT, turn, context: head.context }));
     };
     await readAndWrite(cluster, 'ap-1', 'first');
     const frankfurt = new Clients(cluster, 'eu-1', 12, readAndWrite);

@@ -17,7 +17,7 @@ import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../package
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { UNKNOWN } from '../workloads/mixed/front.ts';
 import { connectToRedis } from '../workloads/mixed/redis-front-end.ts';
-import { PATIENT } from './stage.testing.ts';
+import { LONG_TIMEOUT } from './stage.testing.ts';
 
 /** The sender holds no key, and the receiver is its nearest replica. */
 const [SENDER, RECEIVER] = ['sa-1' as NodeName, 'us-1' as NodeName];
@@ -49,7 +49,7 @@ class Scene {
     this.way = way;
   }
 
-  redis(node: string, command: string[], timeoutMs: number = PATIENT.timeoutMs) {
+  redis(node: string, command: string[], timeoutMs: number = LONG_TIMEOUT.timeoutMs) {
     return connectToRedis(this.cluster.node(node), new SeededRandom(1), 'shop', optionsOf({ timeoutMs }))(command);
   }
 
@@ -134,7 +134,7 @@ export async function aWriteWaitsForASlowDisk(): Promise<void> {
         const { simulated, time } = cluster;
         cluster.disk(RECEIVER).slowness = 5_000;
         let isSynced = false;
-        const syncing = codeOf(cluster.put(RECEIVER, 'first', 'x', PATIENT)).then(() => (isSynced = true));
+        const syncing = codeOf(cluster.put(RECEIVER, 'first', 'x', LONG_TIMEOUT)).then(() => (isSynced = true));
         await time.sleep(10);
         cluster.disk(RECEIVER).slowness = 1;
         if (isPaused) time.at(300, () => simulated.pause(cluster.member(RECEIVER)));

@@ -15,7 +15,7 @@ import {
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 const KEYS = ['cart', 'price'];
-const PATIENT = { level: 'strong', timeoutMs: 20_000 } as const;
+const LONG_TIMEOUT = { level: 'strong', timeoutMs: 20_000 } as const;
 /** A write that waits for nobody takes less. */
 const WRITE_MS_MAX = 200;
 const THINK_MS = 800;
@@ -47,7 +47,7 @@ async function heldKeys(cluster: TestCluster): Promise<readonly string[]> {
 export function readsWithTurns(): Promise<void> {
   return inShop('strong', async (cluster) => {
     const { keyValues } = tokenAt(cluster, 'us-1');
-    for (const key of KEYS) await keyValues.get('bank', key, optionsOf({ ...PATIENT, turn: key }));
+    for (const key of KEYS) await keyValues.get('bank', key, optionsOf({ ...LONG_TIMEOUT, turn: key }));
     deepStrictEqual(await heldKeys(cluster), ['cart'], 'a turn holds the wrong keys');
   });
 }
@@ -59,7 +59,7 @@ export function readsForUpdate(): Promise<void> {
       const writes = KEYS.map((key) => put(key, 1));
       for (let round = 0; round < 3; round++) await Promise.all(NODES.map((at) => transact(cluster, at, writes)));
       const operations = KEYS.map((key) => ({ key, action: 'get' as const }));
-      const options = optionsOf({ ...PATIENT, conditions: { idempotencyKey: node } });
+      const options = optionsOf({ ...LONG_TIMEOUT, conditions: { idempotencyKey: node } });
       await tokenAt(cluster, node).transactions.run('bank', { operations, forUpdate: true }, options);
       deepStrictEqual(await heldKeys(cluster), ['cart'], `a read for update at ${node} holds the wrong keys`);
     }

@@ -14,7 +14,7 @@ const BANK = namespaceIdFor('bank', 1);
 const LOOK_MS = 5;
 const EVENT_MS_MAX = 30_000;
 /** For a request that a scenario holds up. */
-export const PATIENT = { timeoutMs: 30_000 } as const;
+export const LONG_TIMEOUT = { timeoutMs: 30_000 } as const;
 
 interface Sent {
   readonly from: string;
@@ -166,13 +166,13 @@ export class Stage {
   /** A single write, outside transactions. */
   async write(node: string, key: string, value: number): Promise<void> {
     const body = { body: new TextEncoder().encode(String(value)), contentType: 'application/json' };
-    const options = optionsOf({ level: 'strong', ...PATIENT });
+    const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
     await this.cluster.node(node).service.keyValues.put('bank', key, body, undefined, options);
   }
 
   /** A single strong read. */
   async read(node: string, key: string): Promise<number | null> {
-    const [value] = await this.cluster.get(node, key, { in: 'bank', level: 'strong', ...PATIENT });
+    const [value] = await this.cluster.get(node, key, { in: 'bank', level: 'strong', ...LONG_TIMEOUT });
     return value === undefined ? null : Number(value);
   }
 }

@@ -17,7 +17,7 @@ import {
   put,
   transact,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
-import { isAbout, onStage, PATIENT } from './stage.testing.ts';
+import { isAbout, LONG_TIMEOUT, onStage } from './stage.testing.ts';
 
 /** Long enough for several passes of removal, and too short for the replicas to sweep up traces. */
 const REMOVAL_MS = 1_500;
@@ -28,7 +28,7 @@ export function intentAfterTheDecision(): Promise<void> {
     const { cluster, a, b } = stage;
     await stage.open('eu-1');
     const late = stage.holdUp(({ from, message }) => from === 'us-1' && isAccept(message) && isAbout(message, b));
-    const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], PATIENT);
+    const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], LONG_TIMEOUT);
     await stage.until('a has the intent', async () => (await stage.accepted('eu-1', a))?.traces?.intent);
     await stage.write('eu-1', a, 100);
     late.end();
@@ -47,7 +47,7 @@ export function intentAtOneReplica(): Promise<void> {
     // Without a promise of us-2, the intent is not offered to the others first.
     stage.lose(({ from, to, message }) => from === 'us-1' && to === 'us-2' && isPrepare(message));
     stage.lose(({ from, to, message }) => from === 'us-1' && to !== 'us-2' && isAccept(message) && isAbout(message, b));
-    transact(cluster, 'us-1', [put(a, 2), put(b, 2)], PATIENT).catch(() => undefined);
+    transact(cluster, 'us-1', [put(a, 2), put(b, 2)], LONG_TIMEOUT).catch(() => undefined);
     await stage.until('the intents are there', async () => (await hasIntent('ap-1', a)) && hasIntent('us-2', b));
     stage.lose(({ from, message }) => from === 'us-1' && message[KIND] === REQUEST);
     stage.lose(({ from, to, message }) => ['eu-1 us-2', 'ap-1 eu-1'].includes(`${from} ${to}`) && isAbout(message, b));
@@ -56,7 +56,7 @@ export function intentAtOneReplica(): Promise<void> {
       isDeciding ||= from === 'eu-1' && isAbout(message, b);
       return isDeciding && from === 'eu-1' && isAbout(message, a);
     });
-    const options = optionsOf({ level: 'strong', ...PATIENT });
+    const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
     const { keyValues } = cluster.node('eu-1').service;
     const adding = codeOf(keyValues.edit('bank', a, { kind: 'increment', by: 100 }, options));
     await stage.until('eu-1 has decided', () => retry.count > 0);
@@ -110,7 +110,7 @@ export function snapshotBesideAnUnchosenValue(): Promise<void> {
     );
     const writing = stage.write('ap-1', a, 2);
     await stage.until('ap-1 has accepted', async () => (await stage.acceptedNumber('ap-1', a)) === 2);
-    const { answer } = await stage.afterReading('ap-1', b, () => numbersIn(cluster, 'ap-1', [a, b], PATIENT));
+    const { answer } = await stage.afterReading('ap-1', b, () => numbersIn(cluster, 'ap-1', [a, b], LONG_TIMEOUT));
     await stage.write('eu-1', b, 2);
     deepStrictEqual(await stage.read('eu-1', a), 1);
     accepts.end();
@@ -128,7 +128,7 @@ export function snapshotAcrossARemoval(): Promise<void> {
     await stage.write('eu-1', a, 1);
     await stage.write('ap-1', b, 2);
     const slow = stage.holdUp(({ from, message }) => from === 'ap-1' && isAbout(message, a));
-    const { answer } = await stage.afterReading('ap-1', b, () => numbersIn(cluster, 'ap-1', [a, b], PATIENT));
+    const { answer } = await stage.afterReading('ap-1', b, () => numbersIn(cluster, 'ap-1', [a, b], LONG_TIMEOUT));
     await stage.write('eu-1', b, 3);
     await transact(cluster, 'eu-1', [{ key: a, action: { kind: 'delete' } }]);
     await stage.until('a is removed', () => stage.isRemovedAt(['us-1', 'eu-1'], a));

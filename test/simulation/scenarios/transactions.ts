@@ -10,7 +10,7 @@ import {
   numbersIn,
   transact,
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
-import { isAbout, onStage, PATIENT } from './stage.testing.ts';
+import { isAbout, LONG_TIMEOUT, onStage } from './stage.testing.ts';
 
 /**
  * One half of a transfer is held up until an increment of the other account has had the attempt dropped. Both must count, wholly and once.
@@ -20,11 +20,11 @@ export function incrementOvertakesHalfOfTransfer(): Promise<void> {
     const { cluster, a, b } = stage;
     await stage.open('eu-1');
     const late = stage.holdUp(({ from, message }) => from === 'us-1' && isAccept(message) && isAbout(message, b));
-    const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], PATIENT);
+    const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], LONG_TIMEOUT);
     await stage.until('a has the intent', async () => (await stage.accepted('us-1', a))?.traces?.intent);
     // The increment must not lose time in a race with that proposal, or us-1 stops waiting for the half that is held up.
     await cluster.time.sleep(100);
-    const options = optionsOf({ level: 'strong', ...PATIENT });
+    const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
     await cluster.node('eu-1').service.keyValues.edit('bank', a, { kind: 'increment', by: 100 }, options);
     late.end();
     await transfer;
@@ -52,9 +52,9 @@ export function overtakenIntentIsKeptByAFence(): Promise<void> {
         isAbout(message, a) &&
         asks(message[REQUEST_FIELD.call], to === 'ap-1' ? 'query' : 'prepare'),
     );
-    const transfer = transact(cluster, 'ap-1', [add(a, -10), add(b, 10)], PATIENT);
+    const transfer = transact(cluster, 'ap-1', [add(a, -10), add(b, 10)], LONG_TIMEOUT);
     await stage.until('b has the intent', async () => (await stage.accepted('eu-1', b))?.traces?.intent);
-    const options = optionsOf({ level: 'strong', ...PATIENT });
+    const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
     const news = stage.lose(({ message }) => message[KIND] === DECIDED);
     await cluster.node('eu-1').service.keyValues.edit('bank', b, { kind: 'increment', by: 100 }, options);
     // The notice that the fence is chosen must come before the refusals.

@@ -10,7 +10,7 @@ const CONNECTION_TURN_MS = 0.25;
 /** The share of a turn for which it also answers refused requests. The accepted ones wait for this. */
 const REFUSE_SHARE = 0.25;
 /** How long all requests must have waited too long before some are refused. Programs send thousands at once, and then none. */
-const PATIENCE_MS = 1_000;
+const OVERLOAD_AFTER_MS = 1_000;
 /**
  * Requests that may wait then. So up to this many connections with one small request each are not refused: their clients wait for
  * answers before they send more.
@@ -142,7 +142,7 @@ export class RequestQueue<Request> {
       return;
     }
     this.#lateSinceMs ??= nowMs;
-    if (nowMs - this.#lateSinceMs < PATIENCE_MS) return;
+    if (nowMs - this.#lateSinceMs < OVERLOAD_AFTER_MS) return;
     this.#isShort = true;
     this.#lateSinceMs = undefined;
     this.#checkedAtMs = nowMs;

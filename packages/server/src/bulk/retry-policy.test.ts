@@ -1,6 +1,6 @@
 import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 import { expect, it } from 'vitest';
-import { patiently, RetryPolicy } from './retry-policy.ts';
+import { RetryPolicy, withRetries } from './retry-policy.ts';
 
 const DOUBLING = [200, 400, 800, 1_600, 3_200];
 
@@ -14,7 +14,7 @@ it.each([
 ])('retries only for as long as that can help after %s', async (error, expected) => {
   const pauses: number[] = [];
   const pause = async (ms: number) => expect(pauses.push(ms)).toBeLessThanOrEqual(expected.length);
-  await expect(patiently(() => Promise.reject(error), pause)).rejects.toBe(error);
+  await expect(withRetries(() => Promise.reject(error), pause)).rejects.toBe(error);
   expect(pauses).toEqual(expected);
 });
 

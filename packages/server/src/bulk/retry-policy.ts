@@ -54,7 +54,7 @@ export class RetryPolicy {
 }
 
 /** Retries a request that is safe to repeat, as long as its failures are temporary. @throws the last error */
-export async function patiently<Answer>(
+export async function withRetries<Answer>(
   request: () => Promise<Answer>,
   pause: Pause,
   attemptsMax?: number,

@@ -318,12 +318,12 @@ function tlsPort(): TlsPort {
 }
 
 /** A busy machine must not make a server refuse a request, or close a connection between two. */
-const PATIENT = { queueMsMax: 0, idleTimeoutMs: 600_000 };
+const LONG_TIMEOUTS = { queueMsMax: 0, idleTimeoutMs: 600_000 };
 
 beforeAll(async () => {
   [full, empty] = await Promise.all([
-    openHttp({ access: RULES, withWan: true, tls: tlsPort(), limits: PATIENT }),
-    openHttp({ access: RULES, withWan: true, tls: tlsPort(), limits: PATIENT }),
+    openHttp({ access: RULES, withWan: true, tls: tlsPort(), limits: LONG_TIMEOUTS }),
+    openHttp({ access: RULES, withWan: true, tls: tlsPort(), limits: LONG_TIMEOUTS }),
   ]);
   for (const opened of [full, empty]) {
     ports.set(opened, (await opened.http.listen('127.0.0.1', 0)).port);

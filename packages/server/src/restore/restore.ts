@@ -1,5 +1,5 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
-import { patiently } from '../bulk/retry-policy.ts';
+import { withRetries } from '../bulk/retry-policy.ts';
 import { withOwnOverflow } from './overflowed-records.ts';
 import { awayWarnings } from './plan/consequences.ts';
 import type { PlannedNamespace, RestorePlan } from './plan/plan-restore.ts';
@@ -140,5 +140,5 @@ async function swap(name: string, id: string, { cluster, time }: RestoreContext)
 
 /** Retries a call after temporary failures. Without this, a restart of the node would undo hours of filling. */
 function retrying<Answer>(time: Time, call: () => Promise<Answer>): Promise<Answer> {
-  return patiently(call, time.pause, ATTEMPTS_MAX);
+  return withRetries(call, time.pause, ATTEMPTS_MAX);
 }

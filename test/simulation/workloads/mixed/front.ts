@@ -25,7 +25,7 @@ export interface Route {
   readonly level: Level;
   readonly session?: string | undefined;
   /** The client waits for as long as the process lives. A late listing would find the keys that it goes on with. */
-  readonly isPatient?: boolean | undefined;
+  readonly hasNoTimeout?: boolean | undefined;
 }
 
 /** Takes the requests of all clients to the front ends of the nodes. */
@@ -84,7 +84,7 @@ export class Front {
       .finally(() => this.#spy.listeners.delete(options.requestId));
     const orSilence = () => Promise.race([answered, this.cluster.time.sleep(SILENCE_MS).then(() => undefined)]);
     let reply = await orSilence();
-    while (reply === undefined && route.isPatient && member.process?.node === node) reply = await orSilence();
+    while (reply === undefined && route.hasNoTimeout && member.process?.node === node) reply = await orSilence();
     if (reply === undefined) reply = UNKNOWN;
     this.#trace.add(`${this.cluster.time.nowMs} ${member.name} ${JSON.stringify(reply)}`);
     if (this.mustSucceed && isFailure(reply))

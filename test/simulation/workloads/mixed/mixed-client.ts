@@ -152,7 +152,7 @@ export class MixedClient {
   }
 
   async send(operation: Operation, given: Route, mayWrite: boolean): Promise<Verdict> {
-    const route = { ...given, isPatient: operation.isListing };
+    const route = { ...given, hasNoTimeout: operation.isListing };
     const verdict = await (this.#strong?.run(operation, route, mayWrite) ??
       this.#judge.run(this.namespace, operation, route, mayWrite));
     if (!isFailure(verdict.reply)) this.counts[mayWrite ? 'acknowledged' : 'reads'] += 1;

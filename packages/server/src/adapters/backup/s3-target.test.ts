@@ -66,10 +66,10 @@ it('gives up after five tries, also with a server that is silent or stops in an 
     silent: '(no answer in time).',
     stopping: '(no answer in time).',
   };
-  const impatient = connect({ answerMsMax: 100 });
+  const withShortTimeout = connect({ answerMsMax: 100 });
   await Promise.all(
     Object.entries(expected).map(([name, message]) =>
-      expect((name === 'slow' ? target : impatient).read(name)).rejects.toMatchObject({
+      expect((name === 'slow' ? target : withShortTimeout).read(name)).rejects.toMatchObject({
         problem: 'UNREACHABLE',
         message: expect.stringContaining(message),
       }),

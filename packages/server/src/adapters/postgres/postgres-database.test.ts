@@ -26,7 +26,7 @@ import { BEGIN, COMMIT, ROLLBACK, SAFEGUARDS, STORES_ELSEWHERE, statementsFor } 
 
 const SQL = statementsFor('shop');
 const LATEST = { id: 'us.old' as StoreId, version: 5, transaction: 'fifth' };
-const PATIENT = { connectTimeoutMs: 600_000, statementTimeoutMs: 600_000 };
+const LONG_TIMEOUTS = { connectTimeoutMs: 600_000, statementTimeoutMs: 600_000 };
 const EXPIRING = encodeRecord(record([sibling(dot('us.old', 1), 1, { expiresAtMs: 500 })]));
 
 const stateAt = (version: number, id = 'us.old'): Reply => [[id, 9, version, 'fifth', null, '[]', 'old', null]];
@@ -67,7 +67,7 @@ async function open(server = usualServer(), more: Partial<PostgresSettings> = {}
   const url = `postgres://app@127.0.0.1:${await server.listen()}/db?sslmode=disable&schema=shop`;
   const log = { warn: vi.fn() };
   const database = await openPostgresDatabase({
-    settings: { ...parsePostgresUrl(url), ...PATIENT, ...more },
+    settings: { ...parsePostgresUrl(url), ...LONG_TIMEOUTS, ...more },
     storeName: 'us' as StoreName,
     clock: hurriedClock(),
     random: { uint32: () => 0, id: () => 'new' },

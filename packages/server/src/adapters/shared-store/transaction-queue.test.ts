@@ -11,7 +11,7 @@ const MIB = 1024 * 1024;
 const TOO_MANY = 50_000;
 /** Requests of one key that fit into a transaction. */
 const FULL_TRANSACTION = 512;
-const PATIENCE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 
 const keyOf = (at: number): RecordKey => `shop.1\0${at}` as RecordKey;
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -189,7 +189,7 @@ describe('transactions while the database is unavailable', () => {
     await settled();
     put(2_000);
     note();
-    await clock.pass(PATIENCE_MS);
+    await clock.pass(TIMEOUT_MS);
     expect(outcomes.failures).toEqual([]);
     await database.fail(new StoreFailedError('the outcome is not known', { isDoubtful: true }));
     const doubtful = outcomes.failures.map((failure) => (failure as StoreFailedError).isDoubtful);
@@ -201,7 +201,7 @@ describe('transactions while the database is unavailable', () => {
   it('are tried again for later updates, and succeed once the database is back', async () => {
     const { clock, database, outcomes, put, drain } = setting();
     put(1);
-    await clock.pass(PATIENCE_MS);
+    await clock.pass(TIMEOUT_MS);
     await database.fail(new StoreFailedError('away'));
     put(600);
     await drain();
@@ -210,8 +210,8 @@ describe('transactions while the database is unavailable', () => {
 
   it.each([
     ['is refused at once', 5, new StoreFailedError('a check constraint')],
-    ['finds the disk full, however long it takes', PATIENCE_MS, new StoreFullError('full')],
-    ['holds a decision that cannot be made', PATIENCE_MS, new TypeError('a fault')],
+    ['finds the disk full, however long it takes', TIMEOUT_MS, new StoreFullError('full')],
+    ['holds a decision that cannot be made', TIMEOUT_MS, new TypeError('a fault')],
   ])('do not fail the updates that wait if one %s', async (_what, tookMs, failure) => {
     const { clock, database, outcomes, put, drain } = setting();
     put(3);
@@ -363,7 +363,7 @@ describe('a queue that grows while a transaction hangs', () => {
     await settled();
     const refused = outcomes.failures.length;
     expect(refused).toBeGreaterThan(0);
-    await clock.pass(PATIENCE_MS);
+    await clock.pass(TIMEOUT_MS);
     await database.fail(new StoreFailedError('away'));
     // Each transaction has room for one of these, and puts the others back.
     put(20, { bytes: 5 * MIB });
@@ -465,7 +465,7 @@ describe('the size of a transaction', () => {
     await warm(200);
     for (let transaction = 0; transaction < 2; transaction++) {
       put(FULL_TRANSACTION);
-      await clock.pass(PATIENCE_MS);
+      await clock.pass(TIMEOUT_MS);
       await database.fail(new StoreFailedError('no answer in time'));
     }
     expect(await nextSize()).toBeLessThanOrEqual(FULL_TRANSACTION / 2);

@@ -3,7 +3,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types';
 import { inFittingParts } from '../../bulk/fitting-parts.ts';
-import { isTemporary, patiently } from '../../bulk/retry-policy.ts';
+import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
 import type { AnsweredValue } from '../../restore/compare/compare-reads.ts';
 import type { LiveKey, RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../connection/client.ts';
@@ -11,7 +11,7 @@ import type { Dependencies } from '../dependencies.ts';
 
 const PAGE_SIZE = 1_000;
 
-const retrying = <Answer>(call: () => Promise<Answer>): Promise<Answer> => patiently(call, sleep);
+const retrying = <Answer>(call: () => Promise<Answer>): Promise<Answer> => withRetries(call, sleep);
 
 /** Reads the cluster that flags and settings name, over HTTP, to compare it with a backup. */
 export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies): RunningCluster {

@@ -3,7 +3,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { MeridianRequestError } from '@meridian/client/errors';
 import { pause } from '@meridian/client/patience';
 import type { NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
-import { patiently } from '../../bulk/retry-policy.ts';
+import { withRetries } from '../../bulk/retry-policy.ts';
 import { findNamespace } from '../connection/client.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
@@ -55,7 +55,7 @@ export class OwnNamespace {
     const drop = () =>
       (this.#clients[attempts++ % this.#clients.length] as MeridianClient).dropNamespace(this.name, { purge: true });
     try {
-      await patiently(drop, (ms) => pause(ms, undefined), Math.max(REMOVAL_ATTEMPTS, this.#clients.length));
+      await withRetries(drop, (ms) => pause(ms, undefined), Math.max(REMOVAL_ATTEMPTS, this.#clients.length));
     } catch (error) {
       if (!(error instanceof MeridianRequestError && error.code === 'NAMESPACE_NOT_FOUND'))
         throw new CommandFailure(

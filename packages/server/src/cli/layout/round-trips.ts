@@ -6,7 +6,7 @@ import { type ClientFlags, clientAt } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 
 /** A node that the command cannot reach must not hold it up for long. */
-const PATIENCE: ClientFlags = { timeoutMs: '1000' };
+const SHORT_TIMEOUT: ClientFlags = { timeoutMs: '1000' };
 
 /**
  * The shortest round trip that any of these nodes reports between two regions, because a busy node measures too much. The figure of a
@@ -36,7 +36,7 @@ export async function askRoundTrips(
     ({ name, nodes }) => (name !== own?.region && nodes?.find(isUp)) || [],
   );
   const asked = others.map(async ({ http }) => {
-    const other = clientAt(`${protocol}//${http}`, { ...flags, ...PATIENCE }, dependencies);
+    const other = clientAt(`${protocol}//${http}`, { ...flags, ...SHORT_TIMEOUT }, dependencies);
     const health = await other.health().catch(() => undefined);
     // Behind a tunnel, the address can lead to another cluster.
     return others.some(({ name }) => name === health?.node) ? health : undefined;

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import type { ListedKey, ListPage } from '@meridian/client/types';
-import { patiently } from '../../bulk/retry-policy.ts';
+import { withRetries } from '../../bulk/retry-policy.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies, Output } from '../dependencies.ts';
@@ -138,7 +138,7 @@ async function writeRows(
     do {
       const ask = () => client.listPage(range, cursor);
       // A long export goes on after a node has restarted. At the beginning, the user learns at once that it does not answer.
-      const page: ListPage = await (cursor === undefined ? ask() : patiently(ask, sleep));
+      const page: ListPage = await (cursor === undefined ? ask() : withRetries(ask, sleep));
       const rows = page.items.map(rowText);
       exported.rows += rows.length;
       exported.conflicts += page.items.filter((item) => item.conflict).length;

@@ -45,7 +45,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       last: undefined,
       progress: { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 },
       brake: new CommitBrake(context),
-      patienceMs: 0,
+      hurryAfterMs: 0,
       isTargetFailing: false,
       onUploaded: () => {},
       onCovered: () => {},

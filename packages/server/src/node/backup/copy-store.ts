@@ -26,7 +26,7 @@ export interface CopyProgress {
   share: number;
 }
 
-export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 'patienceMs' | 'isTargetFailing'> {
+export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 'hurryAfterMs' | 'isTargetFailing'> {
   readonly brake: CommitBrake;
   /** The name or URL of the target, under which the store remembers its last segments. */
   readonly targetName: string;
@@ -56,12 +56,12 @@ export async function copyStore(
   backup: Backup,
   options: CopyOptions,
 ): Promise<{ readonly end: OwnSegment; readonly completeAtMs: number }> {
-  const { last, ahead, brake, patienceMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
+  const { last, ahead, brake, hurryAfterMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
   await prepareToRead(context);
   const start = await startOf(context, backup.target, options);
   if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
-  const pace = new Pace(context, brake, { page, patienceMs, isTargetFailing, isUrgent: false });
+  const pace = new Pace(context, brake, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
   return copyStore(context, backup, { ...options, last: undefined });
@@ -75,7 +75,7 @@ export async function* readForCut(
 ): AsyncGenerator<ReadSegment> {
   const { page } = options.limits ?? SEGMENT_LIMITS;
   await prepareToRead(context);
-  const pace = new Pace(context, options.brake, { page, patienceMs: 0, isTargetFailing: false, isUrgent: true });
+  const pace = new Pace(context, options.brake, { page, hurryAfterMs: 0, isTargetFailing: false, isUrgent: true });
   try {
     const readNext = segmentReader(context, { after: place.upTo }, pace, options);
     for (let read: ReadSegment | undefined; !read?.isEnd; ) {

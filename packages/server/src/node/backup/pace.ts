@@ -31,7 +31,7 @@ const GROWTH_MAX = 8;
 export interface PaceOptions {
   readonly page: PageLimits;
   /** For how long changes may be read with pauses for clients. */
-  readonly patienceMs: number;
+  readonly hurryAfterMs: number;
   /** Whether the copy comes before all writes, because a cut is waiting for it. */
   readonly isUrgent: boolean;
   readonly isTargetFailing: boolean;
@@ -142,7 +142,7 @@ export class Pace {
 
   /** Call it when only the changes are left to read. */
   beginChanges(): void {
-    this.#hurriesFromMs = this.#context.clock.monotonicMs() + this.#options.patienceMs;
+    this.#hurriesFromMs = this.#context.clock.monotonicMs() + this.#options.hurryAfterMs;
   }
 
   /** Returns the limits of the next page. */

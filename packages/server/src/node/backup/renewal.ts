@@ -25,7 +25,7 @@ export class Renewal {
       replaces: copy,
       progress: this.progress,
       ahead: new ReadAhead(),
-      patienceMs: Number.POSITIVE_INFINITY,
+      hurryAfterMs: Number.POSITIVE_INFINITY,
       onCovered: () => {},
       onUploaded: () => {},
       ensureGoingOn: () => {

@@ -51,14 +51,14 @@ export class CallFailed extends Error {
  * A timeout that starts anew while the call or its answer may still be crossing the link. With a fixed one, whatever takes longer to send
  * would be sent again and again, and never arrive in time.
  */
-export interface Patience {
+export interface SlidingTimeout {
   readonly timeoutMs: number;
   /** Once this is false, the call is dropped unless it has begun to cross. */
   readonly isWanted?: () => boolean;
 }
 
 /** Even a call that makes progress ends after this time. The largest record takes 13 minutes at 1 Mbit/s. */
-const PATIENCE_MS_MAX = 15 * 60_000;
+const SLIDING_TIMEOUT_MS_MAX = 15 * 60_000;
 
 interface Forwarding {
   /** Set for a transaction that writes nothing, and so needs no permit. */
@@ -70,7 +70,7 @@ interface Forwarding {
 interface Pending {
   readonly to: NodeName;
   readonly sentAtMs: number;
-  readonly timeout: number | Patience;
+  readonly timeout: number | SlidingTimeout;
   readonly hasPermit: boolean;
   transfer: Transfer | undefined;
   /** Whether the request was on its way when the present timeout began. */
@@ -173,7 +173,7 @@ export class Calls {
   async call<Result>(
     to: NodeName,
     requestId: string,
-    timeout: number | Patience,
+    timeout: number | SlidingTimeout,
     call: Call,
     result: Shape<Result>,
     extras: Extras = [],
@@ -233,7 +233,7 @@ export class Calls {
   }
 
   #mayStillCome({ to, sentAtMs, timeout, transfer, wasMoving }: Pending): boolean {
-    if (typeof timeout === 'number' || this.#clock.monotonicMs() - sentAtMs >= PATIENCE_MS_MAX) return false;
+    if (typeof timeout === 'number' || this.#clock.monotonicMs() - sentAtMs >= SLIDING_TIMEOUT_MS_MAX) return false;
     const isWanted = timeout.isWanted?.() ?? true;
     if (wasMoving && (isWanted || transfer?.hasBegun)) return true;
     return isWanted && this.#links.isArriving(to, FLOW.answers);

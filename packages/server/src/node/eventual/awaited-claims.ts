@@ -3,7 +3,7 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { FLOW } from '../links/traffic.ts';
-import { liveReplicas, patienceFor } from '../routing/peer-reads.ts';
+import { hedgeDelayFor, liveReplicas } from '../routing/peer-reads.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 
 type Dependencies = ClusterView &
@@ -65,17 +65,17 @@ export class AwaitedClaims {
     if (catalog.change || store.shared || write.store !== store.id || !bootstrap.isBootstrapped()) return undefined;
     const peers = liveReplicas(this.#context, write.key).filter((peer) => this.#canConfirm(peer, write));
     const farthest = peers[write.needed - 1];
-    if (!farthest || write.leftMs < (1 + TRIES_LEFT_MIN) * patienceFor(farthest)) return undefined;
+    if (!farthest || write.leftMs < (1 + TRIES_LEFT_MIN) * hedgeDelayFor(farthest)) return undefined;
     return new Promise((end) => {
       const endsAtMs = clock.monotonicMs() + write.leftMs;
       const onTimeout = (): void => {
-        const leftMs = Math.min(patienceFor(farthest), endsAtMs - clock.monotonicMs());
+        const leftMs = Math.min(hedgeDelayFor(farthest), endsAtMs - clock.monotonicMs());
         const isMoving = write.bytes > LARGE_BYTES && peers.some(({ node }) => links.isSending(node, FLOW.stream));
         // A call would send the record a second time, and only slow down the first.
         if (isMoving && leftMs > 0) waiter.cancelTimer = clock.timer(leftMs, onTimeout);
         else finish(waiter, undefined);
       };
-      const cancelTimer = clock.timer(patienceFor(farthest), onTimeout);
+      const cancelTimer = clock.timer(hedgeDelayFor(farthest), onTimeout);
       const waiter: Waiter = { write, epoch: catalog.layout.epoch, confirmed: [], cancelTimer, end };
       peers.forEach((peer, at) => {
         const waiters = this.#waiters.get(peer) ?? [];

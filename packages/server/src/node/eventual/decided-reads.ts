@@ -5,7 +5,7 @@ import { mergeRecords } from '@meridian/core/record/merge/merge';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
-import { forwardPatienceFor } from '../routing/forward.ts';
+import { forwardHedgeDelayFor } from '../routing/forward.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
 import { hopTo } from '../routing/peer-reads.ts';
 import { hedged } from '../routing/replica-reads.ts';
@@ -116,10 +116,10 @@ export class DecidedReads {
     const { peers, endsHere } = routeOf(this.#context, keys);
     if (endsHere && peers.length === 0) return this.#here(keys, request, count);
     const attempts: Attempt<Outcomes | null>[] = peers.map((peer) => ({
-      patienceMs: forwardPatienceFor(peer),
+      hedgeDelayMs: forwardHedgeDelayFor(peer),
       run: () => this.#at(peer, keys, request, count),
     }));
-    if (endsHere) attempts.push({ patienceMs: 0, run: async () => await this.#here(keys, request, count) });
+    if (endsHere) attempts.push({ hedgeDelayMs: 0, run: async () => await this.#here(keys, request, count) });
     if (attempts.length === 0)
       throw noReplicaReached(this.#context.catalog.replicas(keys[0] as RecordKey), 'Nothing was read.');
     return hedged(this.#context, attempts, request.deadline, noneInTime).then(

@@ -9,7 +9,7 @@ type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | '
 /** How long a write waits before it is diverted too. Without that pause, the database would never catch up with a busy client. */
 const WAIT_MS = 1_000;
 /** On a link that stays behind, the node goes back to its own database after this time. */
-const PATIENCE_MS = 10_000;
+const DIVERT_MS_MAX = 10_000;
 const LOOK_MS = 10;
 
 /**
@@ -48,7 +48,7 @@ export class DivertedWrites {
 
   /** Waits a moment for them, once the database is back. Those who wait go on in the order in which they came. Never rejects. */
   wait(deadline: Deadline): Promise<void> {
-    this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + PATIENCE_MS;
+    this.#givesUpAtMs ??= this.#context.clock.monotonicMs() + DIVERT_MS_MAX;
     this.#arriving ??= this.#look().finally(() => {
       this.#arriving = undefined;
     });

@@ -4,7 +4,7 @@ import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 
 /** What an application has to wait for a node that has stopped: until it counts as away, and for the ping that notices it. */
 const SOON_MS = 2_600;
-const PATIENT = { timeoutMs: 30_000 };
+const LONG_TIMEOUT = { timeoutMs: 30_000 };
 const WEST = { placement: { us: 1, eu: 1 } };
 
 /** Pauses a node, as SIGSTOP does. Returns what wakes it. */
@@ -25,7 +25,7 @@ describe('a write while a node is frozen', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('ap-1').service.namespaces.put('west', WEST, optionsOf());
       await cluster.settle();
-      const put = (value: string) => cluster.put('ap-1', 'key', value, { in: 'west', ...PATIENT });
+      const put = (value: string) => cluster.put('ap-1', 'key', value, { in: 'west', ...LONG_TIMEOUT });
       const { region } = await put('first');
       const wake = freeze(cluster, `${region}-1`);
       const [code, tookMs] = await timeOf(cluster, put('given up'));
@@ -43,7 +43,7 @@ describe('a write while a node is frozen', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('ap-1').service.namespaces.put('west', WEST, optionsOf());
       await cluster.settle();
-      const put = () => cluster.put('ap-1', 'key', 'value', { in: 'west', ...PATIENT });
+      const put = () => cluster.put('ap-1', 'key', 'value', { in: 'west', ...LONG_TIMEOUT });
       const { region } = await put();
       freeze(cluster, `${region}-1`);
       await cluster.time.sleep(1_100);
@@ -54,7 +54,7 @@ describe('a write while a node is frozen', () => {
 
   it('uses another node of its store', () =>
     onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {
-      const put = () => cluster.put('us-1', 'key', 'value', { level: 'quorum', ...PATIENT });
+      const put = () => cluster.put('us-1', 'key', 'value', { level: 'quorum', ...LONG_TIMEOUT });
       const { head } = await put();
       const used = head.receipt.hops[0]?.node as string;
       freeze(cluster, used);
@@ -68,7 +68,7 @@ describe('a write while a node is frozen', () => {
     onStrongCluster({ ...THREE_REGIONS, sa: 1 }, { placement: { us: 1, eu: 1, ap: 1 } }, async (clients, cluster) => {
       const { region } = await clients.put('sa-1', 'key', 'first');
       const wake = freeze(cluster, `${region}-1`);
-      const [code, tookMs] = await timeOf(cluster, clients.put('sa-1', 'key', 'given up', undefined, PATIENT));
+      const [code, tookMs] = await timeOf(cluster, clients.put('sa-1', 'key', 'given up', undefined, LONG_TIMEOUT));
       expect(code).toBe('OUTCOME_UNKNOWN');
       expect(tookMs).toBeLessThan(SOON_MS);
       await clients.put('sa-1', 'key', 'newer');

@@ -28,7 +28,7 @@ import type { AwaitedClaims } from './awaited-claims.ts';
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'status'>;
 
 /** How long a write waits for the calls within its region before other regions may stand in. */
-const REGION_PATIENCE_MS = 250;
+const REGION_HEDGE_DELAY_MS = 250;
 
 export interface WriteToReplicate {
   readonly key: RecordKey;
@@ -162,10 +162,10 @@ function byCalls(context: Dependencies, write: StoredWrite, confirmers: Confirme
   const ask = ({ replicas, quorum }: Confirmers) => replicateOnce(context, write, write.served, replicas, quorum);
   const widened = withStandIns(context, write.key, confirmers.quorum);
   if (write.isEverywhere || widened.replicas.length <= confirmers.replicas.length) return ask(confirmers);
-  const patienceMs = Math.min(REGION_PATIENCE_MS, write.request.deadline.leftMs / 4);
+  const hedgeDelayMs = Math.min(REGION_HEDGE_DELAY_MS, write.request.deadline.leftMs / 4);
   return firstSuccess(
     context.clock,
-    [confirmers, widened].map((some) => ({ patienceMs, run: () => ask(some) })),
+    [confirmers, widened].map((some) => ({ hedgeDelayMs, run: () => ask(some) })),
   );
 }
 

@@ -66,7 +66,7 @@ export class Erasure implements ErasureService {
       name: 'erasure',
       isDue: () => this.#open > 0,
       backlog: () => (this.#open > 0 ? this.#state.keysLeft : 0),
-      patienceMs: WHOLE_STORE_MS,
+      behindAfterMs: WHOLE_STORE_MS,
     });
   }
 

@@ -21,7 +21,7 @@ export class Purge {
       isDue: () => this.#dueCount() > 0,
       pass: () => this.#pass(),
       backlog: () => this.#dueCount(),
-      patienceMs: WHOLE_STORE_MS,
+      behindAfterMs: WHOLE_STORE_MS,
     });
   }
 

@@ -120,12 +120,12 @@ export class StoreComparison implements ComparisonService {
   }
 
   /**
-   * Runs anti-entropy repair of all namespaces with one store. Set `isPatient` if nothing waits for the result. Ranges whose digests differ
+   * Runs anti-entropy repair of all namespaces with one store. Set `mayRecheck` if nothing waits for the result. Ranges whose digests differ
    * are then checked again after a pause, because most differences are only writes in flight. @throws REPLICA_UNAVAILABLE
    */
-  async compareWith(store: StoreName, options: RequestOptions, isPatient: boolean): Promise<void> {
+  async compareWith(store: StoreName, options: RequestOptions, mayRecheck: boolean): Promise<void> {
     const counts = noCounts();
-    await this.#compareStore(store, this.#context.storeChunks.namespaces(), counts, options, isPatient);
+    await this.#compareStore(store, this.#context.storeChunks.namespaces(), counts, options, mayRecheck);
   }
 
   /** Compares the eventual namespaces with one store. @throws REPLICA_UNAVAILABLE */
@@ -145,20 +145,20 @@ export class StoreComparison implements ComparisonService {
     return counts.refused === 0;
   }
 
-  /** Compares the namespaces `ids` with one store. With `isPatient`, writes in flight get time to replicate before keys are compared. */
+  /** Compares the namespaces `ids` with one store. With `mayRecheck`, writes in flight get time to replicate before keys are compared. */
   async #compareStore(
     store: StoreName,
     ids: readonly NamespaceId[],
     counts: Counts,
     options: RequestOptions,
-    isPatient = false,
+    mayRecheck = false,
   ): Promise<void> {
     const { peers, metrics } = this.#context;
     const peer = peers.ofStore(store);
     if (!peer || !peers.isLive(peer)) throw notReached([store]);
     const { sent, received } = counts;
     try {
-      for (const id of ids) await this.#compareNamespace({ peer, counts, options }, id, isPatient);
+      for (const id of ids) await this.#compareNamespace({ peer, counts, options }, id, mayRecheck);
     } catch (error) {
       throw error instanceof MeridianError ? error : notAnswered(peer);
     }
@@ -166,12 +166,12 @@ export class StoreComparison implements ComparisonService {
     metrics.comparisons += 1;
   }
 
-  async #compareNamespace(run: Run, id: NamespaceId, isPatient: boolean): Promise<void> {
+  async #compareNamespace(run: Run, id: NamespaceId, mayRecheck: boolean): Promise<void> {
     const { peer, counts, options } = run;
     // Skip the namespace if no partition of it has both stores as replicas, because a store that is no replica must not see its keys.
     if (this.#countShared(run, id) === 0) return;
     const whole = { after: recordKey(id, ''), upTo: endOfNamespace(id) };
-    const differing = isPatient
+    const differing = mayRecheck
       ? differingForLonger(this.#context, peer, whole, options)
       : differingIn(this.#context, peer, whole, options);
     for await (const range of differing) {

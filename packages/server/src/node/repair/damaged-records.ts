@@ -37,7 +37,7 @@ export class DamagedRecords {
       isDue: () => this.#foundAtMs.size > 0,
       pass: () => this.#replaceEach(),
       backlog: () => this.#foundAtMs.size,
-      patienceMs: 2 * REGISTER_WAIT_MS,
+      behindAfterMs: 2 * REGISTER_WAIT_MS,
     });
   }
 

@@ -91,7 +91,7 @@ export class PendingComparisons {
       retryMs: { min: COMPARE_AFTER_MS, max: COMPARE_AFTER_MS },
       pass: () => this.#compareAll(),
       backlog: () => this.pendingStores().length,
-      patienceMs: WHOLE_STORE_MS,
+      behindAfterMs: WHOLE_STORE_MS,
     });
   }
 
@@ -180,7 +180,7 @@ export class PendingComparisons {
    * Runs an anti-entropy comparison with one store, and resolves to its problem, if any. A failed comparison stays pending, because that
    * store may be the only one that has some write.
    */
-  async #compare(other: StoreName, isPatient: boolean): Promise<string | undefined> {
+  async #compare(other: StoreName, mayRecheck: boolean): Promise<string | undefined> {
     const { log, store } = this.#context;
     const isFirst = this.pendingStores().includes(other);
     const wasPending = this.#pending.delete(other);
@@ -191,7 +191,7 @@ export class PendingComparisons {
     const claimed = this.#lostClaims.reportOf(other);
     try {
       const options = { requestId: 'compare', level: 'eventual', timeoutMs } as const;
-      await this.#comparison.compareWith(other, options, isPatient);
+      await this.#comparison.compareWith(other, options, mayRecheck);
       this.#timeoutsMs.delete(other);
       this.#regular.onCompared(other);
       if (!wasBootstrapped) this.#again.add(other);

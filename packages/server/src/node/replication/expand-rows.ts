@@ -196,9 +196,9 @@ export class RowExpander {
   }
 
   async #fetch(node: NodeName, rows: readonly Row[]): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
-    const patience = { timeoutMs: STREAM_STALL_MS + (this.#context.peers.get(node)?.rttMs ?? 0) };
+    const timeout = { timeoutMs: STREAM_STALL_MS + (this.#context.peers.get(node)?.rttMs ?? 0) };
     const calls = [...chunksOf(rows)].map((keys) =>
-      this.#context.calls.call(node, 'stream', patience, [FETCH, keys], fetchResult),
+      this.#context.calls.call(node, 'stream', timeout, [FETCH, keys], fetchResult),
     );
     return new Map((await Promise.all(calls)).flat());
   }

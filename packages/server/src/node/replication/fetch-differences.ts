@@ -29,8 +29,8 @@ export async function fetchDifferences(
   );
   if (bases.size === 0) return [];
   const held: HeldRows = [stream, [...bases.values()].map(blockSumsOf)];
-  const patience = { timeoutMs: STREAM_STALL_MS + (peers.get(node)?.rttMs ?? 0) };
-  const deltas = await calls.call(node, 'stream', patience, [FETCH, [...bases.keys()]], fetchResult, [
+  const timeout = { timeoutMs: STREAM_STALL_MS + (peers.get(node)?.rttMs ?? 0) };
+  const deltas = await calls.call(node, 'stream', timeout, [FETCH, [...bases.keys()]], fetchResult, [
     [EXTRA.held, held],
   ]);
   return deltas.flatMap(([key, delta]) => {

@@ -47,6 +47,6 @@ export function readFromPeer(
 }
 
 /** How long a peer may take to answer before others are asked too. */
-export function patienceFor({ rttMs = HEDGE_MS }: Peer): number {
+export function hedgeDelayFor({ rttMs = HEDGE_MS }: Peer): number {
   return 1.5 * rttMs + HEDGE_MS;
 }

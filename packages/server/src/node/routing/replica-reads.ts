@@ -11,7 +11,7 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
 import { gradeBorneBy } from './by-grade.ts';
 import type { ReadOutcome } from './outcomes.ts';
-import { hopTo, liveReplicas, patienceFor, readFromPeer } from './peer-reads.ts';
+import { hedgeDelayFor, hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'sharedCalls'>;
@@ -32,7 +32,7 @@ export interface ReplicaRead {
  * How long a read waits for this node's own database before it asks other replicas too. Even a busy database in the same region answers in
  * less time.
  */
-const STORE_PATIENCE_MS = 250;
+const STORE_HEDGE_DELAY_MS = 250;
 
 /**
  * Reads a key of which this store is no replica, from the nearest one that is.
@@ -81,13 +81,13 @@ export async function hereFirst<Answer>(
   if (!context.store.shared) return here;
   const { deadline } = read.request;
   try {
-    return await deadline.share(1 / 2, STORE_PATIENCE_MS).race(here, storeTooSlow);
+    return await deadline.share(1 / 2, STORE_HEDGE_DELAY_MS).race(here, storeTooSlow);
   } catch {
-    const others = attemptsAtOthers(context, read).map(({ patienceMs, run }) => ({
-      patienceMs,
+    const others = attemptsAtOthers(context, read).map(({ hedgeDelayMs, run }) => ({
+      hedgeDelayMs,
       run: () => run().then(toAnswer),
     }));
-    return hedged(context, [{ patienceMs: 0, run: () => here }, ...others], deadline, storeTooSlow);
+    return hedged(context, [{ hedgeDelayMs: 0, run: () => here }, ...others], deadline, storeTooSlow);
   }
 }
 
@@ -112,7 +112,7 @@ function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly At
 
 /** One attempt of a hedged read, at `peer`. */
 export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead): Attempt<ReadOutcome> {
-  return { patienceMs: patienceFor(peer), run: () => readAt(context, peer, read) };
+  return { hedgeDelayMs: hedgeDelayFor(peer), run: () => readAt(context, peer, read) };
 }
 
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {

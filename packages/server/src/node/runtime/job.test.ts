@@ -96,8 +96,8 @@ describe('a job', () => {
     ['succeeds', {}, {}, false],
     ['hangs', {}, { takesMs: 60 * MINUTE }, true],
     ['never finishes', {}, { end: { isUnfinished: true } }, true],
-    ['may take long', { patienceMs: 60 * MINUTE }, { takesMs: 60 * MINUTE }, false],
-    ['may take long, but fails', { patienceMs: 60 * MINUTE }, { end: BROKEN }, true],
+    ['may take long', { behindAfterMs: 60 * MINUTE }, { takesMs: 60 * MINUTE }, false],
+    ['may take long, but fails', { behindAfterMs: 60 * MINUTE }, { end: BROKEN }, true],
     ['may fail', { isOptional: true }, { end: BROKEN }, false],
   ])('knows after five minutes whether it is behind if it %s', (_name, work, given, isBehind) =>
     onJob(work, async ({ job, next, wait }) => {

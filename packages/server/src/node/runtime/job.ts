@@ -7,9 +7,9 @@ import { publicReason } from './public-reason.ts';
 
 /** The usual backoff. It stays short, so that work goes on within seconds when a fault has ended. */
 const RETRY_MS = { min: 250, max: 4_000 };
-/** A job is behind once it has failed for this long. Unless it has a patience of its own, the same holds for work that does not end. */
+/** A job is behind once it has failed for this long. Unless it sets `behindAfterMs`, the same holds for work that does not end. */
 const BEHIND_MS = 300_000;
-/** The patience of a job that goes through a whole store in one pass. */
+/** The `behindAfterMs` of a job that goes through a whole store in one pass. */
 export const WHOLE_STORE_MS = 6 * 3_600_000;
 /** The cluster refuses work whenever nodes come and go, so that is worth a warning only after so many times in a row. */
 const REFUSALS_TO_WARN = 4;
@@ -47,7 +47,7 @@ export interface Work {
   /** The pause after a failure, which doubles from `min` to `max`. */
   readonly retryMs?: { readonly min: number; readonly max: number };
   /** For how long work may be unfinished before the job is behind. */
-  readonly patienceMs?: number;
+  readonly behindAfterMs?: number;
   /** Lets the work say earlier that it is behind. */
   readonly isLate?: () => boolean;
   /** Set if a healthy node may fail at it for ever. The job is then never behind. */
@@ -206,7 +206,7 @@ export class Job {
   }
 
   status(): JobStatus {
-    const { name, backlog, patienceMs = BEHIND_MS, isLate, isOptional } = this.#work;
+    const { name, backlog, behindAfterMs = BEHIND_MS, isLate, isOptional } = this.#work;
     const nowMs = this.#nowMs;
     const ageMs = (atMs = nowMs): number => Math.round(nowMs - atMs);
     const isUnfinished = this.#unfinishedSinceMs !== undefined;
@@ -218,7 +218,7 @@ export class Job {
       state: this.#running > 0 ? 'running' : this.#failing ? 'failing' : isUnfinished ? 'waiting' : 'idle',
       backlog: backlog?.() ?? Number(isUnfinished),
       lagMs,
-      isBehind: !isOptional && (lagMs > patienceMs || failedForMs > BEHIND_MS || isLate?.() === true),
+      isBehind: !isOptional && (lagMs > behindAfterMs || failedForMs > BEHIND_MS || isLate?.() === true),
       failures: this.#failures,
       lastSuccessAgeMs: this.#succeededAtMs === undefined ? null : ageMs(this.#succeededAtMs),
       lastError: this.#lastError?.reason ?? null,

@@ -21,7 +21,7 @@ describe('the first success', () => {
     inTime(async (clock, time) => {
       const started: number[] = [];
       const attempt = (name: number, tookMs: number) => ({
-        patienceMs: 100,
+        hedgeDelayMs: 100,
         run: () => {
           started.push(name);
           return time.sleep(tookMs).then(() => name);
@@ -38,7 +38,7 @@ describe('the first success', () => {
   it('starts the next attempt as soon as one fails, and fails with the last', () =>
     inTime(async (clock, time) => {
       const failing = (name: string) => ({
-        patienceMs: 1_000,
+        hedgeDelayMs: 1_000,
         run: () => time.sleep(5).then(() => Promise.reject(new Error(name))),
       });
       await expect(firstSuccess(clock, [failing('one'), failing('two')])).rejects.toThrow('two');

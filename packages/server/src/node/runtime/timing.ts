@@ -44,12 +44,12 @@ export async function isDoneWithin(clock: Clock, timeoutMs: number, isDone: () =
 
 export interface Attempt<Result> {
   /** If there is no answer after this time, the next attempt starts as well. */
-  readonly patienceMs: number;
+  readonly hedgeDelayMs: number;
   readonly run: () => Promise<Result>;
 }
 
 /**
- * Hedges several attempts, and resolves with the first success. The next attempt starts when one fails or exceeds its `patienceMs`, so it
+ * Hedges several attempts, and resolves with the first success. The next attempt starts when one fails or exceeds its `hedgeDelayMs`, so it
  * must be safe to run them all. Rejects with the last failure when all have failed.
  */
 export function firstSuccess<Result>(clock: Clock, attempts: readonly Attempt<Result>[]): Promise<Result> {
@@ -63,7 +63,7 @@ export function firstSuccess<Result>(clock: Clock, attempts: readonly Attempt<Re
       if (isSettled || !attempt) return;
       started += 1;
       cancelTimer();
-      cancelTimer = clock.timer(attempt.patienceMs, startNext);
+      cancelTimer = clock.timer(attempt.hedgeDelayMs, startNext);
       attempt.run().then(succeed, fail);
     };
     const succeed = (result: Result): void => {

@@ -96,8 +96,8 @@ export class Pages {
     if (name === self.store) return within(clock, timeoutMs, this.#source.page(request), noneInTime);
     const peer = peers.ofStore(name);
     if (!peer) throw noneInTime();
-    const patience = { timeoutMs: timeoutMs + (peer.rttMs ?? 0) };
-    return pageIn(await calls.call(peer.node, 'watch', patience, callOf(request), watchResult));
+    const timeout = { timeoutMs: timeoutMs + (peer.rttMs ?? 0) };
+    return pageIn(await calls.call(peer.node, 'watch', timeout, callOf(request), watchResult));
   }
 
   /** Shows the rows as a read would. Those of other keys are left out, and so are those of which another store is the source. */

@@ -1,5 +1,5 @@
 import type { BackupStatus } from '@meridian/client/types';
-import { patiently } from '../../bulk/retry-policy.ts';
+import { withRetries } from '../../bulk/retry-policy.ts';
 import type { Observer, Time } from '../surroundings.ts';
 
 const POLL_MS = 250;
@@ -28,12 +28,12 @@ export async function takeBackup(
     for (;;) {
       for (const { store } of status.stores) asked.add(store);
       await pause(POLL_MS);
-      status = await patiently(() => cluster.status(), pause);
+      status = await withRetries(() => cluster.status(), pause);
       const stores = status.stores.filter((store) => store.target === target);
       const copying = new Set(stores.map(({ store }) => store));
       // A store knows nothing of this backup if its node was unreachable at the start, or has restarted since.
       const mustAskAgain = status.stores.some(({ store }) => !asked.has(store) || !copying.has(store));
-      if (mustAskAgain) status = await patiently(() => cluster.start(), pause);
+      if (mustAskAgain) status = await withRetries(() => cluster.start(), pause);
       else if (stores.every(({ state }) => state !== 'running')) return { stores, missing: status.missing };
       const share = stores.reduce((sum, store) => sum + store.share, 0) / Math.max(1, stores.length);
       const records = stores.reduce((sum, store) => sum + store.records, 0);

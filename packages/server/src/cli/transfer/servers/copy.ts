@@ -1,7 +1,7 @@
 import type { MeridianClient } from '@meridian/client/client';
 import type { BatchResult } from '@meridian/client/types';
 import { inFittingParts } from '../../../bulk/fitting-parts.ts';
-import { patiently } from '../../../bulk/retry-policy.ts';
+import { withRetries } from '../../../bulk/retry-policy.ts';
 import { sendChunks } from '../../../bulk/send-chunks.ts';
 import { type Chunk, chunksOf, type PlacedRow } from '../chunks.ts';
 import { type Sending, sendChunk } from '../send-chunk.ts';
@@ -73,7 +73,7 @@ export async function compare(copying: Copying, onProgress: (compared: number) =
           const reads = rows.map(({ key }) => ({ op: 'get', key }) as const);
           const options = there === client ? {} : ({ consistency: 'eventual' } as const);
           const results = await inFittingParts(reads, (part) =>
-            patiently(() => there.batch(part, options), sending.pause),
+            withRetries(() => there.batch(part, options), sending.pause),
           );
           return rows.filter(({ line }, at) => !isSame(items[line] as Item, results[at] as BatchResult));
         };
@@ -103,7 +103,7 @@ export async function keysHere(
   let cursor: string | undefined;
   do {
     const after = cursor;
-    const page = await patiently(
+    const page = await withRetries(
       () => client.listPage({ prefix, values: false, limit: LISTED_AT_ONCE }, after),
       sending.pause,
     );

@@ -56,7 +56,7 @@ export interface MergedPages {
 }
 
 /** How long a listing waits for this node's database if other stores can stand in. Even a busy database reads a large page in less time. */
-const STORE_PATIENCE_MS = 2_000;
+const STORE_TIMEOUT_MS = 2_000;
 
 /** Reads pages from several stores at once and merges them. */
 export class ListingPages {
@@ -180,7 +180,7 @@ export class ListingPages {
     } catch {
       return leftMs;
     }
-    return Math.min(STORE_PATIENCE_MS, leftMs / 2);
+    return Math.min(STORE_TIMEOUT_MS, leftMs / 2);
   }
 
   #scanOwn(request: PageRequest): Promise<Page> {

@@ -34,7 +34,7 @@ export class LeftoverBytes {
       isDue: () => this.#isDue && context.catalog.layout.latest?.running?.phase !== 'cleaning',
       pass: () => this.#pass(),
       retryMs: RETRY_MS,
-      patienceMs: WHOLE_STORE_MS,
+      behindAfterMs: WHOLE_STORE_MS,
     });
   }
 

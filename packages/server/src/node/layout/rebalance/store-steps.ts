@@ -46,7 +46,7 @@ export class StoreSteps {
       isDue: () => this.#due() !== undefined,
       pass: () => this.#pass(),
       backlog: () => keysToCopy(context),
-      patienceMs: WHOLE_STORE_MS,
+      behindAfterMs: WHOLE_STORE_MS,
     });
   }
 

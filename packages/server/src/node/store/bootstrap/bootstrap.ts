@@ -106,7 +106,7 @@ export class Bootstrap {
       name: 'bootstrap',
       onTurn: () => this.onProgress(),
       isDue: () => !this.isBootstrapped(),
-      patienceMs: WHOLE_STORE_MS,
+      behindAfterMs: WHOLE_STORE_MS,
     });
   }
 

@@ -110,11 +110,11 @@ export class StoreIdentity {
   /** Whether this node has exchanged handshakes with all peers, or has waited for them long enough. */
   get hasMetOthers(): boolean {
     const { peers, clock } = this.#context;
-    const isOver = clock.monotonicMs() - this.#waitingSinceMs >= this.#patienceMs;
+    const isOver = clock.monotonicMs() - this.#waitingSinceMs >= this.#greetingTimeoutMs;
     return peers.count === 0 || peers.areAllMet || isOver;
   }
 
-  get #patienceMs(): number {
+  get #greetingTimeoutMs(): number {
     return this.#mayBeCopy ? GREETINGS_OF_COPY_MS : FIRST_GREETING_MS;
   }
 
@@ -126,7 +126,7 @@ export class StoreIdentity {
     // the store take a new id.
     this.#gate.holdStill();
     this.#cancelTimer();
-    this.#cancelTimer = clock.timer(this.#patienceMs, () => {
+    this.#cancelTimer = clock.timer(this.#greetingTimeoutMs, () => {
       if (peers.isAnyGreeted) this.#stopWaiting();
       else this.#gate.holdUntilWanted(() => (this.#mayBeCopy ? this.#renewCopy() : this.#renewUnasked()));
     });

@@ -84,7 +84,7 @@ export class UnfinishedProposals {
     this.#context = context;
     this.#finishing = finishing;
     this.#unreplicated = new UnreplicatedValues(context);
-    this.scanJob = new Job(context, { name: 'proposal-search', patienceMs: WHOLE_STORE_MS });
+    this.scanJob = new Job(context, { name: 'proposal-search', behindAfterMs: WHOLE_STORE_MS });
     this.job = new Job(context, {
       name: 'proposals',
       // The pause is random, so that one replica usually checks first and finishes the proposals for all.

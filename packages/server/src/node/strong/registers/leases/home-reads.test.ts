@@ -17,7 +17,7 @@ import {
 import { EXACT, NODES, onStrongCluster, type StrongClients } from '../strong-cluster.testing.ts';
 
 const HOME = { localReads: 'home' } as const;
-const PATIENT = { timeoutMs: 9_000 };
+const LONG_TIMEOUT = { timeoutMs: 9_000 };
 /** From eu, the nearest majority is with us, and ap is more than twice as far. */
 const [NEAR_MS, FAR_MS] = [rttMs('eu', 'us'), rttMs('eu', 'ap')];
 
@@ -36,7 +36,7 @@ async function readingAlone(clients: StrongClients, value: string | undefined, n
 }
 
 const writeMs = (clients: StrongClients, node: string, key: string, value = node) =>
-  msOf(clients.cluster, () => clients.put(node, key, value, undefined, PATIENT));
+  msOf(clients.cluster, () => clients.put(node, key, value, undefined, LONG_TIMEOUT));
 
 const set = (cluster: TestCluster, settings: NamespaceChange) =>
   cluster.node('us-1').service.namespaces.put(EXACT, settings, optionsOf());
@@ -217,7 +217,7 @@ describe('the setting', () => {
             code: 'UPGRADE_NOT_READY',
             message: '"localReads" can be "home" once the upgrade is finished: meridian upgrade finish.',
           });
-        await upgrade.finish(optionsOf(PATIENT));
+        await upgrade.finish(optionsOf(LONG_TIMEOUT));
         for (const way of ways) await way();
       },
       ({ simulated }) => {

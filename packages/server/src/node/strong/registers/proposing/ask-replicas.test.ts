@@ -34,7 +34,7 @@ class Bench {
       this.calls.push({ to, asked: questions.map(({ kind }, at) => `${kind} ${keys[at]?.split('\0')[1]}`) });
       return questions.map((question, at) => (keys[at] === key('lost') ? undefined : replyTo(question)));
     };
-    const call = async (to: NodeName, _requestId: string, _patience: unknown, [, keys, bytes]: Call & { 0: 6 }) => {
+    const call = async (to: NodeName, _requestId: string, _timeout: unknown, [, keys, bytes]: Call & { 0: 6 }) => {
       const questions = decodeQuestions(bytes, keys.length);
       const replies = take(to, keys, questions);
       if (this.isAway) throw new CallFailed('away', true);
@@ -62,7 +62,7 @@ class Bench {
       keys,
       questions,
       requestId: 'request',
-      patience: { timeoutMs: 100 },
+      timeout: { timeoutMs: 100 },
     });
     return replies?.map((reply) => reply?.kind);
   }

@@ -12,7 +12,7 @@ import {
   shortRegisterResult,
 } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import type { Patience } from '../../../cluster/calls.ts';
+import type { SlidingTimeout } from '../../../cluster/calls.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { CALLS_PENDING_MAX, LARGE_BYTES } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
@@ -33,7 +33,7 @@ export interface Batch {
   readonly keys: readonly RecordKey[];
   readonly questions: readonly Question[];
   readonly requestId: string;
-  readonly patience: Patience;
+  readonly timeout: SlidingTimeout;
 }
 
 /**
@@ -66,8 +66,8 @@ export class AskReplicas {
    * Does not throw.
    */
   async ask(to: StoreName, batch: Batch): Promise<Replies | undefined> {
-    const { keys, questions, patience } = batch;
-    const { timeoutMs } = patience;
+    const { keys, questions, timeout } = batch;
+    const { timeoutMs } = timeout;
     try {
       // The local call has a timeout too, because a shared store's database can be down. The round then continues without this replica.
       if (to === this.#context.self.store)
@@ -94,7 +94,7 @@ export class AskReplicas {
     const short = this.#shortenedFor(to, batch);
     for (let earlier = this.#moving.get(key)?.get(to); earlier; earlier = this.#moving.get(key)?.get(to)) {
       await earlier;
-      if (batch.patience.isWanted?.() === false) return undefined;
+      if (batch.timeout.isWanted?.() === false) return undefined;
     }
     const asking = this.#askPeer(to, batch, short);
     if (!isLarge(batch.questions[0] as Question)) return asking;
@@ -115,16 +115,16 @@ export class AskReplicas {
   }
 
   async #askPeer(to: StoreName, batch: Batch, short: Shortened | undefined): Promise<Replies> {
-    const { keys, questions, requestId, patience } = batch;
+    const { keys, questions, requestId, timeout } = batch;
     const { peers, calls, localStore } = this.#context;
     const call: RegisterCall = [REGISTER, keys, this.#encoded(short?.questions ?? questions)];
     const { node } = peers.ofStore(to) as Peer;
     const [, bytes, named, leftOut] = await (short
-      ? calls.call(node, requestId, patience, call, shortRegisterResult, [[EXTRA.known, short.known]])
+      ? calls.call(node, requestId, timeout, call, shortRegisterResult, [[EXTRA.known, short.known]])
       : calls.call<ShortRegisterResult | readonly [...FencedRegisterResult, undefined?]>(
           node,
           requestId,
-          patience,
+          timeout,
           call,
           fencedRegisterResult,
         ));
