@@ -9,7 +9,7 @@ import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { forksOf } from './copy-notes.ts';
 import { type CopyOptions, copyStore } from './copy-store.ts';
 import { copiesOf, listBackup } from './listing.ts';
-import { CommitBrake } from './pace.ts';
+import { CommitThrottle } from './pace.ts';
 import { ReadAhead } from './read-ahead.ts';
 import { type BackupRow, segmentRows } from './segment.ts';
 
@@ -44,7 +44,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       targetName: 'main',
       last: undefined,
       progress: { upTo: NO_SEQUENCE, records: 0, bytes: 0, share: 0 },
-      brake: new CommitBrake(context),
+      throttle: new CommitThrottle(context),
       hurryAfterMs: 0,
       isTargetFailing: false,
       onUploaded: () => {},

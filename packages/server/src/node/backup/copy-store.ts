@@ -9,7 +9,7 @@ import { forkName, noteSettings } from './copy-notes.ts';
 import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';
 import { isAheadOfDisk, type OwnSegment, remember } from './own-segments.ts';
-import { type CommitBrake, Pace, type PaceOptions } from './pace.ts';
+import { type CommitThrottle, Pace, type PaceOptions } from './pace.ts';
 import { pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
 import type { ReadAhead, ReadPlace } from './read-ahead.ts';
 import { type ReadOptions, type ReadSegment, readSegment, SEGMENT_LIMITS } from './read-segment.ts';
@@ -27,7 +27,7 @@ export interface CopyProgress {
 }
 
 export interface CopyOptions extends CopySearch, ReadOptions, Pick<PaceOptions, 'hurryAfterMs' | 'isTargetFailing'> {
-  readonly brake: CommitBrake;
+  readonly throttle: CommitThrottle;
   /** The name or URL of the target, under which the store remembers its last segments. */
   readonly targetName: string;
   /** The last segment of the previous copy, if this process made it. Otherwise the target is listed to find out where to continue. */
@@ -56,12 +56,12 @@ export async function copyStore(
   backup: Backup,
   options: CopyOptions,
 ): Promise<{ readonly end: OwnSegment; readonly completeAtMs: number }> {
-  const { last, ahead, brake, hurryAfterMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
+  const { last, ahead, throttle, hurryAfterMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
   await prepareToRead(context);
   const start = await startOf(context, backup.target, options);
   if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
-  const pace = new Pace(context, brake, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
+  const pace = new Pace(context, throttle, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
   return copyStore(context, backup, { ...options, last: undefined });
@@ -75,7 +75,7 @@ export async function* readForCut(
 ): AsyncGenerator<ReadSegment> {
   const { page } = options.limits ?? SEGMENT_LIMITS;
   await prepareToRead(context);
-  const pace = new Pace(context, options.brake, { page, hurryAfterMs: 0, isTargetFailing: false, isUrgent: true });
+  const pace = new Pace(context, options.throttle, { page, hurryAfterMs: 0, isTargetFailing: false, isUrgent: true });
   try {
     const readNext = segmentReader(context, { after: place.upTo }, pace, options);
     for (let read: ReadSegment | undefined; !read?.isEnd; ) {

@@ -17,7 +17,7 @@ const REST_MS_MAX = 20;
 /** A copy reads this many times as much as is written meanwhile. So it catches up with ten seconds of steady writes within five. */
 const LEAD = 3;
 /** In pages: how far a copy can be ahead of that rate, how far behind it may be before commits wait, and the most that it has to make up. */
-const DEBT = { min: -1, braking: 4, max: 32 };
+const DEBT = { min: -1, throttling: 4, max: 32 };
 /** A commit waits for a copy for at most this long, so that the store never counts as stalled. */
 const PAUSE_MS_MAX = 1_000;
 /** The target is the slower part if a segment waits for it longer than this, and so many times as long as it took to make. */
@@ -38,7 +38,7 @@ export interface PaceOptions {
 }
 
 /** Pauses the commits of the store while any of its running copies is behind. */
-export class CommitBrake {
+export class CommitThrottle {
   readonly #context: Dependencies;
   readonly #paces = new Set<Pace>();
   #isListening = false;
@@ -104,7 +104,7 @@ export class CommitBrake {
  */
 export class Pace {
   readonly #context: Dependencies;
-  readonly #brake: CommitBrake;
+  readonly #throttle: CommitThrottle;
   readonly #options: PaceOptions;
   /** How many pages the copy should have read by now, and has not. */
   #debt: number;
@@ -115,28 +115,28 @@ export class Pace {
   #segmentBeganAtMs: number;
   #hurriesFromMs = Number.POSITIVE_INFINITY;
 
-  constructor(context: Dependencies, brake: CommitBrake, options: PaceOptions) {
+  constructor(context: Dependencies, throttle: CommitThrottle, options: PaceOptions) {
     this.#context = context;
-    this.#brake = brake;
+    this.#throttle = throttle;
     this.#options = options;
     this.#debt = options.isUrgent ? DEBT.max : 0;
     this.#isHeldByTarget = options.isTargetFailing;
     this.#servedAtMs = context.clock.monotonicMs();
     this.#segmentBeganAtMs = this.#servedAtMs;
-    brake.add(this);
+    throttle.add(this);
   }
 
   /** Call it when the last page is read, or the copy has failed. */
   end(): void {
-    this.#brake.remove(this);
+    this.#throttle.remove(this);
   }
 
   get isBehind(): boolean {
-    return this.#debt > DEBT.braking && !this.#isHeldByTarget;
+    return this.#debt > DEBT.throttling && !this.#isHeldByTarget;
   }
 
   onWritten(rows: readonly StoredRow[]): void {
-    const most = this.#isHeldByTarget ? Math.max(this.#debt, DEBT.braking) : DEBT.max;
+    const most = this.#isHeldByTarget ? Math.max(this.#debt, DEBT.throttling) : DEBT.max;
     this.#debt = Math.min(most, this.#debt + LEAD * this.#pagesIn(rows));
   }
 
@@ -161,7 +161,7 @@ export class Pace {
   restAfter(rows: readonly StoredRow[]): Promise<void> {
     const { clock } = this.#context;
     this.#debt = Math.max(DEBT.min, this.#debt - this.#pagesIn(rows));
-    this.#brake.releaseIfFree();
+    this.#throttle.releaseIfFree();
     if (!this.#yieldsToClients) return yieldToOthers(clock);
     return restAfter(clock, Math.max(this.#pageBeganAtMs, clock.monotonicMs() - REST_MS_MAX));
   }
@@ -172,7 +172,7 @@ export class Pace {
     const readyAtMs = clock.monotonicMs();
     if (upload) {
       this.#isHeldByTarget = true;
-      this.#brake.releaseIfFree();
+      this.#throttle.releaseIfFree();
       await upload;
     }
     const nowMs = clock.monotonicMs();

@@ -292,7 +292,7 @@ describe('a pass over the only replica', () => {
         everyMs: 1_000,
         mayRemoveUpTo: () => facts.backedUp,
         linkOwner: { isDoneHere: () => true },
-        brake: { release: () => {} },
+        throttle: { release: () => {} },
         promises: { dueMs: 0 },
         removedKeys: { add: () => {} },
         keptRows: {

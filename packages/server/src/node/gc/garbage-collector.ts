@@ -21,7 +21,7 @@ import type { RegisterGc } from './register-gc.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import { WaitingPages } from './waiting-pages.ts';
 import { WaitingRows } from './waiting-rows.ts';
-import type { WriterBrake } from './writer-brake.ts';
+import type { WriteThrottle } from './write-throttle.ts';
 
 type Dependencies = ClusterView &
   Clocks &
@@ -67,7 +67,7 @@ interface Pass {
 }
 
 interface GcParts {
-  readonly brake: WriterBrake;
+  readonly throttle: WriteThrottle;
   readonly reports: ClaimReports;
   readonly promises: ExpiryPromises;
   readonly removedKeys: RemovedKeys;
@@ -139,7 +139,7 @@ export class GarbageCollector {
       return { isUnfinished, pauseMs };
     } finally {
       // Writers are held back only while one pass follows the other.
-      if (pauseMs !== 0) this.#parts.brake.release();
+      if (pauseMs !== 0) this.#parts.throttle.release();
     }
   }
 

@@ -21,10 +21,10 @@ import { RegisterGc } from './register-gc.ts';
 import { answerRemoved, learnRemovals } from './removed-elsewhere.ts';
 import { RemovedKeys } from './removed-keys.ts';
 import { TombstoneQuestions } from './tombstone-questions.ts';
-import { WriterBrake } from './writer-brake.ts';
+import { WriteThrottle } from './write-throttle.ts';
 
-export type { KeyEffect } from './brake-period.ts';
 export { takeOverFloors } from './removed-elsewhere.ts';
+export type { KeyEffect } from './throttle-period.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -60,7 +60,7 @@ export interface Gc {
   readonly erasure: Pick<Erasure, 'begin' | 'status'>;
   readonly removal: Pick<GarbageCollector, 'metrics'>;
   /** Slows the writers of new keys while removal is behind. Heartbeats carry its reports. */
-  readonly brake: Pick<WriterBrake, 'holds' | 'placesToLimit' | 'take' | 'giveBack' | 'report' | 'onReport'>;
+  readonly throttle: Pick<WriteThrottle, 'holds' | 'placesToLimit' | 'take' | 'giveBack' | 'report' | 'onReport'>;
   /** The keys that were removed lately, for the change feed. */
   readonly removedKeys: Pick<RemovedKeys, 'now' | 'after' | 'noticed'>;
   readonly removeAbsent: RemoveAbsent;
@@ -74,7 +74,7 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
   const { repair, linkOwner, purge, leftoverBytes } = needs;
   const { proposer: registers, chosenFlags, traceSweep, knownStores } = needs.strong;
   const { removeEveryMs: everyMs = REMOVE_EVERY_MS, tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
-  const brake = new WriterBrake(clock);
+  const throttle = new WriteThrottle(clock);
   const promises = new ExpiryPromises(context);
   const reports = new ClaimReports(context, {
     comparedAt: repair.lostClaims.comparedAt,
@@ -82,10 +82,10 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
   });
   const removedKeys = new RemovedKeys(clock);
   const questions = new TombstoneQuestions(context, knownStores);
-  const registerGc = new RegisterGc(context, { brake, registers, chosenFlags, questions, removedKeys, keptMs });
+  const registerGc = new RegisterGc(context, { throttle, registers, chosenFlags, questions, removedKeys, keptMs });
   const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
   const removal = new GarbageCollector(context, {
-    brake,
+    throttle,
     reports,
     promises,
     removedKeys,
@@ -99,7 +99,7 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
   return {
     erasure,
     removal,
-    brake,
+    throttle,
     removedKeys,
     async removeAbsent(heldData, mayLack) {
       // An empty disk may have copied deleted values from a store that was retired.

@@ -205,7 +205,7 @@ describe('a tombstone of a strong key', () => {
         }),
         stub({
           keptMs: 0,
-          brake: { onPage: () => {} },
+          throttle: { onPage: () => {} },
           chosenFlags: { onRow: () => {} },
           removedKeys: { add: () => {} },
           questions: { membersOf: () => [{ id: facts.disk }], ask },

@@ -31,7 +31,7 @@ import type { Strong } from '../strong/strong.ts';
 import type { WaitingRow } from './dead-rows.ts';
 import type { RemovedKeys } from './removed-keys.ts';
 import type { TombstoneQuestions } from './tombstone-questions.ts';
-import type { WriterBrake } from './writer-brake.ts';
+import type { WriteThrottle } from './write-throttle.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'clusterClock' | 'links' | 'localStore' | 'storeChunks'>;
 
@@ -84,7 +84,7 @@ interface Outcome {
 }
 
 interface RegisterGcParts {
-  readonly brake: WriterBrake;
+  readonly throttle: WriteThrottle;
   readonly registers: Strong['proposer'];
   readonly chosenFlags: Strong['chosenFlags'];
   readonly questions: TombstoneQuestions;
@@ -141,7 +141,7 @@ export class RegisterGc {
       else addTo(groups, this.#storesOf(row.key), { row, state, ballot: tombstone?.ballot });
     }
     const removable = [...groups.values()].filter(({ stores }) => this.#absentOf(stores).length === 0);
-    this.#parts.brake.onPage([
+    this.#parts.throttle.onPage([
       ...expired,
       ...removable.flatMap(({ tombstones }) => tombstones.map(({ row }) => row.key)),
     ]);

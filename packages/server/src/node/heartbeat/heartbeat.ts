@@ -27,7 +27,7 @@ interface Parts extends GreetingParts {
   readonly replication: Pick<Replication, 'identity' | 'receiver' | 'sender'>;
   readonly layout: Pick<LayoutManager, 'copiedHere'>;
   readonly catalogWatch: Pick<CatalogWatch, 'onPing'>;
-  readonly brake: Gc['brake'];
+  readonly throttle: Gc['throttle'];
 }
 
 /**
@@ -122,7 +122,7 @@ export class Heartbeat {
   onTick(): void {
     const { peers, calls, self } = this.#context;
     reportOthersProgress(this.#context);
-    const { toAll, toRegion } = collectReports(this.#context, this.#parts.brake);
+    const { toAll, toRegion } = collectReports(this.#context, this.#parts.throttle);
     const state = this.#state(this.#context.losses.news());
     for (const peer of peers.all()) {
       if (peer.isUp && peers.isSilent(peer)) calls.giveUp(peer.node);
@@ -179,7 +179,7 @@ export class Heartbeat {
     );
     learnLosses(this.#context, ping);
     if (!claims) return;
-    deliverReports(this.#context, this.#parts.brake, peer, ping);
+    deliverReports(this.#context, this.#parts.throttle, peer, ping);
     const isFirst = peer.clockAheadMs === undefined;
     clusterClock.onPing(peer, wallMs);
     if (peer.storeId !== storeId) {

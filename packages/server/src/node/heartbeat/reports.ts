@@ -7,7 +7,7 @@ import {
   extraOf,
   reportedNamespaces,
   reportedUsage,
-  toldBrake,
+  toldThrottle,
 } from '@meridian/core/protocol/extra-fields';
 import type { Ping } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
@@ -19,14 +19,14 @@ export type Reporters = Pick<NodeContext, 'alertNews' | 'quotas' | 'requestLimit
 /** Collects the reports of one tick. Only the nodes of this region hear how much clients have used of their rate limits. */
 export function collectReports(
   { requestLimits, quotas, alertNews }: Reporters,
-  brake: Gc['brake'],
+  throttle: Gc['throttle'],
 ): { readonly toAll: Extras; readonly toRegion: Extras } {
   const usage = requestLimits?.report();
   const namespaces = quotas.report();
   const alerts = alertNews?.tell();
-  const braked = brake.report();
+  const throttled = throttle.report();
   const toAll: Extras = [
-    ...(braked ? [[EXTRA.brake, braked] as const] : []),
+    ...(throttled ? [[EXTRA.throttle, throttled] as const] : []),
     ...(namespaces.length === 0 ? [] : [[EXTRA.namespaceBytes, namespaces] as const]),
     ...(alerts ? [[EXTRA.alerts, alerts] as const] : []),
   ];
@@ -35,7 +35,7 @@ export function collectReports(
 
 export function deliverReports(
   { requestLimits, quotas, alertNews }: Reporters,
-  brake: Gc['brake'],
+  throttle: Gc['throttle'],
   { node }: Peer,
   ping: Ping,
 ): void {
@@ -45,6 +45,6 @@ export function deliverReports(
   if (namespaces) quotas.onReport(node, namespaces);
   const alerts = alertNews && extraOf(ping, EXTRA.alerts, announcedAlerts);
   if (alerts) alertNews.onTold(node, alerts);
-  const braked = extraOf(ping, EXTRA.brake, toldBrake);
-  if (braked) brake.onReport(node, braked);
+  const throttled = extraOf(ping, EXTRA.throttle, toldThrottle);
+  if (throttled) throttle.onReport(node, throttled);
 }

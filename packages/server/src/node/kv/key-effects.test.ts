@@ -11,7 +11,7 @@ it.each([
   ['an increment with the default TTL', { kind: 'edit', edit: { kind: 'increment' } }, 60_000],
   ['an increment that never expires', { kind: 'edit', edit: { kind: 'increment', ttlMs: null } }, Infinity],
   ['a touch', { kind: 'edit', edit: { kind: 'touch', ttlMs: 5 } }, undefined],
-] as const)('tells the brake what %s adds to the work of removal', (_title, action, effect) => {
+] as const)('tells the throttle what %s adds to the work of removal', (_title, action, effect) => {
   const effectsIf = (conditions: object) =>
     keyEffectsOf(
       stub({ operations: [{ action }] }),

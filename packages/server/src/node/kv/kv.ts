@@ -42,7 +42,7 @@ interface Needs {
   readonly strong: Pick<Strong, 'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'guesses' | 'view'>;
   readonly namespaces: Namespaces;
   readonly catalogWatch: CatalogWatch;
-  readonly brake: Gc['brake'];
+  readonly throttle: Gc['throttle'];
   readonly random: Random;
   readonly meter: Meter | undefined;
 }
@@ -62,7 +62,7 @@ export interface Kv {
 
 /** Builds the stages of a client's read, write, update and listing. */
 export function buildKv(context: Dependencies, needs: Needs): Kv {
-  const { namespaces, catalogWatch, brake, random } = needs;
+  const { namespaces, catalogWatch, throttle, random } = needs;
   const { recordReads, decidedReads, recordWrites } = needs.eventual;
   const { requests: registerRequests, transactions, relaxedReads, guesses, view } = needs.strong;
   const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
@@ -73,7 +73,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
   const operations = new OperationRecords(context, needs.meter, slowRequests, demand);
   const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
   const writes = new Writes(context, {
-    brake,
+    throttle,
     catalogWatch,
     namespaces,
     preparer: new Preparer(context, tokens, quotaCheck),

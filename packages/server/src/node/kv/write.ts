@@ -30,7 +30,7 @@ import type { Tokens } from './tokens.ts';
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'upgrade' | 'sleeps'>;
 
 export interface WriteParts {
-  readonly brake: Gc['brake'];
+  readonly throttle: Gc['throttle'];
   readonly catalogWatch: CatalogWatch;
   readonly namespaces: Namespaces;
   readonly preparer: Preparer;
@@ -81,7 +81,7 @@ export class Writes {
    */
   async commit(name: string, commit: Commit, options: RequestOptions): Promise<Committed> {
     const { catalog, clock, upgrade } = this.#context;
-    const { brake, catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
+    const { throttle, catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
     // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
@@ -91,10 +91,10 @@ export class Writes {
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
       if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(maySetNull))
         await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);
-      const braked = brake.holds(namespace.id)
-        ? brake.placesToLimit(namespace.id, keyEffectsOf(commit, request, namespace, clock))
+      const throttled = throttle.holds(namespace.id)
+        ? throttle.placesToLimit(namespace.id, keyEffectsOf(commit, request, namespace, clock))
         : undefined;
-      if (braked) await brake.take(namespace.id, braked.length, request.deadline);
+      if (throttled) await throttle.take(namespace.id, throttled.length, request.deadline);
       const run = { namespace, session: tokens.openSession(request.session), request };
 
       const sessionToStore = namespace.mode === 'strong' || request.level === 'session' ? run.session : EMPTY_VECTOR;
@@ -109,9 +109,9 @@ export class Writes {
         const written = await recordWrites.writeEach(unrefused(prepared as Mutations), request);
         committed = { outcomes: this.#answerEach(run, prepared, written) };
       }
-      for (const at of braked ?? []) {
+      for (const at of throttled ?? []) {
         const outcome = committed.outcomes[at];
-        if (outcome instanceof Error || outcome?.existed) brake.giveBack(1);
+        if (outcome instanceof Error || outcome?.existed) throttle.giveBack(1);
       }
     } catch (thrown) {
       const failure = asFailure(thrown);

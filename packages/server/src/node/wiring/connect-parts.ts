@@ -95,7 +95,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   );
 
   // Clients.
-  const kv = buildKv(context, { eventual, strong, namespaces, catalogWatch, brake: gc.brake, random, meter });
+  const kv = buildKv(context, { eventual, strong, namespaces, catalogWatch, throttle: gc.throttle, random, meter });
   const { keyValues, tokens } = kv;
   const watches = new Watches(
     context,
@@ -107,7 +107,13 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   const front = connectService(context, options, { ...subsystems, definitions, namespaces }, jobs);
 
   // Peers. The compiler checks that each kind of call and message has a handler.
-  const heartbeat: Heartbeat = new Heartbeat(context, { replication, repair, layout, catalogWatch, brake: gc.brake });
+  const heartbeat: Heartbeat = new Heartbeat(context, {
+    replication,
+    repair,
+    layout,
+    catalogWatch,
+    throttle: gc.throttle,
+  });
   const peerCalls: PeerCalls = new PeerCalls(
     context,
     { layoutNews: layout.news, namespaces },

@@ -1,10 +1,10 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import type { ToldBrake } from '@meridian/core/protocol/extra-fields';
+import type { ToldThrottle } from '@meridian/core/protocol/extra-fields';
 import type { Clock } from '../../ports/clock.ts';
 import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
-import { BrakePeriod, type KeyEffect } from './brake-period.ts';
+import { type KeyEffect, ThrottlePeriod } from './throttle-period.ts';
 
 /** Removal is behind once it has worked on registers for this long without a pause. */
 const BEHIND_MS = 10_000;
@@ -22,9 +22,9 @@ const REPORT_MS = 2_000;
 /**
  * Limits the new keys of strong namespaces whose dead keys come faster than they are removed. Removing a register takes more work than
  * writing it did, so a fair share of the processor is not enough. While removal is behind, its progress earns the writers their new keys.
- * Heartbeats pass that on, because writers may use a node that removes nothing. `BrakePeriod` says which keys count.
+ * Heartbeats pass that on, because writers may use a node that removes nothing. `ThrottlePeriod` says which keys count.
  */
-export class WriterBrake {
+export class WriteThrottle {
   readonly #clock: Clock;
   readonly #namespaces = new Set<NamespaceId>();
   /** It rises while removal works on registers that are due, and falls while it works on other rows. */
@@ -34,7 +34,7 @@ export class WriterBrake {
   /** The keys that were earned since the last report. */
   #keysToReport = 0;
   readonly #peersBehind = new Map<NodeName, { readonly namespaces: readonly NamespaceId[]; readonly atMs: number }>();
-  readonly #periods = new Map<NamespaceId, BrakePeriod>();
+  readonly #periods = new Map<NamespaceId, ThrottlePeriod>();
   #updatedAtMs = 0;
 
   constructor(clock: Clock) {
@@ -58,7 +58,7 @@ export class WriterBrake {
   }
 
   /** Returns what the next heartbeat tells the peers, if removal is behind at this node. */
-  report(): ToldBrake | undefined {
+  report(): ToldThrottle | undefined {
     this.#update();
     if (!this.#isBehind) return undefined;
     const keys = Math.floor(this.#keysToReport);
@@ -67,7 +67,7 @@ export class WriterBrake {
   }
 
   /** Takes the report of a peer that is behind. If this node keeps up, its writers get the average allowance of all such peers. */
-  onReport(node: NodeName, [namespaces, keys]: ToldBrake): void {
+  onReport(node: NodeName, [namespaces, keys]: ToldThrottle): void {
     this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
     if (!this.#isBehind) this.#keysLeft += keys / this.#peersBehind.size;
   }
@@ -78,10 +78,10 @@ export class WriterBrake {
     return (this.#isBehind && this.#namespaces.has(id)) || this.#isBehindAtPeer(id);
   }
 
-  /** Says which operations of a commit must `take` a key, in a namespace that the brake `holds`. */
+  /** Says which operations of a commit must `take` a key, in a namespace that the throttle `holds`. */
   placesToLimit(id: NamespaceId, effects: readonly KeyEffect[]): readonly number[] {
     const nowMs = this.#clock.monotonicMs();
-    const period = this.#periods.get(id) ?? new BrakePeriod(nowMs - BEHIND_MS);
+    const period = this.#periods.get(id) ?? new ThrottlePeriod(nowMs - BEHIND_MS);
     this.#periods.set(id, period);
     return effects.flatMap((effect, at) => (period.limits(effect, nowMs) ? at : []));
   }

@@ -6,8 +6,8 @@ import { codeOf, onCluster, optionsOf } from '../cluster.testing.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import type { PutValue } from '../service/key-values.ts';
 import { manualClock, storedKey } from '../store/context.testing.ts';
-import type { KeyEffect } from './brake-period.ts';
-import { WriterBrake } from './writer-brake.ts';
+import type { KeyEffect } from './throttle-period.ts';
+import { WriteThrottle } from './write-throttle.ts';
 
 const BATCH_KEYS = 600;
 const VALUE = { body: Uint8Array.of(0x31), contentType: 'application/json', ttlSeconds: 1 };
@@ -62,30 +62,30 @@ it(
     }),
 );
 
-describe('the brake on writers', () => {
+describe('the write throttle', () => {
   const [BUSY, QUIET] = [namespaceIdFor('busy', 1), namespaceIdFor('quiet', 1)];
 
   it('holds a namespace that has kept removal busy for ten seconds, until that pauses', () => {
     const clock = manualClock();
-    const brake = new WriterBrake(clock);
-    brake.onPage([...Array(256).fill(storedKey('a', 'busy')), ...Array(255).fill(storedKey('a', 'quiet'))]);
+    const throttle = new WriteThrottle(clock);
+    throttle.onPage([...Array(256).fill(storedKey('a', 'busy')), ...Array(255).fill(storedKey('a', 'quiet'))]);
     clock.nowMs = 9_999;
-    expect([brake.holds(BUSY), brake.report()]).toEqual([false, undefined]);
+    expect([throttle.holds(BUSY), throttle.report()]).toEqual([false, undefined]);
     clock.nowMs = 10_000;
-    expect([brake.holds(BUSY), brake.holds(QUIET), brake.report()]).toEqual([true, false, [[BUSY], 32]]);
+    expect([throttle.holds(BUSY), throttle.holds(QUIET), throttle.report()]).toEqual([true, false, [[BUSY], 32]]);
     clock.nowMs = 11_000;
-    expect(brake.report()).toEqual([[BUSY], 100]);
-    brake.release();
-    expect([brake.holds(BUSY), brake.report()]).toEqual([false, undefined]);
+    expect(throttle.report()).toEqual([[BUSY], 100]);
+    throttle.release();
+    expect([throttle.holds(BUSY), throttle.report()]).toEqual([false, undefined]);
   });
 
   it('limits only the keys that keep removal behind, and begins anew once that has caught up', () => {
     const clock = manualClock();
-    const brake = new WriterBrake(clock);
-    const fallBehind = () => brake.onPage(Array(256).fill(storedKey('a', 'busy')));
+    const throttle = new WriteThrottle(clock);
+    const fallBehind = () => throttle.onPage(Array(256).fill(storedKey('a', 'busy')));
     const limitedAt = (nowMs: number, effects: readonly KeyEffect[]) => {
       clock.nowMs = nowMs;
-      return brake.holds(BUSY) && brake.placesToLimit(BUSY, effects);
+      return throttle.holds(BUSY) && throttle.placesToLimit(BUSY, effects);
     };
     const effects = [1_000, 60_000, Number.POSITIVE_INFINITY, undefined];
     fallBehind();
@@ -94,23 +94,23 @@ describe('the brake on writers', () => {
     expect(limitedAt(10_000, ['delete', 60_000, 60_000])).toEqual([1]);
     expect(limitedAt(60_000, effects)).toEqual([0, 1]);
     expect(limitedAt(300_000, effects)).toEqual([0, 1, 2]);
-    brake.release();
+    throttle.release();
     fallBehind();
     expect(limitedAt(310_000, effects)).toEqual([]);
   });
 
   it('allows as many new keys as a peer that is behind has earned, and all once that is silent', async () => {
     const clock = manualClock();
-    const brake = new WriterBrake(clock);
-    const take = (keys: number) => codeOf(brake.take(BUSY, keys, new Deadline(clock, 0)));
-    brake.onReport('eu-1' as NodeName, [[BUSY], 2]);
-    expect([await take(2), await take(1), await take(0), brake.holds(QUIET)]).toEqual([
+    const throttle = new WriteThrottle(clock);
+    const take = (keys: number) => codeOf(throttle.take(BUSY, keys, new Deadline(clock, 0)));
+    throttle.onReport('eu-1' as NodeName, [[BUSY], 2]);
+    expect([await take(2), await take(1), await take(0), throttle.holds(QUIET)]).toEqual([
       'no error',
       'RATE_LIMITED',
       'no error',
       false,
     ]);
-    brake.giveBack(1);
+    throttle.giveBack(1);
     expect(await take(1)).toBe('no error');
     clock.nowMs = 2_001;
     expect(await take(1)).toBe('no error');

@@ -10,7 +10,7 @@ export type KeyEffect = number | 'delete' | undefined;
  * The time during which removal is behind in one namespace. It tells the writers who keep it behind from those who only meet a mass expiry.
  * Slowing these would not end the backlog any sooner.
  */
-export class BrakePeriod {
+export class ThrottlePeriod {
   readonly #sinceMs: number;
   #freeKeys = FREE_KEYS;
   #deletes = 0;
