@@ -5,7 +5,7 @@ import { ByteReader } from './damage/byte-reader.ts';
 import { DamageFound } from './damage/damaged-file.ts';
 import { hasRecordBehind, wholeChanges } from './damage/log-records.ts';
 import { isUnreadable, keyOf, type Span, tableName } from './damage/table-file.ts';
-import type { TableSizes } from './damage/table-watch.ts';
+import type { TableSizes } from './damage/table-monitor.ts';
 
 /** What LevelDB's manifest says. The file `CURRENT` names the manifest. */
 export interface FileList {

@@ -16,7 +16,7 @@ import {
   writeReport,
 } from './damage/damaged-file.ts';
 import { ACCEPT_FILE, acceptLoss, finishReplacing, isLossAccepted, replaceBySalvage } from './damage/fix-folder.ts';
-import { TableWatch } from './damage/table-watch.ts';
+import { TableMonitor } from './damage/table-monitor.ts';
 import { Database, type DatabaseLimits, type Found, UnknownFormat } from './database.ts';
 import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './disk-space.ts';
 import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
@@ -97,11 +97,11 @@ interface OpenOptions extends EmbeddedStoreOptions {
 
 async function openOrSalvage(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   try {
-    return await openWatched(options, space, lock);
+    return await openMonitored(options, space, lock);
   } catch (error) {
     if (!(error instanceof DamageFound)) throw error;
     await salvageDamaged(error, options, space);
-    return openWatched(options, space, lock);
+    return openMonitored(options, space, lock);
   }
 }
 
@@ -142,22 +142,22 @@ async function salvageDamaged(damage: DamageFound, options: OpenOptions, space: 
  * Opens the store while verifying the checksums of its SSTables.
  * @throws DamageFound, also if an earlier run has left a damage report
  */
-async function openWatched(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
+async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
   const { folder } = options;
   const reported = await readReport(folder);
   if (reported?.length === 0 && (await isOnlyUnrepaired(folder, options.onInspecting))) await removeReport(folder);
   else if (reported) throw damageIn(folder, reported);
-  const watch = new TableWatch(join(folder, ROWS_FOLDER), space, options.watchLimits);
+  const monitor = new TableMonitor(join(folder, ROWS_FOLDER), space, options.monitorLimits);
   try {
-    return await openLocked(options, space, lock, watch);
+    return await openLocked(options, space, lock, monitor);
   } catch (error) {
     const cause = error instanceof StoreOpenError ? error.cause : error;
-    await watch.close(isCorruption(cause));
-    if (watch.found.length === 0 && !isCorruption(cause)) throw error;
+    await monitor.close(isCorruption(cause));
+    if (monitor.found.length === 0 && !isCorruption(cause)) throw error;
     // If LevelDB has been open, it may have compacted the damaged files away. Save a report, so that the next start knows of the damage.
-    const mayBeCompacted = !(error instanceof DamageFound) && watch.found.some(({ blocks }) => blocks);
-    if (mayBeCompacted) await writeReport(folder, watch.found).catch(() => undefined);
-    throw damageIn(folder, watch.found, cause);
+    const mayBeCompacted = !(error instanceof DamageFound) && monitor.found.some(({ blocks }) => blocks);
+    if (mayBeCompacted) await writeReport(folder, monitor.found).catch(() => undefined);
+    throw damageIn(folder, monitor.found, cause);
   }
 }
 
@@ -167,10 +167,15 @@ function damageIn(folder: string, files: readonly DamagedFile[], cause?: unknown
   return new DamageFound(files, `the store cannot be opened: ${join(folder, ROWS_FOLDER)}: ${why}`, cause);
 }
 
-async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock, watch: TableWatch): Promise<Store> {
+async function openLocked(
+  options: OpenOptions,
+  space: DiskSpace,
+  lock: FileLock,
+  monitor: TableMonitor,
+): Promise<Store> {
   const { path, folder } = options;
   const limits = options.sizes ?? limitsFor(space);
-  let { database, isNew } = await openDatabase(folder, limits, watch);
+  let { database, isNew } = await openDatabase(folder, limits, monitor);
   let released: ReleasedStore | undefined;
   try {
     let found = await readState(database, path);
@@ -179,7 +184,7 @@ async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock
     if (found && !found.head.isSound) {
       // The opening has moved LevelDB's own log into a table. Now its files must hold still.
       await database.close();
-      database = await openRepaired(options, limits, space, watch);
+      database = await openRepaired(options, limits, space, monitor);
       found = await readState(database, path);
     }
     // LevelDB's data is out of date if the operator has rolled back to an earlier release after the migration, and that release has written
@@ -187,9 +192,9 @@ async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock
     const current = !released || released.lastCommit === found?.origin?.mark ? found : undefined;
     if (!current && !isNew) {
       await database.close();
-      await watch.forget();
+      await monitor.forget();
       await clear(found, options);
-      ({ database, isNew } = await openDatabase(folder, limits, watch));
+      ({ database, isNew } = await openDatabase(folder, limits, monitor));
     }
     const opened = current
       ? await bringUp(database, current, space, options)
@@ -200,9 +205,9 @@ async function openLocked(options: OpenOptions, space: DiskSpace, lock: FileLock
       released = undefined;
       await ReleasedStore.flagAsCopy(path);
     }
-    const reopen = () => reopenDatabase(join(folder, ROWS_FOLDER), limits, watch);
+    const reopen = () => reopenDatabase(join(folder, ROWS_FOLDER), limits, monitor);
     const removeNames = () => removeLogOf(join(folder, ROWS_FOLDER));
-    return new EmbeddedStore({ ...options, ...opened, database, reopen, removeNames, space, lock, birth, watch });
+    return new EmbeddedStore({ ...options, ...opened, database, reopen, removeNames, space, lock, birth, monitor });
   } catch (error) {
     await database.close();
     // If the store was new, delete what was made of it, because the operator may roll back to an earlier release that needs the space.
@@ -225,13 +230,13 @@ async function openRepaired(
   { path, folder, onInspecting, onRepaired }: OpenOptions,
   limits: DatabaseLimits,
   space: DiskSpace,
-  watch: TableWatch,
+  monitor: TableMonitor,
 ): Promise<Database> {
   const rows = join(folder, ROWS_FOLDER);
   let database: Database | undefined;
   try {
     const inspection = await inspectTables(rows, onInspecting);
-    database = await reopenDatabase(rows, limits, watch);
+    database = await reopenDatabase(rows, limits, monitor);
     await repairStore(database, inspection, (bytes) => space.hasRoomToOpenAfter(bytes));
     onRepaired?.(inspection.faults, inspection.records);
     return database;
@@ -315,7 +320,7 @@ async function removeLogOf(rows: string): Promise<void> {
 async function openDatabase(
   folder: string,
   limits: DatabaseLimits,
-  watch: TableWatch,
+  monitor: TableMonitor,
 ): Promise<{ readonly database: Database; readonly isNew: boolean }> {
   try {
     const rows = join(folder, ROWS_FOLDER);
@@ -326,10 +331,10 @@ async function openDatabase(
     const isNew = !files.some((file) => file === 'CURRENT' || /\.(ldb|log)$/.test(file));
     if (isNew) await makeDatabase(rows, limits);
     const list = await readFileList(rows);
-    const damaged = await watch.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
+    const damaged = await monitor.checkAtStart(list.tables, (number) => holdsState(list.spans.get(number)));
     if (damaged.length > 0) throw damageIn(folder, damaged);
     await cutDamagedLogs(rows, list);
-    return { database: await Database.open(rows, limits, false, { held: watch, spans: liveSpans(list) }), isNew };
+    return { database: await Database.open(rows, limits, false, { held: monitor, spans: liveSpans(list) }), isNew };
   } catch (error) {
     if (error instanceof DamageFound) throw error;
     throw new StoreOpenError('UNREADABLE', `the store at ${folder} cannot be opened: ${messageOf(error)}`, error);
@@ -340,10 +345,10 @@ async function openDatabase(
  * Opens LevelDB again while the store runs. A missing folder does not count as damage, because it may come back.
  * @throws DamageFound, or what LevelDB fails with
  */
-async function reopenDatabase(rows: string, limits: DatabaseLimits, watch: TableWatch): Promise<Database> {
+async function reopenDatabase(rows: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
   const list = existsSync(join(rows, 'CURRENT')) ? await readFileList(rows) : undefined;
   if (list) await cutDamagedLogs(rows, list);
-  return Database.open(rows, limits, false, { held: watch, spans: list && liveSpans(list) });
+  return Database.open(rows, limits, false, { held: monitor, spans: list && liveSpans(list) });
 }
 
 /**

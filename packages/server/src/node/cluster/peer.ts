@@ -13,7 +13,7 @@ import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causalit
 import type { Report } from '@meridian/core/replication/gc';
 import type { Refusal } from '../../ports/transport.ts';
 import { type Grade, WELL } from './grade.ts';
-import { LinkWatch } from './link-watch.ts';
+import { LinkMonitor } from './link-monitor.ts';
 import { NoticeCount } from './notice-count.ts';
 
 /** What this node knows about one other node: its connection, its distance, and the state of its store as it last reported it. */
@@ -23,7 +23,7 @@ export class Peer {
   readonly storeName: StoreName;
   readonly http: string;
   isUp = false;
-  readonly link: LinkWatch;
+  readonly link: LinkMonitor;
   told: ToldGrades = ALL_WELL;
   hasBadNearLink = false;
   /** See `Standing.slowLinks`. */
@@ -119,7 +119,7 @@ export class Peer {
   copied: Size = NOTHING;
 
   constructor({ name, region, store, http }: LayoutNode, isFar: boolean) {
-    this.link = new LinkWatch(isFar);
+    this.link = new LinkMonitor(isFar);
     this.node = name;
     this.region = region;
     this.storeName = store;

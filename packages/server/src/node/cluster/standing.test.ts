@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { UNANSWERED_MS } from '../runtime/limits.ts';
 import { type Grade, SLOW, VERY_SLOW, WELL } from './grade.ts';
-import { LinkWatch } from './link-watch.ts';
+import { LinkMonitor } from './link-monitor.ts';
 import type { Peer } from './peer.ts';
 import { Standing } from './standing.ts';
 
 const peerIn = (region: string, link: Grade, links: Grade = WELL) =>
-  ({ node: `${region}-1`, region, isUp: true, link: new LinkWatch(true), told: { link, links } }) as Peer;
+  ({ node: `${region}-1`, region, isUp: true, link: new LinkMonitor(true), told: { link, links } }) as Peer;
 
 it.each([
   [69, [1, 900, 10], WELL],

@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { UNANSWERED_MS } from '../runtime/limits.ts';
 import { type Grade, Grading, SLOW, VERY_SLOW, WELL, worse } from './grade.ts';
-import { LATE_MS } from './link-watch.ts';
+import { LATE_MS } from './link-monitor.ts';
 import type { Peer } from './peer.ts';
 
 /** A commit is late if it takes this much more than `USUAL_TIMES` the commits of the other stores. */

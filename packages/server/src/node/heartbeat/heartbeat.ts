@@ -9,7 +9,7 @@ import type { MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Gc } from '../gc/gc.ts';
 import type { LayoutManager } from '../layout/layout.ts';
-import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Replication } from '../replication/replication.ts';
 import type { NodeContext } from '../store/context.ts';
 import { gradesFor } from '../store/health/slow-parts.ts';
@@ -26,7 +26,7 @@ type Dependencies = StateSources & Reporters & Pick<NodeContext, 'appliedSequenc
 interface Parts extends GreetingParts {
   readonly replication: Pick<Replication, 'identity' | 'receiver' | 'sender'>;
   readonly layout: Pick<LayoutManager, 'copiedHere'>;
-  readonly catalogWatch: Pick<CatalogWatch, 'onPing'>;
+  readonly catalogMonitor: Pick<CatalogMonitor, 'onPing'>;
   readonly throttle: Gc['throttle'];
 }
 
@@ -38,10 +38,10 @@ export class Heartbeat {
   readonly messages: MessageHandlers<typeof GREETING | typeof PING | typeof PONG> = {
     [GREETING]: (greeting, peer) => this.#greetings.onGreeting(peer, greeting),
     [PING]: (ping, peer) => {
-      const { replication, catalogWatch } = this.#parts;
+      const { replication, catalogMonitor } = this.#parts;
       this.#onPing(peer, ping);
       replication.sender.onClaim(peer.node, ping[PING_FIELD.storeId], sequenceIn(peer.applied, this.#context.store.id));
-      catalogWatch.onPing(peer, ping[PING_FIELD.catalogHash]);
+      catalogMonitor.onPing(peer, ping[PING_FIELD.catalogHash]);
     },
     [PONG]: (pong, peer) => this.#onPong(peer, pong),
   };

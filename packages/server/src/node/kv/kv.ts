@@ -4,7 +4,7 @@ import type { Random } from '../../ports/random.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { Eventual } from '../eventual/eventual.ts';
 import type { Gc } from '../gc/gc.ts';
-import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { KeyLocks } from '../runtime/key-locks.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -41,7 +41,7 @@ interface Needs {
   readonly eventual: Pick<Eventual, 'recordReads' | 'decidedReads' | 'recordWrites'>;
   readonly strong: Pick<Strong, 'requests' | 'changes' | 'transactions' | 'relaxedReads' | 'guesses' | 'view'>;
   readonly namespaces: Namespaces;
-  readonly catalogWatch: CatalogWatch;
+  readonly catalogMonitor: CatalogMonitor;
   readonly throttle: Gc['throttle'];
   readonly random: Random;
   readonly meter: Meter | undefined;
@@ -62,7 +62,7 @@ export interface Kv {
 
 /** Builds the stages of a client's read, write, update and listing. */
 export function buildKv(context: Dependencies, needs: Needs): Kv {
-  const { namespaces, catalogWatch, throttle, random } = needs;
+  const { namespaces, catalogMonitor, throttle, random } = needs;
   const { recordReads, decidedReads, recordWrites } = needs.eventual;
   const { requests: registerRequests, transactions, relaxedReads, guesses, view } = needs.strong;
   const tokens = new Tokens(context.seal, new ShortStoreIds(context), context.cacheLimits);
@@ -74,7 +74,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
   const reads = new Reads(context, { namespaces, recordReads, decidedReads, strong, tokens, operations });
   const writes = new Writes(context, {
     throttle,
-    catalogWatch,
+    catalogMonitor,
     namespaces,
     preparer: new Preparer(context, tokens, quotaCheck),
     reads,

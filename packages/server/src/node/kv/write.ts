@@ -6,7 +6,7 @@ import type { Mutation } from '@meridian/core/record/mutation';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { countsAllRegions, type RecordWrites } from '../eventual/record-writes.ts';
 import type { Gc } from '../gc/gc.ts';
-import type { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { WriteOutcome } from '../routing/outcomes.ts';
 import { begin, type RunningRequest } from '../runtime/deadline.ts';
@@ -31,7 +31,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'upgrade' 
 
 export interface WriteParts {
   readonly throttle: Gc['throttle'];
-  readonly catalogWatch: CatalogWatch;
+  readonly catalogMonitor: CatalogMonitor;
   readonly namespaces: Namespaces;
   readonly preparer: Preparer;
   readonly reads: Reads;
@@ -81,13 +81,13 @@ export class Writes {
    */
   async commit(name: string, commit: Commit, options: RequestOptions): Promise<Committed> {
     const { catalog, clock, upgrade } = this.#context;
-    const { throttle, catalogWatch, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
+    const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
     // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
     let committed: Committed;
     try {
-      if (!catalogWatch.isFresh(request.deadline.startedAtMs)) await catalogWatch.untilFresh(request.deadline);
+      if (!catalogMonitor.isFresh(request.deadline.startedAtMs)) await catalogMonitor.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
       if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(maySetNull))
         await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);

@@ -25,7 +25,7 @@ const NO_RETRY_NEEDED: ReadonlySet<ErrorCode> = new Set(['STORE_FULL', 'STORE_UN
 /**
  * Sends a new definition to all other nodes, and resolves when every connected node has it. Only then may the
  * change be acknowledged: with the old definition, a node would give new values the old TTL, or write into a dropped
- * namespace, or accept a revoked token. Nodes that are cut off ask a majority when they are back (`CatalogWatch`).
+ * namespace, or accept a revoked token. Nodes that are cut off ask a majority when they are back (`CatalogMonitor`).
  * @throws OUTCOME_UNKNOWN if the request times out first
  */
 export async function broadcastDefinition(

@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { PauseWatch } from '../cluster/pause-watch.ts';
+import { PauseMonitor } from '../cluster/pause-monitor.ts';
 import { FLOW } from '../links/traffic.ts';
 import type { BackgroundTask } from '../runtime/background-task.ts';
 import { Deadline } from '../runtime/deadline.ts';
@@ -59,12 +59,12 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     context.peers, // Notices pauses of this process, so that it does not blame its peers for them.
     context.links, // Keeps the bulk lanes moving.
     context.catchUp, // Notices that this node is cut off, or has caught up.
-    new PauseWatch(context.clock, context.peers.own.processor), // Notices a starved processor.
+    new PauseMonitor(context.clock, context.peers.own.processor), // Notices a starved processor.
     { onTick: () => gradeParts(context) }, // Grades the disk and the links.
-    parts.catalogWatch, // Rereads the namespaces after the process was suspended.
+    parts.catalogMonitor, // Rereads the namespaces after the process was suspended.
     parts.writeProbe.job, // Makes test writes to a store that fails or is slow.
     repair.tasks.damagedFiles, // Recovers from damaged files.
-    parts.clockWatch, // Reports a wrong clock.
+    parts.clockMonitor, // Reports a wrong clock.
     { onTick: () => upgrade.onTick() }, // Follows a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Keeps the books of the rate limits.
 

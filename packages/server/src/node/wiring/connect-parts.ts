@@ -1,5 +1,5 @@
 import { Backups } from '../backup/backups.ts';
-import { ClockWatch } from '../cluster/clock-watch.ts';
+import { ClockMonitor } from '../cluster/clock-monitor.ts';
 import { CurrentPlacement } from '../cluster/current-placement.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
 import { PeerCalls } from '../dispatch/peer-calls.ts';
@@ -9,7 +9,7 @@ import { buildGc } from '../gc/gc.ts';
 import { Heartbeat } from '../heartbeat/heartbeat.ts';
 import { buildKv } from '../kv/kv.ts';
 import { buildLayout, strandsNothingIn } from '../layout/layout.ts';
-import { CatalogWatch } from '../namespaces/catalog-watch.ts';
+import { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import { DefaultNamespace } from '../namespaces/default-namespace.ts';
 import { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { Namespaces } from '../namespaces/namespaces.ts';
@@ -81,7 +81,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     defaultNamespace,
   });
   const namespaces = new Namespaces(context, definitions, defaultNamespace, (...move) => layout.requests.move(...move));
-  const catalogWatch = new CatalogWatch(context, namespaces);
+  const catalogMonitor = new CatalogMonitor(context, namespaces);
 
   // Upkeep of the store.
   const repair = buildRepair(context, { namespaces, absentRecords, linkOwner }, options);
@@ -95,7 +95,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   );
 
   // Clients.
-  const kv = buildKv(context, { eventual, strong, namespaces, catalogWatch, throttle: gc.throttle, random, meter });
+  const kv = buildKv(context, { eventual, strong, namespaces, catalogMonitor, throttle: gc.throttle, random, meter });
   const { keyValues, tokens } = kv;
   const watches = new Watches(
     context,
@@ -111,7 +111,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     replication,
     repair,
     layout,
-    catalogWatch,
+    catalogMonitor,
     throttle: gc.throttle,
   });
   const peerCalls: PeerCalls = new PeerCalls(
@@ -144,10 +144,10 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
 
   const others = {
     defaultNamespace,
-    catalogWatch,
+    catalogMonitor,
     purge,
     writeProbe: new WriteProbe(context),
-    clockWatch: new ClockWatch(context),
+    clockMonitor: new ClockMonitor(context),
   };
   return { context, ...subsystems, ...front, ...others, heartbeat, peerMessages };
 }

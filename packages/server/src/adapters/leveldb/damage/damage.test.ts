@@ -276,7 +276,7 @@ describe('a store that is damaged while it is open', () => {
     ['a block of zeros', zeroBlock],
     ['a missing table', (name: string) => rm(inRows(name))],
   ])('finds %s by itself, and then answers nothing', async (_what, damage) => {
-    const store = await open({ watchLimits: SOON });
+    const store = await open({ monitorLimits: SOON });
     await write(store, ['late' as RecordKey], textOf);
     const table = await fileLike(TABLE);
     await damage(table);
@@ -290,7 +290,7 @@ describe('a store that is damaged while it is open', () => {
   });
 
   it('stops as soon as LevelDB reports damage, and finds the file', async () => {
-    const store = await open({ watchLimits: NEVER });
+    const store = await open({ monitorLimits: NEVER });
     const table = await fileLike(TABLE);
     const end = await endOfBlocks(table);
     await change(inRows(table), (bytes) => bytes.fill(0xff, end - 5, end - 4));
@@ -300,14 +300,14 @@ describe('a store that is damaged while it is open', () => {
   });
 
   it.each(['i', 'r'] as const)('leaves no rows out of its changes (a block of keys with %s)', async (kind) => {
-    const store = await open({ watchLimits: NEVER });
+    const store = await open({ monitorLimits: NEVER });
     await zeroBlock(await fileLike(TABLE), kind);
     await expect(store.changes(0 as Sequence, ALL)).rejects.toMatchObject(FAILED);
     expect(store.damagedFiles).toBeDefined();
   });
 
   it('notices a wrong value that a compaction has copied to a new table, and does not salvage it', async () => {
-    const store = await open({ watchLimits: NEVER });
+    const store = await open({ monitorLimits: NEVER });
     const table = await fileLike(TABLE);
     await change(inRows(table), (bytes) => flip(bytes.indexOf('the value', bytes.length >> 1))(bytes));
     await store.eraseRemoved?.().catch(() => undefined);
@@ -321,7 +321,7 @@ describe('a store that is damaged while it is open', () => {
 
   it('takes no compaction for damage', { tags: 'ci' }, async () => {
     const errors: unknown[] = [];
-    const store = await open({ watchLimits: SOON, onError: (error) => errors.push(error) });
+    const store = await open({ monitorLimits: SOON, onError: (error) => errors.push(error) });
     for (let round = 0; round < 3; round++) {
       await write(store, KEYS, () => `round ${round}`);
       await Promise.all([store.eraseRemoved?.(), store.get(KEYS[0] as RecordKey), store.changes(0 as Sequence, ALL)]);

@@ -13,7 +13,7 @@ import {
 } from '../../../../../../test/conformance/store/moves.ts';
 import type { Store } from '../../../ports/store.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
-import { TableWatch } from '../damage/table-watch.ts';
+import { TableMonitor } from '../damage/table-monitor.ts';
 import { DiskSpace } from '../disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { LoggedDatabase } from '../logged-database.ts';
@@ -112,7 +112,7 @@ it('reads and writes a key in the page cache while cold reads are stuck, and bou
 
 it('reads a fresh table at once, while older ones need the pool', () =>
   withColdStore(async (store) => {
-    const isFresh = vi.spyOn(TableWatch.prototype, 'isFresh').mockReturnValue(false);
+    const isFresh = vi.spyOn(TableMonitor.prototype, 'isFresh').mockReturnValue(false);
     await store.get(key('k21'));
     disk.isCold = false;
     expect(store.get(key('k30'))).toBeInstanceOf(Promise);

@@ -30,7 +30,7 @@ const LIVE = KEYS.filter(latest).map((key) => [key, latest(key)]);
 async function open(path: string, hasOtherStores = true): Promise<Store> {
   const limits = { rowsMax: 10_000, segmentBytes: 128 * 1024 };
   const options = { path, storeName: 'us-1' as StoreName, random: systemRandom, reserveBytes: 0, limits };
-  const store = await openEmbeddedStore({ ...options, hasOtherStores, watchLimits: NO_SCRUBBER });
+  const store = await openEmbeddedStore({ ...options, hasOtherStores, monitorLimits: NO_SCRUBBER });
   opened.push(store);
   return store;
 }

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { PING_MS } from '../runtime/limits.ts';
 import { onStore } from '../store/store.testing.ts';
 import { Grading, WELL } from './grade.ts';
-import { LATE_MS } from './link-watch.ts';
-import { PauseWatch } from './pause-watch.ts';
+import { LATE_MS } from './link-monitor.ts';
+import { PauseMonitor } from './pause-monitor.ts';
 
 it.each([
   ['runs all the time', [0, 0, 0, 0, 0, 0], false],
@@ -13,14 +13,14 @@ it.each([
 ])('judges a process that %s', (_what, pausesMs, isDoubted) =>
   onStore(async ({ clock, time }) => {
     const grading = new Grading(LATE_MS);
-    const watch = new PauseWatch(clock, grading);
-    watch.onTick();
+    const monitor = new PauseMonitor(clock, grading);
+    monitor.onTick();
     for (const ms of pausesMs) {
       clock.pause();
       await time.sleep(ms);
       clock.resume();
       await time.sleep(PING_MS - ms);
-      watch.onTick();
+      monitor.onTick();
     }
     expect(grading.grade !== WELL).toBe(isDoubted);
   }),

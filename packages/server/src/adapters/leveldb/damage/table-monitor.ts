@@ -19,7 +19,7 @@ export interface HeldTables {
   isFresh(number: number, nowMs: number): boolean;
 }
 
-export interface WatchLimits {
+export interface MonitorLimits {
   /** How many bytes of SSTables are verified before a store opens, newest first. For the others, the start checks only the length. */
   readonly startBytes: number;
   /** For so long after the start, the others are left alone, because a node needs the processor most while V8 compiles its code. */
@@ -32,7 +32,7 @@ export interface WatchLimits {
   readonly listEveryMs: number;
 }
 
-const WATCH_LIMITS: WatchLimits = {
+const MONITOR_LIMITS: MonitorLimits = {
   startBytes: 1024 * 1024 * 1024,
   firstAfterMs: 60_000,
   bytesPerSecond: 8 * 1024 * 1024,
@@ -72,7 +72,7 @@ interface Table {
   checkedAtMs: number;
 }
 
-export interface WatchedDatabase {
+export interface MonitoredDatabase {
   /** Returns the live SSTables, or `undefined` while LevelDB is closed. */
   tables(): TableSizes | undefined;
   onDamage(): void;
@@ -87,25 +87,25 @@ export interface WatchedDatabase {
  * The last check is needed because a compaction hides damage: it copies a damaged block to a new file with a valid checksum, or drops it,
  * and deletes the old file. So files are kept open, up to `HELD_MAX` of them, and closed only after that check.
  */
-export class TableWatch implements HeldTables {
+export class TableMonitor implements HeldTables {
   readonly #folder: string;
   readonly #space: Pick<DiskSpace, 'hasRoomFor'>;
-  readonly #limits: WatchLimits;
+  readonly #limits: MonitorLimits;
   readonly #tables = new Map<number, Table>();
   readonly #found = new Map<string, DamagedFile>();
   /** Serializes the operations that open or close the held files. */
   readonly #updates = new SerialQueue();
   readonly #stopped = new AbortController();
-  #database: WatchedDatabase | undefined;
+  #database: MonitoredDatabase | undefined;
   #startedAtMs = 0;
   #held = 0;
   #heldMax = HELD_MAX;
   #loops: Promise<unknown> | undefined;
 
-  constructor(folder: string, space: Pick<DiskSpace, 'hasRoomFor'>, limits: Partial<WatchLimits> = {}) {
+  constructor(folder: string, space: Pick<DiskSpace, 'hasRoomFor'>, limits: Partial<MonitorLimits> = {}) {
     this.#folder = folder;
     this.#space = space;
-    this.#limits = { ...WATCH_LIMITS, ...limits };
+    this.#limits = { ...MONITOR_LIMITS, ...limits };
   }
 
   get found(): readonly DamagedFile[] {
@@ -155,7 +155,7 @@ export class TableWatch implements HeldTables {
     for (const table of [...this.#tables.values()]) await this.#release(table, false);
   }
 
-  start(database: WatchedDatabase): void {
+  start(database: MonitoredDatabase): void {
     this.#database = database;
     this.#startedAtMs = performance.now();
     this.#loops = Promise.all([this.#repeat(() => this.checkReplaced()), this.#repeat(() => this.#checkDue())]);
@@ -179,7 +179,7 @@ export class TableWatch implements HeldTables {
 
   /**
    * Sleeps between two steps of background work.
-   * @throws once the watch is stopped
+   * @throws once the monitor is stopped
    */
   #rest(delayMs: number): Promise<void> {
     return sleep(delayMs, undefined, { ref: false, signal: this.#stopped.signal });

@@ -8,7 +8,7 @@ const QUICK_MS = 750;
  * Measures the commits of this node's store, and notices a disk that stalls while its node still answers pings. For that it counts ticks
  * instead of time, so that a process that was paused does not blame its disk.
  */
-export class CommitWatch {
+export class CommitMonitor {
   /** What a commit took in the last tick that had one. Each counts by its length, as it does for a write that arrives at any moment. */
   commitMs = 0;
   readonly #nowMs: () => number;

@@ -7,7 +7,7 @@ interface Dependencies {
 }
 
 /** Logs when this node's clock begins to differ from the cluster's, and when it agrees again. */
-export class ClockWatch {
+export class ClockMonitor {
   readonly #context: Dependencies;
   #isWrong = false;
 

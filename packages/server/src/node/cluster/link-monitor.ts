@@ -7,7 +7,7 @@ export const LATE_MS = 100;
 const ROUND_TRIPS_KEPT = 12;
 
 /** Grades the way to a peer and back: by late answers to pings, by outages, and by bulk data that stands still. */
-export class LinkWatch {
+export class LinkMonitor {
   grading = new Grading(LATE_MS);
   readonly #isFar: boolean;
   #roundTripsMs: number[] = [];

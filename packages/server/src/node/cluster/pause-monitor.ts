@@ -11,7 +11,7 @@ const OUTAGE_MS = 1_000;
  * Grades this node's processor by how late a timer fires. The ticks and pings themselves can miss a limit on processor time, because they
  * fall into step with it.
  */
-export class PauseWatch {
+export class PauseMonitor {
   readonly #clock: Clock;
   readonly #grading: Grading;
   #offsetMs = 0;

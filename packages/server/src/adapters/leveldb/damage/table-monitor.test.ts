@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { tableName } from './table-file.ts';
-import { TableWatch } from './table-watch.ts';
+import { TableMonitor } from './table-monitor.ts';
 
-// The file is no valid table. So the watch reports it after a compaction has deleted it if, and only if, it has kept the file open.
+// The file is no valid table. So the monitor reports it after a compaction has deleted it if, and only if, it has kept the file open.
 it.each([
   { roomFirst: true, roomLater: true, isHeld: true },
   { roomFirst: false, roomLater: true, isHeld: true },
@@ -17,41 +17,41 @@ it.each([
   await writeFile(path, Buffer.alloc(100));
   let hasRoom = roomFirst;
   let sizes = new Map([[7, 100]]);
-  const watch = new TableWatch(folder, { hasRoomFor: () => hasRoom }, { againAfterMs: 3_600_000 });
-  watch.start({ tables: () => sizes, onDamage: () => {}, onError: () => {} });
-  await watch.checkReplaced();
+  const monitor = new TableMonitor(folder, { hasRoomFor: () => hasRoom }, { againAfterMs: 3_600_000 });
+  monitor.start({ tables: () => sizes, onDamage: () => {}, onError: () => {} });
+  await monitor.checkReplaced();
 
   hasRoom = roomLater;
-  await watch.checkReplaced();
+  await monitor.checkReplaced();
   sizes = new Map();
   await rm(path);
-  await watch.close(false);
-  expect(watch.found.map(({ name }) => name)).toEqual(isHeld ? [tableName(7)] : []);
+  await monitor.close(false);
+  expect(monitor.found.map(({ name }) => name)).toEqual(isHeld ? [tableName(7)] : []);
 });
 
 it('expects a table in the page cache for a minute if the start has read it, and also one that is too new to be listed', async () => {
   const folder = temporaryFolder();
   const numbers = [7, 8];
   for (const number of numbers) await writeFile(join(folder, tableName(number)), Buffer.alloc(100));
-  const watch = new TableWatch(folder, { hasRoomFor: () => false }, { startBytes: 100 });
-  await watch.checkAtStart(new Map(numbers.map((number) => [number, 100])), () => false);
-  const freshAfter = (ms: number) => numbers.filter((number) => watch.isFresh(number, performance.now() + ms));
+  const monitor = new TableMonitor(folder, { hasRoomFor: () => false }, { startBytes: 100 });
+  await monitor.checkAtStart(new Map(numbers.map((number) => [number, 100])), () => false);
+  const freshAfter = (ms: number) => numbers.filter((number) => monitor.isFresh(number, performance.now() + ms));
   expect([freshAfter(0), freshAfter(60_000)]).toEqual([[8], []]);
-  expect(watch.isFresh(9, performance.now())).toBe(true);
+  expect(monitor.isFresh(9, performance.now())).toBe(true);
 });
 
 it('verifies the tables that the start has left out, but not in the first minute', async () => {
   const folder = temporaryFolder();
   await writeFile(join(folder, tableName(7)), Buffer.alloc(100));
   const now = vi.spyOn(performance, 'now').mockReturnValue(1_000);
-  const watch = new TableWatch(folder, { hasRoomFor: () => false }, { startBytes: 0, listEveryMs: 1 });
-  onTestFinished(() => watch.close(false).finally(() => now.mockRestore()));
+  const monitor = new TableMonitor(folder, { hasRoomFor: () => false }, { startBytes: 0, listEveryMs: 1 });
+  onTestFinished(() => monitor.close(false).finally(() => now.mockRestore()));
   const tables = vi.fn(() => new Map([[7, 100]]));
-  await watch.checkAtStart(tables(), () => false);
-  watch.start({ tables, onDamage: () => {}, onError: () => {} });
+  await monitor.checkAtStart(tables(), () => false);
+  monitor.start({ tables, onDamage: () => {}, onError: () => {} });
   now.mockReturnValue(60_000);
   await expect.poll(() => tables.mock.calls.length, { interval: 5 }).toBeGreaterThan(20);
-  expect(watch.found).toEqual([]);
+  expect(monitor.found).toEqual([]);
   now.mockReturnValue(61_000);
-  await expect.poll(() => watch.found, { interval: 5 }).toEqual([{ name: tableName(7) }]);
+  await expect.poll(() => monitor.found, { interval: 5 }).toEqual([{ name: tableName(7) }]);
 });

@@ -33,7 +33,7 @@ const REQUEST_ID = 'catalog';
  * A change of a definition reaches all connected nodes before it is acknowledged (`broadcastDefinition`). So a node can miss one only while
  * it is cut off, suspended or down. After such an interruption, it rereads the definitions from a majority before its next write.
  */
-export class CatalogWatch {
+export class CatalogMonitor {
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   /** The peers whose last ping had a different hash of the definitions than this node has. */
