@@ -42,8 +42,8 @@ export const QUICK_PLANS: Plans = {
   'transaction-and-snapshot': { transactions: [BOTH, { actions: { x: 'read', y: 'read' } }], timeouts: 0 },
   'two-transactions': {
     transactions: [
-      { ...BOTH, leavesTraces: true },
-      { actions: { x: 10, y: 10 }, leavesTraces: true },
+      { ...BOTH, leavesMarkers: true },
+      { actions: { x: 10, y: 10 }, leavesMarkers: true },
     ],
     timeouts: 0,
   },
@@ -70,13 +70,16 @@ export const LONG_PLANS: Plans = {
   'home-and-cached-ballot': { ...AT_HOME, requests: [RIVAL_OFFER, { ...RIVAL_OFFER, action: 1 }] },
   'home-deletes': { ...AT_HOME, requests: [DELETE], removers: ['b', 'c'] },
   'transaction-and-write': { transactions: [BOTH, { actions: { x: 10 } }], timeouts: 0 },
-  'late-intent-and-write': { transactions: [{ ...BOTH, leavesTraces: true }, { actions: { x: 10 } }], timeouts: 1 },
+  'late-intent-and-write': { transactions: [{ ...BOTH, leavesMarkers: true }, { actions: { x: 10 } }], timeouts: 1 },
   'record-and-write': { transactions: [RECORDED, { actions: { x: 10 } }], timeouts: 0 },
-  'record-and-rival': { transactions: [RECORDED, { actions: { x: 10, record: 10 }, leavesTraces: true }], timeouts: 0 },
+  'record-and-rival': {
+    transactions: [RECORDED, { actions: { x: 10, record: 10 }, leavesMarkers: true }],
+    timeouts: 0,
+  },
   'write-skew': {
     transactions: [
-      { actions: { x: 'read', y: 1 }, leavesTraces: true },
-      { actions: { x: 10, y: 'read' }, leavesTraces: true },
+      { actions: { x: 'read', y: 1 }, leavesMarkers: true },
+      { actions: { x: 10, y: 'read' }, leavesMarkers: true },
     ],
     timeouts: 0,
   },

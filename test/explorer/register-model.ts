@@ -35,7 +35,7 @@ const AT_FIRST = {
   'deleted by a': diskWith(null, 2, BY_A),
   "100 by a, with another's intent": diskWith(100, 1, {
     ...BY_A,
-    traces: { intent: FAILED_INTENT, commitMarkers: [] },
+    markers: { intent: FAILED_INTENT, commitMarkers: [] },
   }),
 };
 

@@ -115,7 +115,7 @@ export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('slow-parts', 'busyKeysMoveBackWithoutConflict'),
   },
   'former-node-cleans-up': {
-    rule: 'a node leaves the traces of a key that has moved to its new region',
+    rule: 'a node leaves the markers of a key that has moved to its new region',
     edits: [
       {
         file: `${STRONG}/transactions/intent-resolver.ts`,

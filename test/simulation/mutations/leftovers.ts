@@ -36,7 +36,7 @@ export const LEFTOVER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/strong/strong.ts`,
-        find: 'onScanned: (rows) => traceSweep.onRows(rows)',
+        find: 'onScanned: (rows) => markerSweep.onRows(rows)',
         replacement: 'onScanned: () => {}',
       },
     ],

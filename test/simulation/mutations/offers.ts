@@ -97,11 +97,11 @@ export const OFFER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('offers', 'deleteOfKeyThatNearReplicaLacks'),
   },
   'overtaken-means-dropped': {
-    rule: '4: an attempt with an overtaken key is dropped only if that key lacks its trace',
+    rule: '4: an attempt with an overtaken key is dropped only if that key lacks its marker',
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
-        find: 'if (first && !hasTrace(first, attempt.id))',
+        find: 'if (first && !hasMarker(first, attempt.id))',
         replacement: 'if (first)',
       },
     ],

@@ -36,7 +36,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
   'no-fence': {
-    rule: '4: a key without a trace is fenced before its attempt is dropped',
+    rule: '4: a key without a marker is fenced before its attempt is dropped',
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
@@ -53,7 +53,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: 'const read = await this.#chosen(',
         replacement:
-          "const bytes = await this.#context.localStore.readBytes(call.key);\n const here = bytes && (await import('@meridian/core/consensus/codec/register-codec')).decodeRegister(bytes).accepted;\n if (here?.value?.traces?.intent && compareBallots(here.ballot, ballot) >= 0) return here.value;\n const read = await this.#chosen(",
+          "const bytes = await this.#context.localStore.readBytes(call.key);\n const here = bytes && (await import('@meridian/core/consensus/codec/register-codec')).decodeRegister(bytes).accepted;\n if (here?.value?.markers?.intent && compareBallots(here.ballot, ballot) >= 0) return here.value;\n const read = await this.#chosen(",
       },
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
@@ -62,7 +62,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '5: a resolved intent leaves a note',
     edits: [
       {
-        file: 'packages/core/src/consensus/transactions/traces.ts',
+        file: 'packages/core/src/consensus/transactions/markers.ts',
         find: 'commitMarkers: [...commitMarkers, intent.attempt]',
         replacement: 'commitMarkers',
       },
@@ -74,8 +74,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/change.ts',
-        find: 'traces: current?.traces',
-        replacement: 'traces: undefined',
+        find: 'markers: current?.markers',
+        replacement: 'markers: undefined',
       },
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
@@ -84,7 +84,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '6: a read asks whether an intent has committed',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-reads.ts',
         find: 'if (!first || !intent) return first;',
         replacement: 'if (first !== undefined) return first;',
       },
@@ -95,7 +95,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '6: a read shows only an intent that has committed',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-reads.ts',
         find: 'if (isCommitted(statusCache.of(id))) return true;',
         replacement: 'if (id) return true;',
       },
@@ -103,10 +103,10 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
   'no-second-look': {
-    rule: '6: a read that finds no trace elsewhere reads its key again',
+    rule: '6: a read that finds no marker elsewhere reads its key again',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-reads.ts',
         find: '? first : await this.stored(call)',
         replacement: '? first : first',
       },
@@ -146,8 +146,8 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
-  'no-trace-means-aborted': {
-    rule: '8: an attempt without traces may be committed and forgotten',
+  'no-marker-means-aborted': {
+    rule: '8: an attempt without markers may be committed and forgotten',
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/coordinator.ts',
@@ -184,7 +184,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/replication/quorums/listing-proof.ts',
-        find: 'if (value?.traces?.intent?.next) return undefined;',
+        find: 'if (value?.markers?.intent?.next) return undefined;',
         replacement: '',
       },
     ],
@@ -197,7 +197,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
         file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
         find: 'if (!outcome || ',
         replacement:
-          'if (!outcome && value.traces?.intent) {\n      const again = await this.reserve({ ...call, key }, 0);\n      const now = again.reservation.proposal?.value;\n      if (now?.version === value.version && !now.traces?.intent) return this.propose(again, value, call);\n    }\n    if (!outcome || ',
+          'if (!outcome && value.markers?.intent) {\n      const again = await this.reserve({ ...call, key }, 0);\n      const now = again.reservation.proposal?.value;\n      if (now?.version === value.version && !now.markers?.intent) return this.propose(again, value, call);\n    }\n    if (!outcome || ',
       },
     ],
     foundBy: scenario('transaction-races', 'intentAfterTheDecision'),
@@ -217,7 +217,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '5: a note stays until no key has the intent',
     edits: [
       {
-        file: 'packages/core/src/consensus/transactions/traces.ts',
+        file: 'packages/core/src/consensus/transactions/markers.ts',
         find: "statusOf(id) !== 'resolved'",
         replacement: "statusOf(id) !== 'resolved' && id === intent?.attempt.id",
       },
@@ -239,7 +239,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '7: the first collect takes only chosen values',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/intents/traced-reads.ts',
+        file: 'packages/server/src/node/strong/registers/intents/intent-reads.ts',
         find: 'state.committed?.value',
         replacement: 'state.accepted?.value',
       },
@@ -257,12 +257,12 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('transaction-races', 'snapshotAcrossARemoval'),
   },
-  'removal-ignores-traces': {
-    rule: '10: no row with a trace is removed',
+  'removal-ignores-markers': {
+    rule: '10: no row with a marker is removed',
     edits: [
       {
         file: 'packages/core/src/consensus/paxos/removal.ts',
-        find: ' && !hasTraces(accepted.value)',
+        find: ' && !hasMarkers(accepted.value)',
         replacement: '',
       },
       {
@@ -274,7 +274,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('transaction-races', 'tombstoneWithTheOnlyNote'),
   },
   'restore-ignores-intents': {
-    rule: '11: a restore applies an intent if all its keys have a trace',
+    rule: '11: a restore applies an intent if all its keys have a marker',
     edits: [
       {
         file: 'packages/server/src/restore/merge/merged-rows.ts',
@@ -326,7 +326,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: a held store accepts no resolved idempotency record',
     edits: [
       {
-        file: 'packages/core/src/consensus/transactions/traces.ts',
+        file: 'packages/core/src/consensus/transactions/markers.ts',
         find: ' || (isIdempotencyRecordKey(key) && !isBlank(value))',
         replacement: '',
       },
@@ -334,7 +334,7 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('transaction-backups', 'recordResolvedBetweenCopies'),
   },
   'record-resolved-early': {
-    rule: '12: an idempotency record keeps its trace until no other key has the intent',
+    rule: '12: an idempotency record keeps its marker until no other key has the intent',
     edits: [
       {
         file: 'packages/server/src/node/strong/transactions/intent-resolver.ts',

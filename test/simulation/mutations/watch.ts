@@ -278,7 +278,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/strong.ts',
-        find: 'yield* traceSweep.keysWithIntents();',
+        find: 'yield* markerSweep.keysWithIntents();',
         replacement: '',
       },
     ],

@@ -16,7 +16,7 @@ import type { SimulatedTarget } from '../ports/simulated-target.ts';
 
 const CALL_MS = 2_000;
 /** By then the keys of a transaction change no more. */
-const TRACES_GONE_MS = 30_000;
+const MARKERS_GONE_MS = 30_000;
 
 function schedule({ simulated }: TestCluster): void {
   simulated.backupSchedules = [{ name: 'main', everyMs: 10_000, keepMs: 3_600_000 }];
@@ -136,7 +136,7 @@ export async function restartBeforeFirstCut(): Promise<void> {
     await time.sleep(12_000);
     target.onWrite = () => Promise.reject(new Error('refused'));
     await transfer(cluster);
-    await time.sleep(TRACES_GONE_MS);
+    await time.sleep(MARKERS_GONE_MS);
     // The nodes do not learn that the target has taken these copies, so they ask for no cut.
     target.onWrite = (_name, _bytes, store) => new Promise(() => store());
     await time.sleep(12_000);

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from 'node:assert';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
-import { hasTraces } from '@meridian/core/consensus/transactions/traces';
+import { hasMarkers } from '@meridian/core/consensus/transactions/markers';
 import { CUT, CUT_FIELD, type CutCall, RESOLVE, RESOLVE_FIELD, TOMBSTONES } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
@@ -92,7 +92,7 @@ export async function backupOfAnIntent(): Promise<void> {
     stage.lose(({ message }) => carries(message, RESOLVE));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)], withRecordAt(stage, 'us-1'));
     stage.lose(({ message }) => isAbout(message, b));
-    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.commitMarkers.length);
+    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.markers?.commitMarkers.length);
     await startBackup(stage);
   }, 1);
   deepStrictEqual(values, [2, 2]);
@@ -125,10 +125,10 @@ export async function removalBetweenCopies(): Promise<void> {
     const questions = stage.holdUp(({ to, message }) => to === LEADER && carries(message, TOMBSTONES));
     const isRemovableAt = (node: string) => async () => {
       const value = await stage.accepted(node, b);
-      return value?.body === null && !hasTraces(value);
+      return value?.body === null && !hasMarkers(value);
     };
     await transact(cluster, 'eu-1', [put(a, 2), { key: b, action: { kind: 'delete' } }]);
-    await stage.until('b is a tombstone without traces', isRemovableAt('us-2'));
+    await stage.until('b is a tombstone without markers', isRemovableAt('us-2'));
     await stage.until('a removal of b waits for ap-1', () => questions.count > 0);
     const goOn = await untilCopiedExcept(stage, ['us-2', 'eu-1'], cut);
     missed.end();

@@ -19,7 +19,7 @@ import {
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 import { isAbout, LONG_TIMEOUT, onStage } from './stage.testing.ts';
 
-/** Long enough for several passes of removal, and too short for the replicas to sweep up traces. */
+/** Long enough for several passes of removal, and too short for the replicas to sweep up markers. */
 const REMOVAL_MS = 1_500;
 
 /** Rule 1: the intent of `b` arrives only after a write of `a` has had the attempt dropped. */
@@ -29,7 +29,7 @@ export function intentAfterTheDecision(): Promise<void> {
     await stage.open('eu-1');
     const late = stage.holdUp(({ from, message }) => from === 'us-1' && isAccept(message) && isAbout(message, b));
     const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], LONG_TIMEOUT);
-    await stage.until('a has the intent', async () => (await stage.accepted('eu-1', a))?.traces?.intent);
+    await stage.until('a has the intent', async () => (await stage.accepted('eu-1', a))?.markers?.intent);
     await stage.write('eu-1', a, 100);
     late.end();
     await transfer;
@@ -43,7 +43,7 @@ export function intentAtOneReplica(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
     await stage.open('eu-1');
-    const hasIntent = async (node: string, key: string) => (await stage.accepted(node, key))?.traces?.intent;
+    const hasIntent = async (node: string, key: string) => (await stage.accepted(node, key))?.markers?.intent;
     // Without a promise of us-2, the intent is not offered to the others first.
     stage.lose(({ from, to, message }) => from === 'us-1' && to === 'us-2' && isPrepare(message));
     stage.lose(({ from, to, message }) => from === 'us-1' && to !== 'us-2' && isAccept(message) && isAbout(message, b));
@@ -74,7 +74,7 @@ export function writeBesideAnOpenIntent(): Promise<void> {
     await stage.open('eu-1');
     stage.lose(({ message }) => message[KIND] === DECIDED || carries(message, RESOLVE));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
-    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.traces?.commitMarkers.length);
+    await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.markers?.commitMarkers.length);
     await stage.write('us-1', a, 3);
     deepStrictEqual(await stage.read('eu-1', b), 2);
   });
@@ -145,7 +145,7 @@ export function tombstoneWithTheOnlyNote(): Promise<void> {
     stage.lose(({ message }) => message[KIND] === DECIDED);
     await transact(cluster, 'us-1', [put(a, 2), { key: b, action: 'get' }]);
     stage.lose(({ from, message }) => from === 'us-1' && isAbout(message, a));
-    await stage.until('b has the note', async () => (await stage.accepted('us-2', b))?.traces?.commitMarkers.length);
+    await stage.until('b has the note', async () => (await stage.accepted('us-2', b))?.markers?.commitMarkers.length);
     await stage.comesWithin(REMOVAL_MS, () => stage.isRemovedAt(['us-2', 'eu-1', 'ap-1'], b));
     cluster.crash('us-1');
     deepStrictEqual(await stage.read('eu-1', a), 2);

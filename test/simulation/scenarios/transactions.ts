@@ -21,7 +21,7 @@ export function incrementOvertakesHalfOfTransfer(): Promise<void> {
     await stage.open('eu-1');
     const late = stage.holdUp(({ from, message }) => from === 'us-1' && isAccept(message) && isAbout(message, b));
     const transfer = transact(cluster, 'us-1', [add(a, -10), add(b, 10)], LONG_TIMEOUT);
-    await stage.until('a has the intent', async () => (await stage.accepted('us-1', a))?.traces?.intent);
+    await stage.until('a has the intent', async () => (await stage.accepted('us-1', a))?.markers?.intent);
     // The increment must not lose time in a race with that proposal, or us-1 stops waiting for the half that is held up.
     await cluster.time.sleep(100);
     const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
@@ -53,7 +53,7 @@ export function overtakenIntentIsKeptByAFence(): Promise<void> {
         asks(message[REQUEST_FIELD.call], to === 'ap-1' ? 'query' : 'prepare'),
     );
     const transfer = transact(cluster, 'ap-1', [add(a, -10), add(b, 10)], LONG_TIMEOUT);
-    await stage.until('b has the intent', async () => (await stage.accepted('eu-1', b))?.traces?.intent);
+    await stage.until('b has the intent', async () => (await stage.accepted('eu-1', b))?.markers?.intent);
     const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
     const news = stage.lose(({ message }) => message[KIND] === DECIDED);
     await cluster.node('eu-1').service.keyValues.edit('bank', b, { kind: 'increment', by: 100 }, options);

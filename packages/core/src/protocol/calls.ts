@@ -252,20 +252,20 @@ const transact = tuple(
 );
 export const TRANSACT_FIELD = transact.field;
 /**
- * Asks a replica for a register's value with its traces. Unless the read must be linearizable, the replica answers what it knows to be
- * chosen. Result: `inspectResult`.
+ * Asks a replica for a register's value with its transaction markers. Unless the read must be linearizable, the replica answers what it
+ * knows to be chosen. Result: `inspectResult`.
  */
 const inspect = tuple({ kind: only(INSPECT) }, { key: recordKey }, { isLinearizable: flag });
 export const INSPECT_FIELD = inspect.field;
-/** Has a replica propose a register without the traces that can go. */
-const resolveTraces = tuple(
+/** Has a replica propose a register without the markers that can go. */
+const resolveMarkers = tuple(
   { kind: only(RESOLVE) },
   { key: recordKey },
   { attemptId: text(32) },
   // The status of the attempt, or `last`.
   { status: text(16) },
 );
-export const RESOLVE_FIELD = resolveTraces.field;
+export const RESOLVE_FIELD = resolveMarkers.field;
 export type CutStep = 'lead' | 'lead-now' | 'prepare' | 'hold' | 'copy' | 'release' | 'abandon' | 'stored';
 /** A step of a cut, which ends the backups of all stores together. Result: `cutResult`. */
 const cut = tuple({ kind: only(CUT) }, { step: text<CutStep>(16) }, { target: text(2048) }, { id: text(32) });
@@ -322,7 +322,7 @@ export const allCalls = [
   watch,
   transact,
   inspect,
-  resolveTraces,
+  resolveMarkers,
   cut,
   subscribers,
   readStep,
@@ -539,7 +539,7 @@ export type TransactCall = ValueOf<typeof transact>;
 export type TransactResult = ValueOf<typeof transactResult>;
 export type InspectCall = ValueOf<typeof inspect>;
 export type InspectResult = ValueOf<typeof inspectResult>;
-export type ResolveCall = ValueOf<typeof resolveTraces>;
+export type ResolveCall = ValueOf<typeof resolveMarkers>;
 export type CutCall = ValueOf<typeof cut>;
 export type CutResult = ValueOf<typeof cutResult>;
 export type WatchCall = ValueOf<typeof watch>;

@@ -187,7 +187,7 @@ export class MeridianNode {
       peers: isMember ? service.status.peersHealth() : [],
       sequence: this.#options.store.sequence,
       unsettled: strong.unfinished.count,
-      traced: strong.traceSweep.count,
+      rowsWithMarkers: strong.markerSweep.count,
       jobs: this.#jobs,
       removal: gc.removal.metrics(),
       watch: this.#parts.watches.metrics(),

@@ -411,8 +411,8 @@ describe('the copy of a lost disk', () => {
     const { ballot, value: next } = decodeRegister(chosen('a', 9).record).accepted!;
     const attempt = { id: 'x', proposer: ballot.proposer, keys: ['a', 'b'], rounds: [9, 9] };
     const before = [
-      chosen('a', 9, 8, { traces: { intent: { attempt, next: next! }, commitMarkers: [] } }),
-      chosen('b', 9, 9, { traces: { intent: undefined, commitMarkers: [attempt] } }),
+      chosen('a', 9, 8, { markers: { intent: { attempt, next: next! }, commitMarkers: [] } }),
+      chosen('b', 9, 9, { markers: { intent: undefined, commitMarkers: [attempt] } }),
     ];
     const copies: Copy[] = [
       [US, 1, before, {}],

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { applied, value } from '../paxos/register.testing.ts';
 import type { RegisterValue } from '../paxos/register.ts';
-import { NO_TRACES } from '../transactions/traces.ts';
+import { NO_MARKERS } from '../transactions/markers.ts';
 import { decodePast, VERSION_BASE_MAX } from './past-codec.ts';
 import { encodeRegisterValue } from './register-codec.ts';
 import { encodeResults } from './transaction-codec.ts';
@@ -10,7 +10,7 @@ const pastWith = (changes: Partial<RegisterValue>) =>
   encodeRegisterValue(value(2, { body: null, contentType: '', ...changes }));
 const answering = (...answer: number[]) => ({
   requests: [applied('id', 1, { answer: Uint8Array.from(answer) })],
-  traces: NO_TRACES,
+  markers: NO_MARKERS,
 });
 const [, FLAGS = 0, ...REST] = encodeResults([{ value: null, existed: true, counter: undefined }]);
 

@@ -174,7 +174,7 @@ describe('any register', () => {
         fc.boolean(),
         (ballot, plain, next, hasIntent, isMarked) => {
           const attempt = { id: 'x/1', proposer: ballot.proposer, keys: ['a', 'ä'], rounds: [1, 2] };
-          const traces = {
+          const markers = {
             intent: hasIntent ? { attempt, next } : undefined,
             commitMarkers: isMarked ? [attempt] : [],
           };
@@ -182,9 +182,9 @@ describe('any register', () => {
             resolvedRegisterLength(
               encodeRegister({ promised: ballot, accepted: { ballot, value }, committed: undefined, isHearsay: false }),
             );
-          const { body, requests } = traces.intent?.next ?? plain;
+          const { body, requests } = markers.intent?.next ?? plain;
           const counted = body ? [body] : requests.flatMap(({ answer }) => answer ?? []);
-          expect(lengthOf({ ...plain, traces })).toBe(counted.reduce((sum, { length }) => sum + 100 + length, 0));
+          expect(lengthOf({ ...plain, markers })).toBe(counted.reduce((sum, { length }) => sum + 100 + length, 0));
           expect(lengthOf(plain)).toBeUndefined();
         },
       ),

@@ -11,7 +11,7 @@ import {
   foldRequests,
   hasBodyNext,
   hasIntentNext,
-  hasTracesNext,
+  hasMarkersNext,
   isAbsentNext,
   isCompressedNext,
   isLastingNext,
@@ -63,9 +63,9 @@ export function isAbsentInRegister(bytes: Uint8Array): boolean {
 }
 
 /** Whether the last accepted value has an intent or a note. Reads only the beginning of the row. @throws MalformedBytes */
-export function hasTracesInRegister(bytes: Uint8Array): boolean {
+export function hasMarkersInRegister(bytes: Uint8Array): boolean {
   const reader = readerOfAccepted(bytes);
-  return reader !== undefined && hasTracesNext(reader);
+  return reader !== undefined && hasMarkersNext(reader);
 }
 
 /** Whether the last accepted value has an intent. @throws MalformedBytes */
@@ -329,6 +329,6 @@ function deadFromMsOf(bytes: Uint8Array, atAccepted: ByteReader | undefined): nu
   const { accepted, committed, missed } = decodeWith(bytes, readExpiry);
   const deadFromMs = Math.max(accepted?.value ?? 0, committed?.value ?? 0);
   if (missed || deadFromMs === Number.POSITIVE_INFINITY) return undefined;
-  // A tombstone with traces of a transaction is still needed. A value that expires is listed all the same, for watchers.
-  return deadFromMs === 0 && atAccepted && hasTracesNext(atAccepted) ? undefined : deadFromMs;
+  // A tombstone with transaction markers is still needed. A value that expires is listed all the same, for watchers.
+  return deadFromMs === 0 && atAccepted && hasMarkersNext(atAccepted) ? undefined : deadFromMs;
 }

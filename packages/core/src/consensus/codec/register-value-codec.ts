@@ -5,9 +5,9 @@ import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version
 import { addVector } from '../../record/codec/record-codec.ts';
 import { COMPRESSED, checkCompressed } from '../../record/values/compressed-value.ts';
 import { OWN_REQUEST_VERSIONS, REQUEST_ID_LENGTH_MAX, REQUESTS_MAX } from '../paxos/applied-requests.ts';
-import type { AppliedRequest, RegisterValue, Traces } from '../paxos/register.ts';
-import { hasTraces, NO_TRACES, withTraces } from '../transactions/traces.ts';
-import { beginsWithIntent, readTraces, skipToIntended, skipTraces, writeTraces } from './traces-codec.ts';
+import type { AppliedRequest, Markers, RegisterValue } from '../paxos/register.ts';
+import { hasMarkers, NO_MARKERS, withMarkers } from '../transactions/markers.ts';
+import { beginsWithIntent, readMarkers, skipMarkers, skipToIntended, writeMarkers } from './markers-codec.ts';
 
 /**
  * Encodes the value of a register, alone or as part of the register's state. The format number in register-codec.ts covers values too.
@@ -25,7 +25,7 @@ const FLAG_REQUESTS = 16;
 /** Set if the value is compressed. Its type is then written as an empty text. */
 const FLAG_COMPRESSED = 32;
 /** Set if an intent or commit markers follow the body. */
-const FLAG_TRACES = 64;
+const FLAG_MARKERS = 64;
 /** Set once the key has been in a transaction. */
 const FLAG_TRANSACTED = 128;
 
@@ -60,7 +60,7 @@ const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
 const skippedIds = new Int32Array(2 * LISTED_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
-type ShownValue = Omit<RegisterValue, 'requests' | 'traces'>;
+type ShownValue = Omit<RegisterValue, 'requests' | 'markers'>;
 
 /**
  * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only their
@@ -124,10 +124,10 @@ export class EncodedValue implements RegisterValue {
     return this.decoded.requests;
   }
 
-  get traces(): Traces | undefined {
+  get markers(): Markers | undefined {
     const flags = this.#flags;
-    if (flags & FLAG_TRACES) return this.decoded.traces;
-    return flags & FLAG_TRANSACTED ? NO_TRACES : undefined;
+    if (flags & FLAG_MARKERS) return this.decoded.markers;
+    return flags & FLAG_TRANSACTED ? NO_MARKERS : undefined;
   }
 }
 
@@ -141,7 +141,7 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     writer.raw(value.bytes);
     return;
   }
-  const { version, timeMs, body, contentType, expiresAtMs, session, requests, traces } = value;
+  const { version, timeMs, body, contentType, expiresAtMs, session, requests, markers } = value;
   const flags =
     VALUE |
     (body === null ? FLAG_TOMBSTONE : 0) |
@@ -149,8 +149,8 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     (session.size === 0 ? 0 : FLAG_SESSION) |
     (requests.length === 0 ? 0 : FLAG_REQUESTS) |
     (contentType === COMPRESSED ? FLAG_COMPRESSED : 0) |
-    (traces ? FLAG_TRANSACTED : 0) |
-    (hasTraces(value) ? FLAG_TRACES : 0);
+    (markers ? FLAG_TRANSACTED : 0) |
+    (hasMarkers(value) ? FLAG_MARKERS : 0);
   if (!isNamed(flags, version, value.writer !== '')) writer.refuse('a value has no version or no writer');
   writer.uint8(flags);
   writer.varint(version);
@@ -161,11 +161,11 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
   if (session.size > 0) writeVector(writer, session);
   if (requests.length > 0) writeRequests(writer, value);
   if (body !== null) writer.blob(body);
-  if (flags & FLAG_TRACES) writeTraces(writer, traces as Traces, writeNext);
+  if (flags & FLAG_MARKERS) writeMarkers(writer, markers as Markers, writeNext);
 }
 
 function writeNext(writer: ByteWriter, next: RegisterValue): void {
-  if (next.traces) writer.refuse('the value in an intent has traces');
+  if (next.markers) writer.refuse('the value in an intent has markers');
   writeValue(writer, next);
 }
 
@@ -181,18 +181,18 @@ function skipNext(reader: ByteReader): void {
 
 function checkKindOfNext(reader: ByteReader): void {
   const flags = reader.peek();
-  if (flags === VALUE_NONE || flags >= FLAG_TRACES)
+  if (flags === VALUE_NONE || flags >= FLAG_MARKERS)
     throw new MalformedBytes('the value in an intent has an unknown kind');
 }
 
 function isKnownKind(flags: number): boolean {
-  return (flags & VALUE) !== 0 && (flags & (FLAG_TRACES | FLAG_TRANSACTED)) !== FLAG_TRACES;
+  return (flags & VALUE) !== 0 && (flags & (FLAG_MARKERS | FLAG_TRANSACTED)) !== FLAG_MARKERS;
 }
 
 /** Every value has a version and a writer, except for the tombstone that stands for none (`blank`). */
 function isNamed(flags: number, version: number, hasWriter: boolean): boolean {
   if (hasWriter) return version > 0;
-  return (flags & ~FLAG_TRACES) === (VALUE | FLAG_TOMBSTONE | FLAG_TRANSACTED);
+  return (flags & ~FLAG_MARKERS) === (VALUE | FLAG_TOMBSTONE | FLAG_TRANSACTED);
 }
 
 function writeRequests(writer: ByteWriter, value: RegisterValue): void {
@@ -270,7 +270,7 @@ export function readValue(reader: ByteReader): RegisterValue | null {
   const wrong = flags & FLAG_REQUESTS ? wrongRequests(value) : undefined;
   if (wrong) throw new MalformedBytes(wrong);
   if (!(flags & FLAG_TRANSACTED)) return value;
-  return withTraces(value, flags & FLAG_TRACES ? readTraces(reader, readNext) : NO_TRACES);
+  return withMarkers(value, flags & FLAG_MARKERS ? readMarkers(reader, readNext) : NO_MARKERS);
 }
 
 /** Reads a value without its list of recently applied requests. The bytes must have been validated before. */
@@ -282,7 +282,7 @@ export function readShown(reader: ByteReader): ShownValue {
 }
 
 /** Skips what `readShown` would read. */
-function passToTraces(reader: ByteReader): void {
+function passToMarkers(reader: ByteReader): void {
   const flags = reader.uint8();
   passToSession(reader, flags);
   if (flags & FLAG_SESSION) readVector(reader);
@@ -327,29 +327,29 @@ export function readEncodedValue(reader: ByteReader): EncodedValue | null {
   return new EncodedValue(reader.bytesSince(from), decoded);
 }
 
-/** Whether the next value is `null`, or a tombstone without traces. Does not move the reader. @throws MalformedBytes */
+/** Whether the next value is `null`, or a tombstone without markers. Does not move the reader. @throws MalformedBytes */
 export function isAbsentNext(reader: ByteReader): boolean {
   const flags = reader.peek();
-  return flags === VALUE_NONE || (flags & (FLAG_TOMBSTONE | FLAG_TRACES)) === FLAG_TOMBSTONE;
+  return flags === VALUE_NONE || (flags & (FLAG_TOMBSTONE | FLAG_MARKERS)) === FLAG_TOMBSTONE;
 }
 
 /** Whether the next value has an intent or a commit marker. Does not move the reader. @throws MalformedBytes */
-export function hasTracesNext(reader: ByteReader): boolean {
-  return (reader.peek() & FLAG_TRACES) !== 0;
+export function hasMarkersNext(reader: ByteReader): boolean {
+  return (reader.peek() & FLAG_MARKERS) !== 0;
 }
 
-/** Whether the next value has an intent. Does not decode its traces. @throws MalformedBytes */
+/** Whether the next value has an intent. Does not decode its markers. @throws MalformedBytes */
 export function hasIntentNext(reader: ByteReader): boolean {
-  if (!hasTracesNext(reader)) return false;
-  passToTraces(reader);
+  if (!hasMarkersNext(reader)) return false;
+  passToMarkers(reader);
   return beginsWithIntent(reader);
 }
 
 /** Moves to the value that replaces the next one if its intent commits. Stays in place if there is none. @throws MalformedBytes */
 export function passToIntended(reader: ByteReader): void {
-  if (!hasTracesNext(reader)) return;
+  if (!hasMarkersNext(reader)) return;
   const from = reader.at;
-  passToTraces(reader);
+  passToMarkers(reader);
   if (!skipToIntended(reader)) reader.rewind(from);
 }
 
@@ -413,7 +413,7 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
     return readValue(reader) as RegisterValue;
   }
   if (!(flags & FLAG_TOMBSTONE)) reader.skipBlob();
-  if (flags & FLAG_TRACES) skipTraces(reader, skipNext);
+  if (flags & FLAG_MARKERS) skipMarkers(reader, skipNext);
   return undefined;
 }
 

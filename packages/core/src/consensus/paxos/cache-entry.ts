@@ -44,7 +44,7 @@ export function isUsable(
   if (!members.every((member) => now.some(({ name, id }) => name === member.name && id === member.id))) return false;
   const stored = proposal?.value ?? null;
   if (stored === null) return true;
-  const value = stored.traces?.intent?.next ?? stored;
+  const value = stored.markers?.intent?.next ?? stored;
   if (stored.expiresAtMs !== null) return false;
   return value.expiresAtMs === null && outdatedRequests(value, wallMs) <= OUTDATED_REQUESTS_MAX;
 }

@@ -9,7 +9,7 @@ import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value
 import type { Mutation } from '../../record/mutation.ts';
 import { amountIn, amountText } from '../../record/values/amount.ts';
 import type { Compression } from '../../record/values/compressed-value.ts';
-import { unlessBlank } from '../transactions/traces.ts';
+import { unlessBlank } from '../transactions/markers.ts';
 import { appliedUnderKey, keptRequests, mayBeSame, versionBefore } from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
 import type { Floor } from './floor.ts';
@@ -304,14 +304,14 @@ function changed(
       expiresAtMs,
       session,
       requests: [...before, made],
-      traces: current?.traces,
+      markers: current?.markers,
     },
   };
 }
 
 /** The tombstone that replaces an expired value. */
 export function expireValue(value: RegisterValue, proposer: ProposerId, wallMs: number): RegisterValue {
-  const { version, session, requests, traces } = value;
+  const { version, session, requests, markers } = value;
   return {
     version: version + 1,
     writer: proposerStoreOf(proposer),
@@ -321,7 +321,7 @@ export function expireValue(value: RegisterValue, proposer: ProposerId, wallMs: 
     expiresAtMs: null,
     session,
     requests,
-    traces,
+    markers,
   };
 }
 

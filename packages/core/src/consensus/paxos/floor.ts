@@ -1,4 +1,4 @@
-import { hasTraces } from '../transactions/traces.ts';
+import { hasMarkers } from '../transactions/markers.ts';
 import { type Ballot, compareBallots, type ProposerId } from './ballot.ts';
 import { EMPTY_REGISTER, isAbsent, type RegisterState } from './register.ts';
 
@@ -88,7 +88,7 @@ export function mayBeRemoved(floor: Floor, before: RegisterState | undefined, { 
  */
 export function withMissed(state: RegisterState, { committed }: RegisterState): RegisterState | undefined {
   // A missed tombstone needs no note, because a key without a value is absent anyway.
-  if (!committed || (isAbsent(committed.value) && !hasTraces(committed.value))) return undefined;
+  if (!committed || (isAbsent(committed.value) && !hasMarkers(committed.value))) return undefined;
   if (state.missed && compareBallots(state.missed, committed.ballot) >= 0) return undefined;
   return { ...state, missed: committed.ballot };
 }

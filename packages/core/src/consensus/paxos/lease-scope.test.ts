@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreName } from '../../base/ids.ts';
-import { blank } from '../transactions/traces.ts';
+import { blank } from '../transactions/markers.ts';
 import { awaitedReaders, homeOf, isSameScope, type Scope } from './lease-scope.ts';
 import { baseHomeOf } from './proposal-rounds.ts';
 import { A, B, C, proposal, value } from './register.testing.ts';
@@ -8,7 +8,7 @@ import type { RegisterValue } from './register.ts';
 
 const withIntent = (stored: RegisterValue, next: RegisterValue | undefined): RegisterValue => ({
   ...stored,
-  traces: { intent: { attempt: {} as never, next }, commitMarkers: [] },
+  markers: { intent: { attempt: {} as never, next }, commitMarkers: [] },
 });
 const OF_A = value(1, { writer: A });
 const stores = (...names: string[]) => names as StoreName[];

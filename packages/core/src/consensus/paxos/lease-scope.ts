@@ -22,7 +22,7 @@ export interface Reader {
  * 4). A tombstone has no home, because a majority may remove its row and create the key again while one replica still has it (rule 3).
  */
 export function homeOf(stored: RegisterValue | null | undefined): Home {
-  const value = stored?.traces?.intent?.next ?? stored;
+  const value = stored?.markers?.intent?.next ?? stored;
   return value?.body ? storeNameOf(value.writer) : null;
 }
 

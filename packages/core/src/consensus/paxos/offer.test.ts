@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { blank } from '../transactions/traces.ts';
+import { blank } from '../transactions/markers.ts';
 import { acceptOffer } from './acceptor.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import { floorIn, NO_FLOOR } from './floor.ts';

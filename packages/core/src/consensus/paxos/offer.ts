@@ -37,7 +37,7 @@ export function areAtRest(promises: readonly Promised[]): boolean {
 export function offerAfter(near: Members, promises: readonly Promised[], floor: Floor, nowMs: number): Offer {
   const found = promises[0]?.accepted;
   let pastMs = Math.max(0, Math.floor(nowMs - CLOCK_MARGIN_MS));
-  for (const endMs of [found?.value?.expiresAtMs, found?.value?.traces?.intent?.next?.expiresAtMs])
+  for (const endMs of [found?.value?.expiresAtMs, found?.value?.markers?.intent?.next?.expiresAtMs])
     if (typeof endMs === 'number' && endMs <= nowMs) pastMs = Math.max(pastMs, endMs);
   return { near, base: { ballot: found?.ballot ?? null, floorVersion: floor.version, pastMs } };
 }

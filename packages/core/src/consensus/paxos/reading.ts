@@ -2,7 +2,7 @@
 // the highest proposal back to a majority.
 
 import type { StoreName } from '../../base/ids.ts';
-import { hasTraces } from '../transactions/traces.ts';
+import { hasMarkers } from '../transactions/markers.ts';
 import { sameBallot } from './ballot.ts';
 import type { AcceptReply, Held, Member, QueryReply } from './messages.ts';
 import { isRefusedByFloor } from './offer.ts';
@@ -106,8 +106,8 @@ function found(operation: Operation, queries: Tally<QueryReply>, proposal: Propo
 }
 
 /** A value with an intent does not expire, because its tombstone would pass the intent. */
-function isGone(held: readonly Held[], { body, expiresAtMs, traces }: RegisterValue): boolean {
-  return body !== null && isExpiredBy(held, expiresAtMs) && !traces?.intent;
+function isGone(held: readonly Held[], { body, expiresAtMs, markers }: RegisterValue): boolean {
+  return body !== null && isExpiredBy(held, expiresAtMs) && !markers?.intent;
 }
 
 /**
@@ -115,7 +115,7 @@ function isGone(held: readonly Held[], { body, expiresAtMs, traces }: RegisterVa
  * would take it for missed, and read it again, and so tell the others.
  */
 function isNews(held: readonly Held[], { ballot, value }: Proposal): boolean {
-  const isNothing = isAbsent(value) && !hasTraces(value);
+  const isNothing = isAbsent(value) && !hasMarkers(value);
   return held.some(
     ({ accepted, committed }) => !sameBallot(committed, ballot) && (accepted !== undefined || !isNothing),
   );

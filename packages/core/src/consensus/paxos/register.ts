@@ -53,7 +53,7 @@ export interface RegisterValue {
   /** The recent changes that the register remembers in order to recognize retries, oldest first. */
   readonly requests: readonly AppliedRequest[];
   /** Set from the key's first transaction on, also when nothing is left of it. A restore treats such keys with more care. */
-  readonly traces?: Traces | undefined;
+  readonly markers?: Markers | undefined;
 }
 
 /** A value proposed under a ballot. `value` is `null` for a register that was never written. */
@@ -125,17 +125,17 @@ export interface TransactionAttempt {
 
 export interface Intent {
   readonly attempt: TransactionAttempt;
-  /** The key's value if the attempt commits. It has no traces itself. `undefined` if the key is only read or checked. */
+  /** The key's value if the attempt commits. It has no markers itself. `undefined` if the key is only read or checked. */
   readonly next: RegisterValue | undefined;
 }
 
-export interface Traces {
+export interface Markers {
   readonly intent: Intent | undefined;
   /** Committed attempts whose intents other keys may still have. */
   readonly commitMarkers: readonly TransactionAttempt[];
 }
 
-/** Whether this is the tombstone that stands for a key without a value (`blank` in transactions/traces.ts). */
+/** Whether this is the tombstone that stands for a key without a value (`blank` in transactions/markers.ts). */
 export function isBlank(value: RegisterValue | null): boolean {
-  return value?.traces !== undefined && value.writer === '';
+  return value?.markers !== undefined && value.writer === '';
 }

@@ -1,4 +1,4 @@
-import { hasTraces } from '../transactions/traces.ts';
+import { hasMarkers } from '../transactions/markers.ts';
 import { type Ballot, sameBallot } from './ballot.ts';
 import { type Floor, floorFor, highestFloor, stateAbove } from './floor.ts';
 import { isAbsent, type Proposal, type RegisterState } from './register.ts';
@@ -10,10 +10,10 @@ import { isAbsent, type Proposal, type RegisterState } from './register.ts';
  * runs these steps for itself, so one that fails half-way blocks no other.
  */
 
-/** The register's tombstone, if it is ready for removal: it is known to be chosen, has no traces, and nothing was accepted since. */
+/** The register's tombstone, if it is ready for removal: it is known to be chosen, has no markers, and nothing was accepted since. */
 export function removableProposal(state: RegisterState): Proposal | undefined {
   const { accepted, committed } = state;
-  return accepted && accepted === committed && isAbsent(accepted.value) && !hasTraces(accepted.value)
+  return accepted && accepted === committed && isAbsent(accepted.value) && !hasMarkers(accepted.value)
     ? accepted
     : undefined;
 }

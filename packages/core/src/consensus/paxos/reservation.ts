@@ -2,7 +2,7 @@
 // together, and proposes each one once.
 
 import type { StoreName } from '../../base/ids.ts';
-import { blank, cleanedUp, type StatusOf } from '../transactions/traces.ts';
+import { blank, cleanedUp, type StatusOf } from '../transactions/markers.ts';
 import { versionBefore } from './applied-requests.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { CacheEntry, Reservation } from './cache-entry.ts';
@@ -49,6 +49,6 @@ export function reservedValue(
   wallMs: number,
 ): RegisterValue {
   const value = cleanedUp(proposal?.value ?? null, statusOf) ?? blank(versionBefore(null, floor));
-  const isExpired = value.body !== null && !value.traces?.intent && isExpiredBy(promises, value.expiresAtMs);
+  const isExpired = value.body !== null && !value.markers?.intent && isExpiredBy(promises, value.expiresAtMs);
   return isExpired ? expireValue(value, proposer, wallMs) : value;
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { versionByClock } from '../../cluster/definitions/namespace-changes.ts';
-import { blank } from '../transactions/traces.ts';
+import { blank } from '../transactions/markers.ts';
 import { isOutdated, REQUEST_KEEP_MS, REQUESTS_MAX } from './applied-requests.ts';
 import { applied, value } from './register.testing.ts';
 import type { AppliedRequest } from './register.ts';

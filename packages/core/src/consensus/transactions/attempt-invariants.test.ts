@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ballot, P, value } from '../paxos/register.testing.ts';
 import { assertProposable } from './attempt-invariants.ts';
-import { NO_TRACES, withTraces } from './traces.ts';
+import { NO_MARKERS, withMarkers } from './markers.ts';
 
 const ATTEMPT = { id: 'attempt', proposer: P, keys: ['a'], rounds: [1] };
 const SOUND = { ballots: [ballot(1)], before: { a: value(1) }, next: value(2) };
@@ -13,9 +13,9 @@ it.each([
   [
     'builds on an intent',
     3,
-    { before: { a: withTraces(value(1), { ...NO_TRACES, intent: { attempt: ATTEMPT, next: undefined } }) } },
+    { before: { a: withMarkers(value(1), { ...NO_MARKERS, intent: { attempt: ATTEMPT, next: undefined } }) } },
   ],
-  ['drops a commit marker', 5, { before: { a: withTraces(value(1), { ...NO_TRACES, commitMarkers: [ATTEMPT] }) } }],
+  ['drops a commit marker', 5, { before: { a: withMarkers(value(1), { ...NO_MARKERS, commitMarkers: [ATTEMPT] }) } }],
   ['keeps the version', 7, { next: value(1) }],
 ])('stops an attempt that %s, by rule %i', (_what, rule, changes) => {
   const { ballots, before, next } = { ...SOUND, ...changes };

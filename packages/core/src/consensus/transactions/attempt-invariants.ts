@@ -2,7 +2,7 @@ import { invariant } from '../../base/invariant.ts';
 import { type Ballot, compareBallots } from '../paxos/ballot.ts';
 import type { TransactionAttempt } from '../paxos/register.ts';
 import type { Values } from './evaluate.ts';
-import { ballotOf } from './traces.ts';
+import { ballotOf } from './markers.ts';
 
 /**
  * Checks an attempt before its first intent is sent, because afterwards any node may commit it. `ballots` are those under which the intents
@@ -23,11 +23,11 @@ export function assertProposable(
     'rule 1 of transactions: an intent is proposed under the ballot that its attempt lists',
   );
   for (const [key, value] of before) {
-    invariant(!value.traces?.intent, 'rule 3 of transactions: no attempt builds on a value that has an intent');
+    invariant(!value.markers?.intent, 'rule 3 of transactions: no attempt builds on a value that has an intent');
     const next = written.get(key);
     if (!next) continue;
     invariant(
-      next.traces?.commitMarkers.length === value.traces?.commitMarkers.length,
+      next.markers?.commitMarkers.length === value.markers?.commitMarkers.length,
       'rule 5 of transactions: a write keeps the commit markers of its key',
     );
     invariant(

@@ -3,7 +3,7 @@ import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import { hasOverflowed } from '../paxos/overflowed-requests.ts';
 import { applied, P, request, value } from '../paxos/register.testing.ts';
 import { evaluate, IDEMPOTENCY_RECORD_BYTES_MAX, READ_VALUES_KEPT_BYTES_MAX, type Setting } from './evaluate.ts';
-import { blank } from './traces.ts';
+import { blank } from './markers.ts';
 import { TRANSACTION_BYTES_MAX, type Transaction, type TransactionStep } from './transaction.ts';
 
 const SETTING = { proposer: P, ownId: 'own', wallMs: 100, versionBase: 0 } as Setting;

@@ -11,7 +11,7 @@ import { applyChange, type ChangeSetting, conditionRefusal } from '../paxos/chan
 import { NO_FLOOR } from '../paxos/floor.ts';
 import { versionBaseBesideMark, withMark } from '../paxos/overflowed-requests.ts';
 import { isAbsent, type RegisterValue } from '../paxos/register.ts';
-import { unlessBlank, withTraces } from './traces.ts';
+import { unlessBlank, withMarkers } from './markers.ts';
 import {
   type IdempotencyRecordPlace,
   isReadOnly,
@@ -114,7 +114,7 @@ function applySteps(
 function resultOf(stored: RegisterValue | null, existed: boolean, counter?: string, withBody = false): StepResult {
   const value = unlessBlank(stored);
   if (!value) return { value, existed, counter };
-  const shown = { ...withTraces(value, undefined), requests: [] };
+  const shown = { ...withMarkers(value, undefined), requests: [] };
   return { value: withBody ? shown : withoutBody(shown), existed, counter };
 }
 
@@ -171,5 +171,5 @@ function idempotencyRecordAfter(
     expiresAtMs: null,
   };
   const request = { ...made, id, hasIdempotencyKey: true, existed: false, answer: encodeResults(results) };
-  return { ...made, body: null, contentType: '', session: EMPTY_VECTOR, requests: [request], traces: before.traces };
+  return { ...made, body: null, contentType: '', session: EMPTY_VECTOR, requests: [request], markers: before.markers };
 }

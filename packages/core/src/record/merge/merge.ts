@@ -72,12 +72,12 @@ function mergeEntries(
   }
   // A write on a dead record keeps its marks, and an edit its tombstones too. They show nothing, so a store that has removed that record
   // takes them back with the write. Otherwise the replicas would hold different bytes under one vector.
-  const takesTraces = !local && hasChanges && !descends(applied, incoming.vector);
+  const takesTombstones = !local && hasChanges && !descends(applied, incoming.vector);
   const taken = incoming.siblings.filter(
-    ({ dot, body }) => !covers(before.vector, dot) && (!covers(applied, dot) || (takesTraces && body === null)),
+    ({ dot, body }) => !covers(before.vector, dot) && (!covers(applied, dot) || (takesTombstones && body === null)),
   );
   const siblings = taken.length === 0 ? keptLocal : [...keptLocal, ...taken].sort(compareSiblings);
-  const ofChanges = hasChanges ? mergedChangesOf(before, incoming, applied, takesTraces) : NO_CHANGES;
+  const ofChanges = hasChanges ? mergedChangesOf(before, incoming, applied, takesTombstones) : NO_CHANGES;
   const { changes, hasRivals } = ofChanges;
   const ledger = mergeLedgers(before.ledger, incoming.ledger, lastTimeOf({ siblings, changes }));
   const vector = join(before.vector, incoming.vector);

@@ -70,7 +70,7 @@ function registerIn(shown: Shown, quorum: Quorum): Proven | undefined {
   // listing do not include their clocks.
   if (value && value.body !== null && value.expiresAtMs !== null) return undefined;
   // Only a read can tell whether an intent has committed.
-  if (value?.traces?.intent?.next) return undefined;
+  if (value?.markers?.intent?.next) return undefined;
   return { record: registerRecord(chosen) };
 }
 

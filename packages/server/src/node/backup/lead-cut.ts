@@ -22,7 +22,7 @@ export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Pro
 /**
  * Makes one cut, and returns the nodes whose stores are in it. Each step begins only when the previous step has ended on all nodes. If a
  * store were released right after its own copy, it could resolve a transaction while other stores are still being copied, and those later
- * copies could show the transaction without the traces that a restore needs.
+ * copies could show the transaction without the markers that a restore needs.
  */
 export async function leadCut(
   nodes: readonly NodeName[],

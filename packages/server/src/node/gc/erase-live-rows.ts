@@ -66,6 +66,6 @@ async function erasePage(
 /** A register keeps its former value until it learns that the next one is chosen, or that a transaction is committed. */
 function hasTwoValues(bytes: Uint8Array): boolean {
   const { accepted, committed } = decodeRegister(bytes);
-  const isReplaced = accepted?.value?.version !== committed?.value?.version || accepted?.value?.traces?.intent?.next;
+  const isReplaced = accepted?.value?.version !== committed?.value?.version || accepted?.value?.markers?.intent?.next;
   return Boolean(committed?.value?.body && isReplaced);
 }

@@ -26,7 +26,7 @@ function erasureAt(
     stub({
       keptRows,
       removal: { metrics: () => ({ waitingFor: [{ store: 'eu' }] }) },
-      traceSweep: { watchPresent: () => () => true },
+      markerSweep: { watchPresent: () => () => true },
       chosenFlags: { watchPresent: () => () => true },
       purge: {},
       leftoverBytes: { eraseNow },

@@ -24,7 +24,7 @@ type Dependencies = Pick<
 interface Parts {
   readonly keptRows: KeptRows;
   readonly removal: GarbageCollector;
-  readonly traceSweep: { watchPresent(): () => boolean };
+  readonly markerSweep: { watchPresent(): () => boolean };
   readonly chosenFlags: { watchPresent(): () => boolean };
   readonly purge: Purge;
   readonly leftoverBytes: { eraseNow(): Promise<void> };
@@ -36,7 +36,7 @@ const LOOK_EVERY_MS = 1_000;
 const STUCK_MS = 70_000;
 /** The same while some rows wait for a store that is down. That is one usual pause. */
 const ABSENT_MS = 12_000;
-/** The traces of a transaction are tidied within this time. A key that has some for longer is in ever new transactions. */
+/** The markers of a transaction are removed within this time. A key that has some for longer is in ever new transactions. */
 const SETTLE_MS = 30_000;
 
 /**
@@ -124,10 +124,10 @@ export class Erasure implements ErasureService {
     return problems.join('; ') || null;
   }
 
-  /** The row of a strong key has its former value until the traces of a transaction are gone, and the next value is marked as chosen. */
+  /** The row of a strong key has its former value until the markers of a transaction are gone, and the next value is marked as chosen. */
   async #untilSettled(): Promise<void> {
     const { clock } = this.#context;
-    for (const part of [this.#parts.traceSweep, this.#parts.chosenFlags]) {
+    for (const part of [this.#parts.markerSweep, this.#parts.chosenFlags]) {
       const [isSettled, endMs] = [part.watchPresent(), clock.monotonicMs() + SETTLE_MS];
       while (!isSettled() && clock.monotonicMs() < endMs) await sleep(clock, LOOK_EVERY_MS);
     }

@@ -47,7 +47,7 @@ export interface GcOptions {
 }
 
 interface Needs {
-  readonly strong: Pick<Strong, 'proposer' | 'chosenFlags' | 'traceSweep' | 'knownStores'>;
+  readonly strong: Pick<Strong, 'proposer' | 'chosenFlags' | 'markerSweep' | 'knownStores'>;
   readonly repair: Pick<Repair, 'pending' | 'lostClaims' | 'compareInBootstrap'>;
   readonly linkOwner: LinkOwner;
   /** The sequence up to which all backups have copied the store. They need the later tombstones. */
@@ -72,7 +72,7 @@ export interface Gc {
 export function buildGc(context: Dependencies, needs: Needs, options: GcOptions): Gc {
   const { catalog, clock, peers } = context;
   const { repair, linkOwner, purge, leftoverBytes } = needs;
-  const { proposer: registers, chosenFlags, traceSweep, knownStores } = needs.strong;
+  const { proposer: registers, chosenFlags, markerSweep, knownStores } = needs.strong;
   const { removeEveryMs: everyMs = REMOVE_EVERY_MS, tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
   const throttle = new WriteThrottle(clock);
   const promises = new ExpiryPromises(context);
@@ -95,7 +95,7 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
     mayRemoveUpTo: needs.backedUpTo,
     everyMs,
   });
-  const erasure = new Erasure(context, { keptRows, removal, traceSweep, chosenFlags, purge, leftoverBytes });
+  const erasure = new Erasure(context, { keptRows, removal, markerSweep, chosenFlags, purge, leftoverBytes });
   return {
     erasure,
     removal,

@@ -2,7 +2,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER, type RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { blank } from '@meridian/core/consensus/transactions/traces';
+import { blank } from '@meridian/core/consensus/transactions/markers';
 import { expect, it } from 'vitest';
 import type { WaitingRow } from './dead-rows.ts';
 import { WaitingRows } from './waiting-rows.ts';

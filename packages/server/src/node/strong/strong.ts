@@ -22,7 +22,7 @@ import type { UnfinishedProposals } from './registers/chosen/unfinished-proposal
 import type { VisibleRegister } from './registers/chosen/visible-register.ts';
 import { DurableAcceptor } from './registers/durable-acceptor.ts';
 import { Guesses } from './registers/guesses.ts';
-import { TracedReads } from './registers/intents/traced-reads.ts';
+import { IntentReads } from './registers/intents/intent-reads.ts';
 import type { KnownStores } from './registers/known-stores.ts';
 import { type Grantor, readersOf } from './registers/leases/grantor.ts';
 import type { HeldLeases } from './registers/leases/held-leases.ts';
@@ -35,10 +35,10 @@ import { Registers } from './registers/registers.ts';
 import { RelaxedReads } from './registers/relaxed-reads.ts';
 import { Coordinator } from './transactions/coordinator.ts';
 import { IntentResolver } from './transactions/intent-resolver.ts';
+import { MarkerSweep } from './transactions/marker-sweep.ts';
 import { OverflowingChanges } from './transactions/overflowing-changes.ts';
 import { Snapshots } from './transactions/snapshots.ts';
 import { StatusNotices } from './transactions/status-notices.ts';
-import { TraceSweep } from './transactions/trace-sweep.ts';
 import { TransactionRouting } from './transactions/transaction-routing.ts';
 
 export type { RelaxedAnswer } from './registers/relaxed-reads.ts';
@@ -85,8 +85,8 @@ export interface Strong {
   readonly notices: Pick<ChosenNotices, 'onReturn'>;
   /** The values that this store has accepted, and that are not known to be chosen. */
   readonly unfinished: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
-  /** The rows in which transactions have left traces. */
-  readonly traceSweep: Pick<TraceSweep, 'watchPresent' | 'count'>;
+  /** The rows in which transactions have left markers. */
+  readonly markerSweep: Pick<MarkerSweep, 'watchPresent' | 'count'>;
   /** The keys whose rows may not show an acknowledged write yet. A key can come twice. */
   pendingKeys(): Iterable<RecordKey>;
   /** Whether `pendingKeys` is complete. It is not until the store has been scanned. */
@@ -109,7 +109,7 @@ export interface Strong {
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
   readonly tasks: Readonly<
     Record<
-      'chosenFlags' | 'notices' | 'proposals' | 'proposalSearch' | 'traceSweep' | 'grants' | 'heldLeases' | 'waits',
+      'chosenFlags' | 'notices' | 'proposals' | 'proposalSearch' | 'markerSweep' | 'grants' | 'heldLeases' | 'waits',
       BackgroundTask
     >
   >;
@@ -132,7 +132,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
     random,
     proposer: () => proposer,
     isLeftToOthers: (key) => hotKeys.isLeftToOthers(key),
-    onScanned: (rows) => traceSweep.onRows(rows),
+    onScanned: (rows) => markerSweep.onRows(rows),
   });
   const { flags: chosenFlags, promptFlags, notices, unfinished, view } = learner;
   const proposer: Registers = new Registers(context, {
@@ -148,21 +148,21 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
   // Reads, which may meet the intents of transactions.
   const { intentProposer, decisions, statusCache } = proposer;
   const reads = new LeasedReads(context, { registers: proposer, acceptor, held: heldLeases, confirmed });
-  const tracedReads = new TracedReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
-  const intents = { intentProposer, decisions, statusCache, tracedReads, acceptor };
+  const intentReads = new IntentReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
+  const intents = { intentProposer, decisions, statusCache, intentReads, acceptor };
 
   // Busy keys, and transactions.
   const statusNotices = new StatusNotices(context, intents);
   const turns = new Turns(clock);
   const hotKeys = new HotKeys(context, statusNotices, turns);
   const intentResolver = new IntentResolver(context, intents, statusNotices, hotKeys);
-  const traceSweep = new TraceSweep(context, intents, intentResolver, () => unfinished.scanAgain());
+  const markerSweep = new MarkerSweep(context, intents, intentResolver, () => unfinished.scanAgain());
   const snapshots = new Snapshots(intents);
   const coordinator = new Coordinator(context, { ...intents, snapshots, intentResolver, hotKeys, random });
   const transactions = new TransactionRouting(context, coordinator, hotKeys, turns, intentResolver.window);
 
   // Requests for one key.
-  const local = new LocalRequests(context, { registers: proposer, reads, tracedReads, acceptor, hotKeys, turns });
+  const local = new LocalRequests(context, { registers: proposer, reads, intentReads, acceptor, hotKeys, turns });
   const guesses = new Guesses(context, { localRequests: local, hotKeys, turns });
   const requests = new RegisterRequests(context, local, hotKeys, guesses);
 
@@ -179,13 +179,13 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
     promptFlags,
     notices,
     unfinished,
-    traceSweep,
+    markerSweep,
     *pendingKeys() {
       yield* unfinished.keys();
-      yield* traceSweep.keysWithIntents();
+      yield* markerSweep.keysWithIntents();
       yield* chosenFlags.keys();
     },
-    knowsAllPending: () => unfinished.knowsAll && traceSweep.knowsAll,
+    knowsAllPending: () => unfinished.knowsAll && markerSweep.knowsAll,
     knownStores,
     grants,
     heldLeases,
@@ -195,7 +195,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
       if (!rows.some(({ record }) => isRegisterBytes(record))) return commit;
       for (const row of rows) if (isRegisterBytes(row.record)) localStore.recent.onStored(row);
       unfinished.onRows(rows);
-      traceSweep.onRows(rows);
+      markerSweep.onRows(rows);
       // Skip nothing while the layout changes, because added replicas lack values that all former ones had accepted.
       return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.newToSome(rows) };
     },
@@ -209,7 +209,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
       [END_LEASE]: (call) => grants.onEnd(call),
       [TRANSACT]: (call, from, request, deadline) => transactions.onCall(from, request, call, deadline),
       [INSPECT]: (call, _from, request, deadline) =>
-        tracedReads.onInspect(call, request[REQUEST_FIELD.requestId], deadline),
+        intentReads.onInspect(call, request[REQUEST_FIELD.requestId], deadline),
       [RESOLVE]: (call, _from, request, deadline) =>
         intentResolver.onResolve(call, request[REQUEST_FIELD.requestId], deadline),
     },
@@ -222,7 +222,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
       notices,
       proposals: unfinished.job,
       proposalSearch: unfinished.scanJob,
-      traceSweep: traceSweep.job,
+      markerSweep: markerSweep.job,
       grants,
       heldLeases,
       waits: local,

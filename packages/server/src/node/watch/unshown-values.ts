@@ -97,7 +97,7 @@ export class UnshownValues {
     const { accepted, committed, missed } = state;
     const shown = committed?.value?.version ?? 0;
     const isMissing = missed || (flag && (!accepted || compareBallots(flag.ballot, accepted.ballot) > 0));
-    const held = [accepted?.value, accepted?.value?.traces?.intent?.next, committed?.value?.traces?.intent?.next];
+    const held = [accepted?.value, accepted?.value?.markers?.intent?.next, committed?.value?.markers?.intent?.next];
     const version = isMissing ? Number.POSITIVE_INFINITY : Math.max(...held.map((value) => value?.version ?? 0));
     const reached = version <= shown ? { version, freshAtMs } : doubted.awaited;
     if (reached && reached.version <= shown) {

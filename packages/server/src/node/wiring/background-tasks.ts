@@ -95,7 +95,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     strong.tasks.notices, // Tells the other replicas which values are chosen.
     strong.tasks.proposals, // Finishes the proposals of proposers that have died.
     strong.tasks.proposalSearch, // Searches the store for such proposals.
-    strong.tasks.traceSweep, // Cleans up after transactions whose coordinator has died.
+    strong.tasks.markerSweep, // Cleans up after transactions whose coordinator has died.
     parts.access, // At the stop, ends the fetching of issuers' keys, and flushes the log of refusals.
     strong.tasks.grants, // Ends the read leases that this store has granted.
 

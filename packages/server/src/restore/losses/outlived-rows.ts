@@ -65,7 +65,7 @@ export async function keepDeleted(
     const copied = unlessEmpty(found[at]);
     const later = copied && (await withIntentApplied(id, between, copied));
     if (!later || newestOf(later, row, lost.atMs) !== later) continue;
-    // A lost register has to stay, because its traces may decide the intent of another.
+    // A lost register has to stay, because its transaction markers may decide the intent of another.
     if (isRegisterBytes(later)) tombstones.set(key, tombstoneAfter(later, mark));
     else dropped.set(key, undefined);
   }

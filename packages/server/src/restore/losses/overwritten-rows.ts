@@ -93,7 +93,7 @@ function includes(other: Uint8Array, row: Uint8Array, { mark }: KnownLoss): bool
 
 function versionsOf(register: Uint8Array): { readonly last: number; readonly intended: number } {
   const value = decodeRegister(register).accepted?.value;
-  return { last: value?.version ?? 0, intended: value?.traces?.intent?.next?.version ?? 0 };
+  return { last: value?.version ?? 0, intended: value?.markers?.intent?.next?.version ?? 0 };
 }
 
 /** For each store, the segments up to its first restore point after the loss, from the copy that it had when the lost disks were copied. */

@@ -115,7 +115,7 @@ async function wholeIn(atCut: MergedRows, namespaces: readonly BackupNamespace[]
 async function doubtChanges(rows: MergedRows, atCut: MergedRows, id: NamespaceId): Promise<void> {
   const versionOf = (row: Uint8Array | undefined): number | undefined => {
     const stored = row && decodeRegister(row).accepted?.value;
-    const value = stored?.traces?.intent?.next ?? stored;
+    const value = stored?.markers?.intent?.next ?? stored;
     return value?.body && (value.expiresAtMs ?? Number.POSITIVE_INFINITY) > rows.atMs ? value.version : undefined;
   };
   for (const [one, other] of [

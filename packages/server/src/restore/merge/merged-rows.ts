@@ -25,7 +25,7 @@ import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { type Proposal, registerRecord } from '@meridian/core/consensus/paxos/register';
 import { pastOf, type RegisterPast } from '@meridian/core/consensus/paxos/restored-requests';
-import { hasTrace, resolved } from '@meridian/core/consensus/transactions/traces';
+import { hasMarker, resolved } from '@meridian/core/consensus/transactions/markers';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { Sibling } from '@meridian/core/record/entries/record';
@@ -386,12 +386,13 @@ export class MergedRows {
     };
   }
 
-  /** Applies the intent of a register, if it has one and all keys of that attempt have a trace of it. */
+  /** Applies the intent of a register, if it has one and all keys of that attempt have a marker of it. */
   async decided(id: NamespaceId, accepted: Proposal | undefined): Promise<Proposal | undefined> {
-    const attempt = accepted?.value?.traces?.intent?.attempt;
+    const attempt = accepted?.value?.markers?.intent?.attempt;
     if (!accepted?.value || !attempt) return accepted;
     const rows = await this.table.get(attempt.keys.map((key) => recordKey(id, key)));
-    if (!rows.every((row) => row && hasTrace(decodeRegister(row).accepted?.value ?? null, attempt.id))) return accepted;
+    if (!rows.every((row) => row && hasMarker(decodeRegister(row).accepted?.value ?? null, attempt.id)))
+      return accepted;
     return { ballot: accepted.ballot, value: resolved(accepted.value) };
   }
 

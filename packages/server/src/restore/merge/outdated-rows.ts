@@ -115,7 +115,7 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
   if (meetEveryMajority(trusted, replicas)) {
     // A tombstone stays, so that the copy of a lost disk does not bring the key back.
     const value = decodeRegister(row).accepted?.value;
-    return { left: value?.body === null && !value.traces?.intent ? row : undefined, isInDoubt: false };
+    return { left: value?.body === null && !value.markers?.intent ? row : undefined, isInDoubt: false };
   }
   const mayLackTombstone = ({ first }: StoreCopy): boolean =>
     !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));

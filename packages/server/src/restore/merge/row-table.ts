@@ -131,6 +131,6 @@ function withTombstoneOf(older: Uint8Array, newer: Uint8Array): Uint8Array {
   const state = decodeRegister(newer);
   if (state.accepted?.value !== null) return newer;
   const value = decodeRegister(older).accepted?.value;
-  if (value?.body !== null || value.traces?.intent) return newer;
+  if (value?.body !== null || value.markers?.intent) return newer;
   return encodeRegister({ ...state, accepted: { ballot: state.accepted.ballot, value }, committed: undefined });
 }

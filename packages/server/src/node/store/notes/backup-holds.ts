@@ -2,12 +2,12 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import {
   decodeBallots,
   decodeRegister,
-  hasTracesInRegister,
+  hasMarkersInRegister,
   isRegisterBytes,
 } from '@meridian/core/consensus/codec/register-codec';
 import { sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
-import { mayResolveIntent } from '@meridian/core/consensus/transactions/traces';
+import { mayResolveIntent } from '@meridian/core/consensus/transactions/markers';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { WallClock } from '../../../ports/clock.ts';
@@ -15,7 +15,7 @@ import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts'
 
 /*
  * Holds keep a backup consistent across stores. While the stores are copied for a cut (`node/backup/cuts.ts`), each store is held: it
- * accepts no commit marker and no resolved idempotency record, and removes no register. So no transaction can be resolved and lose its traces
+ * accepts no commit marker and no resolved idempotency record, and removes no register. So no transaction can be resolved and lose its markers
  * between the copies of two stores. Holds are saved in the store's own metadata (`Store.note`),
  * so that they apply to all nodes that share the store.
  */
@@ -75,7 +75,7 @@ export function unlessHeld<Result>(
 }
 
 function mustWait(key: RecordKey, record: Uint8Array | null, stored: () => Uint8Array | undefined): boolean {
-  if (record && !(isRegisterBytes(record) && (hasTracesInRegister(record) || isIdempotencyRecordKey(key))))
+  if (record && !(isRegisterBytes(record) && (hasMarkersInRegister(record) || isIdempotencyRecordKey(key))))
     return false;
   const before = stored();
   if (!record) return before !== undefined && isRegisterBytes(before);

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { blank } from '@meridian/core/consensus/transactions/traces';
+import { blank } from '@meridian/core/consensus/transactions/markers';
 import { expect, it } from 'vitest';
 import { TURN_LIMITS } from '../../runtime/limits.ts';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';

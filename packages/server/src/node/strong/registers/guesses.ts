@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
 import { decodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { isAbsent, type RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { unlessBlank, withTraces } from '@meridian/core/consensus/transactions/traces';
+import { unlessBlank, withMarkers } from '@meridian/core/consensus/transactions/markers';
 import { TRANSACTION_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { CONSULT, consultResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
@@ -89,7 +89,7 @@ export class Guesses {
       rounds: 0,
       isGuess: true,
     } as const;
-    return { value: value && withTraces(value, undefined), served };
+    return { value: value && withMarkers(value, undefined), served };
   }
 
   /** A replica that makes no guess reads linearizably instead, which takes it at least one round unless it has a lease. */
@@ -124,7 +124,7 @@ export class Guesses {
   }
 }
 
-/** Whether a write or a transaction is under way. A proposal that only resolves traces keeps the version. */
+/** Whether a write or a transaction is under way. A proposal that only resolves markers keeps the version. */
 function isChanging(chosen: RegisterValue | null, accepted: RegisterValue | null): boolean {
-  return chosen?.version !== accepted?.version || (chosen?.traces?.intent ?? accepted?.traces?.intent) !== undefined;
+  return chosen?.version !== accepted?.version || (chosen?.markers?.intent ?? accepted?.markers?.intent) !== undefined;
 }

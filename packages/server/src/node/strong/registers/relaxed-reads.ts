@@ -2,7 +2,7 @@ import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import type { Proposal, RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { unlessBlank } from '@meridian/core/consensus/transactions/traces';
+import { unlessBlank } from '@meridian/core/consensus/transactions/markers';
 import { isFreshEnough } from '../../routing/freshness.ts';
 import type { ReadOutcome, Served } from '../../routing/outcomes.ts';
 import { hereFirst, readBootstrapped, readNearest, readUndamaged } from '../../routing/replica-reads.ts';
@@ -101,7 +101,7 @@ export class RelaxedReads {
   /** How stale the returned value may be. This is the store's lag, unless the node knows of a later value that it has not received. */
   #stalenessMs(key: RecordKey, shown: Proposal | undefined, behindMs: number | null): number | null {
     // An intent may have committed long ago, and a value that was missed may have been chosen long ago.
-    if (shown?.value?.traces?.intent?.next || this.#unfinished.mayLackLater(key, shown?.ballot)) return null;
+    if (shown?.value?.markers?.intent?.next || this.#unfinished.mayLackLater(key, shown?.ballot)) return null;
     const flag = this.#flags.of(key);
     const isAwaited = flag && (!shown || compareBallots(shown.ballot, flag.ballot) < 0);
     return isAwaited && behindMs !== null ? behindMs + UNFLAGGED_MS : behindMs;

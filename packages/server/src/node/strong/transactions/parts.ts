@@ -4,8 +4,8 @@ import type { Deadline } from '../../runtime/deadline.ts';
 import type { DurableAcceptor } from '../registers/durable-acceptor.ts';
 import type { Decisions } from '../registers/intents/decisions.ts';
 import type { IntentProposer } from '../registers/intents/intent-proposer.ts';
+import type { IntentReads } from '../registers/intents/intent-reads.ts';
 import type { StatusCache } from '../registers/intents/status-cache.ts';
-import type { TracedReads } from '../registers/intents/traced-reads.ts';
 import type { OperationCall } from '../registers/proposing/operation-run.ts';
 
 /** What transactions need from the registers. */
@@ -13,7 +13,7 @@ export interface IntentParts {
   readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
   readonly statusCache: StatusCache;
-  readonly tracedReads: TracedReads;
+  readonly intentReads: IntentReads;
   readonly acceptor: DurableAcceptor;
 }
 

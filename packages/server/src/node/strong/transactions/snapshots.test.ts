@@ -3,12 +3,12 @@ import { Snapshots } from './snapshots.ts';
 
 /** Takes a snapshot of two keys without rows, at a replica that reports these marks of removals. */
 function snapshotWith(removals: () => string | null) {
-  const tracedReads = {
+  const intentReads = {
     read: async () => null,
     peek: async () => ({ value: null, promisedRound: 0, removals: removals() }),
   };
   const call = { namespace: 'bank.1', requestId: 'test', deadline: { share: () => undefined } };
-  return new Snapshots({ tracedReads } as never).take(['a', 'b'], call as never);
+  return new Snapshots({ intentReads } as never).take(['a', 'b'], call as never);
 }
 
 describe('a snapshot of keys without rows', () => {

@@ -91,7 +91,7 @@ describe('tidying', () => {
       await cluster.time.sleep(20_000);
       // Each commit and its resolution, and then the commit markers of the second.
       expect(sent).toEqual(Array(5).fill(['accept', 'accept']));
-      expect(cluster.node('eu-1').metrics().traced).toBe(0);
+      expect(cluster.node('eu-1').metrics().rowsWithMarkers).toBe(0);
     }));
 
   it('takes attempts together that end at about the same time', () =>
@@ -113,7 +113,7 @@ describe('tidying', () => {
       await cluster.time.sleep(20_000);
       // The intents of the accounts and of the record, their resolutions, and the commit markers of the accounts.
       expect(sent.map(({ length }) => length)).toEqual([2, 1, 2, 1, 2]);
-      expect(cluster.node('eu-1').metrics().traced).toBe(0);
+      expect(cluster.node('eu-1').metrics().rowsWithMarkers).toBe(0);
       await transfer('ap-1');
       expect(await numbersIn(cluster, 'eu-1', ['a', 'b'])).toEqual([9, 11]);
     }));
@@ -147,7 +147,7 @@ async function dieInTransfer(cluster: TestCluster, node: string, count: number):
   transact(cluster, node, TRANSFER).catch(() => undefined);
   await cluster.time.sleep(200);
   cluster.crash(node);
-  expect(cluster.node('us-1').metrics().traced).toBe(count);
+  expect(cluster.node('us-1').metrics().rowsWithMarkers).toBe(count);
 }
 
 describe.each([

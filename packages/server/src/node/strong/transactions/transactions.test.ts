@@ -138,6 +138,6 @@ describe('a transaction', () => {
       cluster.crash('us-1');
       await cluster.time.sleep(15_000);
       expect(await cluster.get('ap-1', 'b', { in: 'bank' })).toEqual(['2']);
-      expect(cluster.node('eu-1').metrics().traced).toBe(0);
+      expect(cluster.node('eu-1').metrics().rowsWithMarkers).toBe(0);
     }));
 });

@@ -1,5 +1,5 @@
-import type { AttemptStatus, StatusOf } from '@meridian/core/consensus/transactions/traces';
-import { STATUSES } from '@meridian/core/consensus/transactions/traces';
+import type { AttemptStatus, StatusOf } from '@meridian/core/consensus/transactions/markers';
+import { STATUSES } from '@meridian/core/consensus/transactions/markers';
 import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 
 /** Caches the outcomes of transaction attempts that this node has learned. Entries may be lost, because the registers are authoritative. */

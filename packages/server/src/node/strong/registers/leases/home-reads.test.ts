@@ -166,7 +166,7 @@ describe('with local reads at home, a transaction', () => {
       expect(await msOf(cluster, () => numbersIn(cluster, 'ap-1', ['c']))).toBe(0);
     }));
 
-  it('leaves its keys readable at home while its traces are removed', { tags: 'ci' }, () =>
+  it('leaves its keys readable at home while its markers are removed', { tags: 'ci' }, () =>
     inBankAtHome(async (cluster) => {
       await transact(cluster, 'eu-1', [put('a', 1), put('b', 1)]);
       let slowMs = 0;

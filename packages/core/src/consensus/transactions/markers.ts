@@ -1,19 +1,19 @@
-// Traces are the intents and notes that transactions leave in the values of registers. docs/internals/transactions.md defines these words,
-// and has the numbered rules that the comments cite.
+// Transactions leave two kinds of markers in the values of registers: intents and commit markers. docs/internals/transactions.md defines
+// these words, and has the numbered rules that the comments cite.
 
 import type { RecordKey, StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import type { Ballot } from '../paxos/ballot.ts';
 import type { RegisterValue } from '../paxos/register.ts';
-import { isBlank, type Traces, type TransactionAttempt } from '../paxos/register.ts';
+import { isBlank, type Markers, type TransactionAttempt } from '../paxos/register.ts';
 import { isIdempotencyRecordKey } from './idempotency-records.ts';
 
-export const NO_TRACES: Traces = { intent: undefined, commitMarkers: [] };
+export const NO_MARKERS: Markers = { intent: undefined, commitMarkers: [] };
 
 /**
  * The known outcome of an attempt. `resolved` means that the attempt is committed, and that no key has its intent any more. `dropped` means
- * only that its intents may be discarded. It does not prove an abort, because a committed attempt whose traces are all gone looks the same.
+ * only that its intents may be discarded. It does not prove an abort, because a committed attempt whose markers are all gone looks the same.
  */
 export const STATUSES = ['dropped', 'committed', 'resolved'] as const;
 export type AttemptStatus = (typeof STATUSES)[number];
@@ -28,32 +28,32 @@ export function ballotOf({ proposer, rounds }: TransactionAttempt, at: number): 
 }
 
 export function hasCommitMarker(value: RegisterValue | null, id: string): boolean {
-  return value?.traces?.commitMarkers.some((commitMarker) => commitMarker.id === id) ?? false;
+  return value?.markers?.commitMarkers.some((commitMarker) => commitMarker.id === id) ?? false;
 }
 
 export function hasIntent(value: RegisterValue | null, id: string): boolean {
-  return value?.traces?.intent?.attempt.id === id;
+  return value?.markers?.intent?.attempt.id === id;
 }
 
-export function hasTrace(value: RegisterValue | null, id: string): boolean {
+export function hasMarker(value: RegisterValue | null, id: string): boolean {
   return hasIntent(value, id) || hasCommitMarker(value, id);
 }
 
-export function hasTraces(value: RegisterValue | null): boolean {
-  const traces = value?.traces;
-  return traces !== undefined && (traces.intent !== undefined || traces.commitMarkers.length > 0);
+export function hasMarkers(value: RegisterValue | null): boolean {
+  const markers = value?.markers;
+  return markers !== undefined && (markers.intent !== undefined || markers.commitMarkers.length > 0);
 }
 
 /** Whether this value may be the first without the intent of a committed attempt. A backup holds such values back for a moment (rule 11). */
 export function mayResolveIntent(key: RecordKey, value: RegisterValue | null): boolean {
-  if (!value?.traces) return false;
-  return value.traces.commitMarkers.length > 0 || (isIdempotencyRecordKey(key) && !isBlank(value));
+  if (!value?.markers) return false;
+  return value.markers.commitMarkers.length > 0 || (isIdempotencyRecordKey(key) && !isBlank(value));
 }
 
 /** Copies field by field, because a value that was read from bytes has getters, which a spread would leave out. */
-export function withTraces(value: RegisterValue, traces: Traces | undefined): RegisterValue {
+export function withMarkers(value: RegisterValue, markers: Markers | undefined): RegisterValue {
   const { version, writer, timeMs, body, contentType, expiresAtMs, session, requests } = value;
-  return { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, traces };
+  return { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, markers };
 }
 
 /**
@@ -63,7 +63,7 @@ export function withTraces(value: RegisterValue, traces: Traces | undefined): Re
  */
 export function blank(version: number): RegisterValue {
   const nothing = { timeMs: 0, body: null, contentType: '', expiresAtMs: null, session: EMPTY_VECTOR, requests: [] };
-  return { version, writer: '' as StoreId, ...nothing, traces: NO_TRACES };
+  return { version, writer: '' as StoreId, ...nothing, markers: NO_MARKERS };
 }
 
 export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
@@ -72,13 +72,13 @@ export function unlessBlank(value: RegisterValue | null): RegisterValue | null {
 
 /** Applies a committed intent: the intent's next value, if it has one, replaces the value, and the intent becomes a commit marker. */
 export function resolved(value: RegisterValue): RegisterValue {
-  const { intent, commitMarkers } = value.traces ?? NO_TRACES;
+  const { intent, commitMarkers } = value.markers ?? NO_MARKERS;
   invariant(
     !intent?.next || intent.next.version > value.version,
     'rule 3 of transactions: a key does not change while it has an intent',
   );
   return intent
-    ? withTraces(intent.next ?? value, { intent: undefined, commitMarkers: [...commitMarkers, intent.attempt] })
+    ? withMarkers(intent.next ?? value, { intent: undefined, commitMarkers: [...commitMarkers, intent.attempt] })
     : value;
 }
 
@@ -87,15 +87,15 @@ export function resolved(value: RegisterValue): RegisterValue {
  * resolved attempts. Returns the same object if nothing changes.
  */
 export function cleanedUp(stored: RegisterValue | null, statusOf: StatusOf | undefined): RegisterValue | null {
-  if (!stored?.traces || !statusOf) return stored;
-  const { intent, commitMarkers } = stored.traces;
+  if (!stored?.markers || !statusOf) return stored;
+  const { intent, commitMarkers } = stored.markers;
   const status = intent && statusOf(intent.attempt.id);
   let value = stored;
   if (isCommitted(status)) value = resolved(stored);
-  else if (status === 'dropped') value = withTraces(stored, { intent: undefined, commitMarkers });
-  const traces = value.traces as Traces;
-  const needed = traces.commitMarkers.filter(({ id }) => statusOf(id) !== 'resolved');
-  return needed.length === traces.commitMarkers.length
+  else if (status === 'dropped') value = withMarkers(stored, { intent: undefined, commitMarkers });
+  const markers = value.markers as Markers;
+  const needed = markers.commitMarkers.filter(({ id }) => statusOf(id) !== 'resolved');
+  return needed.length === markers.commitMarkers.length
     ? value
-    : withTraces(value, { intent: traces.intent, commitMarkers: needed });
+    : withMarkers(value, { intent: markers.intent, commitMarkers: needed });
 }

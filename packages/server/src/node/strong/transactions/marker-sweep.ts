@@ -2,10 +2,10 @@ import { MalformedBytes } from '@meridian/core/base/bytes';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import {
   hasIntentInRegister,
-  hasTracesInRegister,
+  hasMarkersInRegister,
   isRegisterBytes,
 } from '@meridian/core/consensus/codec/register-codec';
-import { NO_TRACES } from '@meridian/core/consensus/transactions/traces';
+import { NO_MARKERS } from '@meridian/core/consensus/transactions/markers';
 import type { StoredRow } from '../../../ports/store.ts';
 import { Job } from '../../runtime/job.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -19,10 +19,10 @@ const LOOK_MS = 2_000;
 /** A row that has only commit markers skips this many intervals before each inspection, as coordinators keep commit markers for some seconds on purpose. */
 const PASSES_MAX = 2;
 const AT_ONCE = 256;
-/** At most this many rows are tracked in memory. Further rows with traces are found later, by a scan of the store. */
+/** At most this many rows are tracked in memory. Further rows with markers are found later, by a scan of the store. */
 const KEYS_MAX = 100_000;
 
-interface Traced {
+interface Marked {
   readonly sinceMs: number;
   /** The ids of the attempts that the previous inspection found in the row. */
   readonly ids: readonly string[];
@@ -30,15 +30,15 @@ interface Traced {
   hasIntent: boolean;
 }
 
-/** Cleans up after coordinators that may have died, by resolving the traces that have stayed in this store for several seconds. */
-export class TraceSweep {
+/** Cleans up after coordinators that may have died, by resolving the markers that have stayed in this store for several seconds. */
+export class MarkerSweep {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #parts: IntentParts;
   readonly #resolver: IntentResolver;
   readonly #scanAgain: () => void;
-  /** The rows with traces, ordered so that the row that has waited longest for an inspection comes first. */
-  readonly #traced = new Map<RecordKey, Traced>();
+  /** The rows with markers, ordered so that the row that has waited longest for an inspection comes first. */
+  readonly #marked = new Map<RecordKey, Marked>();
   #hasMore = false;
 
   constructor(context: Dependencies, parts: IntentParts, resolver: IntentResolver, scanAgain: () => void) {
@@ -54,57 +54,57 @@ export class TraceSweep {
     });
   }
 
-  /** How many rows of this store have traces. */
+  /** How many rows of this store have markers. */
   get count(): number {
-    return this.#traced.size;
+    return this.#marked.size;
   }
 
-  /** Whether it tracks all rows with traces, as far as the store has been scanned. */
+  /** Whether it tracks all rows with markers, as far as the store has been scanned. */
   get knowsAll(): boolean {
     return !this.#hasMore;
   }
 
-  /** Returns a check of whether each row that has traces now has been without them at some call since. */
+  /** Returns a check of whether each row that has markers now has been without them at some call since. */
   watchPresent(): () => boolean {
-    let keys = [...this.#traced.keys()];
+    let keys = [...this.#marked.keys()];
     return () => {
-      keys = keys.filter((key) => this.#traced.has(key));
+      keys = keys.filter((key) => this.#marked.has(key));
       return keys.length === 0;
     };
   }
 
   *keysWithIntents(): Generator<RecordKey> {
-    for (const [key, { hasIntent }] of this.#traced) if (hasIntent) yield key;
+    for (const [key, { hasIntent }] of this.#marked) if (hasIntent) yield key;
   }
 
   onRows(rows: readonly StoredRow[]): void {
     for (const { key, record } of rows) {
-      const found = tracesIn(record);
+      const found = markersIn(record);
       if (!found) {
-        if (this.#traced.size > 0) this.#traced.delete(key);
+        if (this.#marked.size > 0) this.#marked.delete(key);
         continue;
       }
-      const traced = this.#traced.get(key);
-      if (traced) traced.hasIntent = found === 'intent';
+      const marked = this.#marked.get(key);
+      if (marked) marked.hasIntent = found === 'intent';
       else this.#track(key, [], found === 'intent');
     }
   }
 
   #track(key: RecordKey, ids: readonly string[], hasIntent: boolean, passes = 0): void {
-    if (this.#traced.size >= KEYS_MAX) this.#hasMore = true;
-    else this.#traced.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
+    if (this.#marked.size >= KEYS_MAX) this.#hasMore = true;
+    else this.#marked.set(key, { sinceMs: this.#context.clock.monotonicMs(), ids, passes, hasIntent });
   }
 
   #lookAtDue(): void {
     const { clock, lifecycle } = this.#context;
-    if (this.#hasMore && this.#traced.size < KEYS_MAX / 2) {
+    if (this.#hasMore && this.#marked.size < KEYS_MAX / 2) {
       this.#hasMore = false;
       this.#scanAgain();
     }
     const dueMs = clock.monotonicMs() - LOOK_MS;
-    for (const [key, { sinceMs, ids, passes, hasIntent }] of this.#traced) {
+    for (const [key, { sinceMs, ids, passes, hasIntent }] of this.#marked) {
       if (sinceMs > dueMs || this.job.running >= AT_ONCE || lifecycle.isStopping) break;
-      this.#traced.delete(key);
+      this.#marked.delete(key);
       const isPassedOver = !hasIntent && passes < PASSES_MAX;
       this.#track(key, ids, hasIntent, isPassedOver ? passes + 1 : 0);
       if (isPassedOver) continue;
@@ -115,9 +115,9 @@ export class TraceSweep {
   async #look(key: RecordKey, before: readonly string[]): Promise<void> {
     const { acceptor, statusCache } = this.#parts;
     const state = this.#context.catalog.isHeldHere(key) ? await acceptor.held(key) : undefined;
-    const { intent, commitMarkers } = state?.accepted?.value?.traces ?? NO_TRACES;
+    const { intent, commitMarkers } = state?.accepted?.value?.markers ?? NO_MARKERS;
     const attempts = intent ? [intent.attempt, ...commitMarkers] : commitMarkers;
-    this.#traced.delete(key);
+    this.#marked.delete(key);
     if (attempts.length > 0)
       this.#track(
         key,
@@ -126,14 +126,14 @@ export class TraceSweep {
       );
     for (const { id } of commitMarkers) statusCache.learn(id, 'committed');
     const old = attempts.filter(({ id }) => before.includes(id));
-    await Promise.all(old.map((attempt) => this.#resolver.resolveTraces(namespaceIdOf(key), attempt)));
+    await Promise.all(old.map((attempt) => this.#resolver.resolveMarkers(namespaceIdOf(key), attempt)));
   }
 }
 
-/** Tells which traces a row has. A damaged row counts as having none, because repair will replace it, and the sweep then sees it again. */
-function tracesIn(record: Uint8Array): 'intent' | 'notes' | undefined {
+/** Tells which markers a row has. A damaged row counts as having none, because repair will replace it, and the sweep then sees it again. */
+function markersIn(record: Uint8Array): 'intent' | 'notes' | undefined {
   try {
-    if (!isRegisterBytes(record) || !hasTracesInRegister(record)) return undefined;
+    if (!isRegisterBytes(record) || !hasMarkersInRegister(record)) return undefined;
     return hasIntentInRegister(record) ? 'intent' : 'notes';
   } catch (error) {
     if (error instanceof MalformedBytes) return undefined;

@@ -2,7 +2,7 @@ import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/
 import { invariant } from '@meridian/core/base/invariant';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { isAbsent, type RegisterValue, type TransactionAttempt } from '@meridian/core/consensus/paxos/register';
-import { hasIntent, hasTrace, isCommitted, resolved } from '@meridian/core/consensus/transactions/traces';
+import { hasIntent, hasMarker, isCommitted, resolved } from '@meridian/core/consensus/transactions/markers';
 import { INSPECT, type InspectCall, type InspectResult, inspectResult } from '@meridian/core/protocol/calls';
 import { forwardRead } from '../../../routing/forward.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
@@ -52,8 +52,8 @@ interface Parts {
   readonly statusCache: StatusCache;
 }
 
-/** Reads registers with their traces, locally or at the nearest replica, and works out which value a reader sees if there is an intent. */
-export class TracedReads {
+/** Reads registers with their markers, locally or at the nearest replica, and works out which value a reader sees if there is an intent. */
+export class IntentReads {
   readonly #context: Dependencies;
   readonly #parts: Parts;
 
@@ -73,16 +73,16 @@ export class TracedReads {
 
   /**
    * Returns the value that a client sees, given that a read has just found `first` in the register (rule 6). The result may still have
-   * traces, which the caller must ignore.
+   * markers, which the caller must ignore.
    */
   async shown(first: RegisterValue | null, call: OperationCall): Promise<RegisterValue | null> {
-    const intent = first?.traces?.intent;
+    const intent = first?.markers?.intent;
     if (!first || !intent) return first;
     const hasCommitted = intent.next !== undefined && (await this.#hasCommitted(intent.attempt, call));
-    // A missing trace may also mean that the attempt has committed and was resolved since the first read, so read the key again in that case.
+    // A missing marker may also mean that the attempt has committed and was resolved since the first read, so read the key again in that case.
     const stored = !intent.next || hasCommitted ? first : await this.stored(call);
     const value = hasCommitted ? resolved(first) : stored;
-    const open = stored?.traces?.intent;
+    const open = stored?.markers?.intent;
     if (!open || !this.#hasExpired(value)) return value;
     // An expiry takes effect only once its tombstone is chosen, and no change may pass an undecided intent. So decide the attempt first.
     await this.#parts.decisions.decide(open.attempt, call);
@@ -103,7 +103,7 @@ export class TracedReads {
       'rule 6 of transactions: an intent lists its own key, and lists it once',
     );
     const values = await Promise.all(others.map((key) => this.stored({ ...call, key: recordKey(namespace, key) })));
-    if (!values.every((value) => hasTrace(value, id))) return false;
+    if (!values.every((value) => hasMarker(value, id))) return false;
     statusCache.learn(id, 'committed');
     return true;
   }

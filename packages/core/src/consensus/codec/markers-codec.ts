@@ -1,5 +1,5 @@
 import { type ByteReader, type ByteWriter, MalformedBytes } from '../../base/bytes.ts';
-import type { RegisterValue, Traces, TransactionAttempt } from '../paxos/register.ts';
+import type { Markers, RegisterValue, TransactionAttempt } from '../paxos/register.ts';
 import { readAttempt, skipAttempt, writeAttempt } from './attempt-codec.ts';
 
 const NO_INTENT = 0;
@@ -7,9 +7,9 @@ const READING_INTENT = 1;
 const WRITING_INTENT = 2;
 
 /** Writes the intent and the notes that follow the body of a register's value. `writeNext` writes the value in an intent. */
-export function writeTraces(
+export function writeMarkers(
   writer: ByteWriter,
-  { intent, commitMarkers }: Traces,
+  { intent, commitMarkers }: Markers,
   writeNext: (writer: ByteWriter, value: RegisterValue) => void,
 ): void {
   writer.uint8(!intent ? NO_INTENT : intent.next ? WRITING_INTENT : READING_INTENT);
@@ -20,7 +20,7 @@ export function writeTraces(
 }
 
 /** @throws MalformedBytes */
-export function readTraces(reader: ByteReader, readNext: (reader: ByteReader) => RegisterValue): Traces {
+export function readMarkers(reader: ByteReader, readNext: (reader: ByteReader) => RegisterValue): Markers {
   const kind = readKind(reader);
   const intent =
     kind === NO_INTENT
@@ -28,7 +28,7 @@ export function readTraces(reader: ByteReader, readNext: (reader: ByteReader) =>
       : { attempt: readAttempt(reader), next: kind === WRITING_INTENT ? readNext(reader) : undefined };
   const commitMarkers: TransactionAttempt[] = [];
   for (let left = reader.count(); left > 0; left--) commitMarkers.push(readAttempt(reader));
-  if (!intent && commitMarkers.length === 0) throw new MalformedBytes('the traces are missing');
+  if (!intent && commitMarkers.length === 0) throw new MalformedBytes('the markers are missing');
   return { intent, commitMarkers };
 }
 
@@ -38,23 +38,23 @@ function readKind(reader: ByteReader): number {
   return kind;
 }
 
-/** Checks and skips what `readTraces` would read. @throws MalformedBytes */
-export function skipTraces(reader: ByteReader, skipNext: (reader: ByteReader) => void): void {
+/** Checks and skips what `readMarkers` would read. @throws MalformedBytes */
+export function skipMarkers(reader: ByteReader, skipNext: (reader: ByteReader) => void): void {
   const kind = readKind(reader);
   if (kind !== NO_INTENT) skipAttempt(reader);
   if (kind === WRITING_INTENT) skipNext(reader);
   const commitMarkers = reader.count();
-  if (kind === NO_INTENT && commitMarkers === 0) throw new MalformedBytes('the traces are missing');
+  if (kind === NO_INTENT && commitMarkers === 0) throw new MalformedBytes('the markers are missing');
   for (let left = commitMarkers; left > 0; left--) skipAttempt(reader);
 }
 
-/** Whether the next traces have an intent. Reads only their first byte. @throws MalformedBytes */
+/** Whether the next markers have an intent. Reads only their first byte. @throws MalformedBytes */
 export function beginsWithIntent(reader: ByteReader): boolean {
   return readKind(reader) !== NO_INTENT;
 }
 
 /**
- * Advances the reader from the start of the traces to the next value that their intent holds. Returns `false` if there is no such value.
+ * Advances the reader from the start of the markers to the next value that their intent holds. Returns `false` if there is no such value.
  * @throws MalformedBytes
  */
 export function skipToIntended(reader: ByteReader): boolean {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../../base/bytes.ts';
 import type { StoreId } from '../../base/ids.ts';
 import { applied, ballot, P, state, value } from '../paxos/register.testing.ts';
-import type { RegisterValue, Traces } from '../paxos/register.ts';
+import type { Markers, RegisterValue } from '../paxos/register.ts';
 import {
   decodeEncodedValue,
   decodeRegisterValue,
@@ -13,10 +13,10 @@ import {
 
 const attempt = { id: 'life/9', proposer: P, keys: ['a', 'größe'], rounds: [7, 300] };
 const next = value(4, { requests: [applied('life/9', 4, { hasIdempotencyKey: false, writer: null })] });
-const traced = (traces: Traces | undefined): RegisterValue => value(3, { traces });
-const WRITING = traced({ intent: { attempt, next }, commitMarkers: [attempt] });
-const READING = traced({ intent: { attempt, next: undefined }, commitMarkers: [] });
-const NOTED = traced({ intent: undefined, commitMarkers: [attempt] });
+const marked = (markers: Markers | undefined): RegisterValue => value(3, { markers });
+const WRITING = marked({ intent: { attempt, next }, commitMarkers: [attempt] });
+const READING = marked({ intent: { attempt, next: undefined }, commitMarkers: [] });
+const NOTED = marked({ intent: undefined, commitMarkers: [attempt] });
 const LISTING = value(9, {
   writer: 'A' as StoreId,
   requests: [
@@ -38,11 +38,11 @@ function isRefused(decode: (bytes: Uint8Array) => unknown, bytes: Uint8Array): b
   }
 }
 
-describe('traces and requests that are not decoded', () => {
+describe('markers and requests that are not decoded', () => {
   it('are refused exactly if decoding would refuse them', () => {
     for (const one of [WRITING, READING, NOTED, LISTING]) {
       const bytes = encodeRegisterValue(one);
-      expect(decodeEncodedValue(bytes)?.traces).toEqual(one.traces);
+      expect(decodeEncodedValue(bytes)?.markers).toEqual(one.markers);
       expect(decodeEncodedValue(bytes)?.body).toEqual(one.body);
       const damaged = [...bytes.keys()].flatMap((at) => [
         bytes.subarray(0, at),
@@ -56,7 +56,7 @@ describe('traces and requests that are not decoded', () => {
   });
 
   it('show whether they have an intent', () => {
-    const rows = [WRITING, READING, NOTED, traced({ intent: undefined, commitMarkers: [] }), traced(undefined)].map(
+    const rows = [WRITING, READING, NOTED, marked({ intent: undefined, commitMarkers: [] }), marked(undefined)].map(
       (one) => encodeRegister(state(ballot(1), { ballot: ballot(1), value: one })),
     );
     expect(rows.map(hasIntentInRegister)).toEqual([true, true, false, false, false]);

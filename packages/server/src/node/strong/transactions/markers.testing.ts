@@ -7,9 +7,9 @@ export const ATTEMPT: TransactionAttempt = { id: 'attempt', proposer, keys: ['a'
 export const CLEAN = writtenValue(1);
 export const WITH_INTENT = {
   ...CLEAN,
-  traces: { intent: { attempt: ATTEMPT, next: writtenValue(2) }, commitMarkers: [] },
+  markers: { intent: { attempt: ATTEMPT, next: writtenValue(2) }, commitMarkers: [] },
 };
-export const WITH_MARKER = { ...CLEAN, traces: { intent: undefined, commitMarkers: [ATTEMPT] } };
+export const WITH_COMMIT_MARKER = { ...CLEAN, markers: { intent: undefined, commitMarkers: [ATTEMPT] } };
 
 /** A register in which this value was chosen, by default in the round of `ATTEMPT`. */
 export function chosenState(value = CLEAN, round = 5): RegisterState {

@@ -6,9 +6,9 @@ import { describe, expect, it, vi } from 'vitest';
 import { manualClock, SILENT_LOG, storedKey, stub } from '../../store/context.testing.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { IntentResolver } from './intent-resolver.ts';
+import { MarkerSweep } from './marker-sweep.ts';
+import { ATTEMPT, CLEAN, chosenState, WITH_COMMIT_MARKER, WITH_INTENT } from './markers.testing.ts';
 import type { IntentParts } from './parts.ts';
-import { TraceSweep } from './trace-sweep.ts';
-import { ATTEMPT, CLEAN, chosenState, WITH_INTENT, WITH_MARKER } from './traces.testing.ts';
 
 const KEY = storedKey('a');
 const rowOf = (value: RegisterValue, key = KEY) => ({
@@ -19,11 +19,11 @@ const rowOf = (value: RegisterValue, key = KEY) => ({
 
 function sweeping(value: RegisterValue, { isHeld = true, isStopping = false } = {}) {
   const clock = manualClock();
-  const [resolveTraces, learn, held] = [vi.fn(), vi.fn(), vi.fn().mockResolvedValue(chosenState(value))];
-  const sweep = new TraceSweep(
+  const [resolveMarkers, learn, held] = [vi.fn(), vi.fn(), vi.fn().mockResolvedValue(chosenState(value))];
+  const sweep = new MarkerSweep(
     stub<NodeContext>({ clock, log: SILENT_LOG, lifecycle: { isStopping }, catalog: { isHeldHere: () => isHeld } }),
     stub<IntentParts>({ acceptor: { held }, statusCache: { learn } }),
-    stub<IntentResolver>({ resolveTraces }),
+    stub<IntentResolver>({ resolveMarkers }),
     () => {},
   );
   sweep.onRows([rowOf(value)]);
@@ -34,19 +34,19 @@ function sweeping(value: RegisterValue, { isHeld = true, isStopping = false } = 
       await setImmediate();
     }
   };
-  return { sweep, clock, pass, resolveTraces, learn, held };
+  return { sweep, clock, pass, resolveMarkers, learn, held };
 }
 
-describe('the sweep of traces', () => {
+describe('the sweep of transaction markers', () => {
   it.each<[string, number, RegisterValue, string[] | undefined]>([
     ['an intent', 4, WITH_INTENT, undefined],
-    ['a commit marker', 12, WITH_MARKER, [ATTEMPT.id, 'committed']],
+    ['a commit marker', 12, WITH_COMMIT_MARKER, [ATTEMPT.id, 'committed']],
   ])('leaves %s to its coordinator for %i seconds', async (_name, seconds, value, learnt) => {
-    const { pass, resolveTraces, learn } = sweeping(value);
+    const { pass, resolveMarkers, learn } = sweeping(value);
     await pass(seconds - 1);
-    expect(resolveTraces).not.toHaveBeenCalled();
+    expect(resolveMarkers).not.toHaveBeenCalled();
     await pass(1);
-    expect(resolveTraces.mock.calls).toEqual([[namespaceIdOf(KEY), ATTEMPT]]);
+    expect(resolveMarkers.mock.calls).toEqual([[namespaceIdOf(KEY), ATTEMPT]]);
     expect(learn.mock.lastCall).toEqual(learnt);
   });
 
@@ -54,7 +54,7 @@ describe('the sweep of traces', () => {
     const { sweep } = sweeping(WITH_INTENT);
     const isTidied = sweep.watchPresent();
     expect([...sweep.keysWithIntents()]).toEqual([KEY]);
-    sweep.onRows([rowOf(WITH_MARKER)]);
+    sweep.onRows([rowOf(WITH_COMMIT_MARKER)]);
     expect([[...sweep.keysWithIntents()], isTidied()]).toEqual([[], false]);
     sweep.onRows([rowOf(CLEAN), rowOf(WITH_INTENT, storedKey('b'))]);
     expect([sweep.count, isTidied()]).toEqual([1, true]);
