@@ -68,7 +68,7 @@ export const HOME_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'const confirming = this.leasesFor(key).filter(',
       },
       {
-        file: 'packages/server/src/node/strong/registers/registers.ts',
+        file: 'packages/server/src/node/strong/registers/proposer.ts',
         find: ' && leases.length > 0',
         replacement: '',
       },

@@ -67,7 +67,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a proposer uses a cached ballot once',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/registers.ts',
+        file: 'packages/server/src/node/strong/registers/proposer.ts',
         find: 'const entry = this.#cache.take(key);',
         replacement: 'const entry = this.#cache.take(key);\n    if (entry) this.#cache.put(key, entry);',
       },
@@ -367,7 +367,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'no register is read from a retired store, because it may have been deleted since',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/registers.ts',
+        file: 'packages/server/src/node/strong/registers/proposer.ts',
         find: 'isOfCatalog || !catalog.layout.isRetired(id)',
         replacement: 'isOfCatalog || id !== undefined',
       },

@@ -282,7 +282,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a proposer does not use the ballot that it had for a register before its removal',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/registers.ts',
+        file: 'packages/server/src/node/strong/registers/proposer.ts',
         find: 'entry.ballot.round > floor.round',
         replacement: 'entry.ballot.round > 0',
       },

@@ -4,7 +4,7 @@ import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts'
 import type { CacheEntry } from './cache-entry.ts';
 import { NO_FLOOR } from './floor.ts';
 import type { Accept, Reply } from './messages.ts';
-import type { Attempt, Operation, OperationResult, Proposer, Transition } from './operation.ts';
+import type { Attempt, Operation, OperationResult, ProposerConfig, Transition } from './operation.ts';
 import {
   outcomeIfStopped,
   retry,
@@ -32,7 +32,7 @@ import {
 } from './register.testing.ts';
 import type { Proposal, RegisterValue } from './register.ts';
 
-const PROPOSER: Proposer = { id: P, quorum: { required: 2 }, compression: NO_COMPRESSION };
+const PROPOSER: ProposerConfig = { id: P, quorum: { required: 2 }, compression: NO_COMPRESSION };
 const attempt = (round: number, wallMs = 1000): Attempt => ({ round, wallMs, members: MEMBERS });
 const [a, b, c] = MEMBERS.map(({ name }) => name) as [
   (typeof MEMBERS)[0]['name'],

@@ -72,7 +72,7 @@ export interface Gc {
 export function buildGc(context: Dependencies, needs: Needs, options: GcOptions): Gc {
   const { catalog, clock, peers } = context;
   const { repair, linkOwner, purge, leftoverBytes } = needs;
-  const { proposer: registers, chosenFlags, markerSweep, knownStores } = needs.strong;
+  const { proposer, chosenFlags, markerSweep, knownStores } = needs.strong;
   const { removeEveryMs: everyMs = REMOVE_EVERY_MS, tombstonesKeptMs: keptMs = TOMBSTONES_KEPT_MS } = options;
   const throttle = new WriteThrottle(clock);
   const promises = new ExpiryPromises(context);
@@ -82,7 +82,7 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
   });
   const removedKeys = new RemovedKeys(clock);
   const questions = new TombstoneQuestions(context, knownStores);
-  const registerGc = new RegisterGc(context, { throttle, registers, chosenFlags, questions, removedKeys, keptMs });
+  const registerGc = new RegisterGc(context, { throttle, proposer, chosenFlags, questions, removedKeys, keptMs });
   const keptRows = new KeptRows(context, options.keepDeletedMs ?? KEEP_DELETED_SECONDS_DEFAULT * 1_000);
   const removal = new GarbageCollector(context, {
     throttle,

@@ -85,7 +85,7 @@ interface Outcome {
 
 interface RegisterGcParts {
   readonly throttle: WriteThrottle;
-  readonly registers: Strong['proposer'];
+  readonly proposer: Strong['proposer'];
   readonly chosenFlags: Strong['chosenFlags'];
   readonly questions: TombstoneQuestions;
   readonly removedKeys: RemovedKeys;
@@ -177,7 +177,7 @@ export class RegisterGc {
     );
     let failed = 0;
     await inParallel(own, EXPIRING_AT_ONCE, async (key) => {
-      await this.#parts.registers.read(key, 'removal', new Deadline(clock, READ_TIMEOUT_MS)).catch(() => failed++);
+      await this.#parts.proposer.read(key, 'removal', new Deadline(clock, READ_TIMEOUT_MS)).catch(() => failed++);
     });
     return { replaced: own.length - failed, failed };
   }

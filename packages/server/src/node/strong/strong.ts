@@ -30,8 +30,8 @@ import { leaseHolders } from './registers/leases/lease-holders.ts';
 import { LeasedReads } from './registers/leases/leased-reads.ts';
 import { buildLeases } from './registers/leases/leases.ts';
 import { LocalRequests } from './registers/local-requests.ts';
+import { Proposer } from './registers/proposer.ts';
 import { RegisterRequests } from './registers/register-requests.ts';
-import { Registers } from './registers/registers.ts';
 import { RelaxedReads } from './registers/relaxed-reads.ts';
 import { Coordinator } from './transactions/coordinator.ts';
 import { IntentResolver } from './transactions/intent-resolver.ts';
@@ -77,7 +77,7 @@ export interface Strong {
   // For the other subsystems.
 
   /** Runs Paxos from this node, without routing. */
-  readonly proposer: Pick<Registers, 'read' | 'change' | 'spread' | 'onLayoutChange'>;
+  readonly proposer: Pick<Proposer, 'read' | 'change' | 'spread' | 'onLayoutChange'>;
   readonly learner: Pick<Learner, 'isOverdue' | 'saveNow'>;
   /** The values that are known to be chosen, although their rows do not say so yet. */
   readonly chosenFlags: Pick<ChosenFlags, 'of' | 'withChosen' | 'onRow' | 'watchPresent' | 'hurry' | 'count'>;
@@ -135,7 +135,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
     onScanned: (rows) => markerSweep.onRows(rows),
   });
   const { flags: chosenFlags, promptFlags, notices, unfinished, view } = learner;
-  const proposer: Registers = new Registers(context, {
+  const proposer: Proposer = new Proposer(context, {
     acceptor,
     knownStores,
     notices,
@@ -147,7 +147,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
 
   // Reads, which may meet the intents of transactions.
   const { intentProposer, decisions, statusCache } = proposer;
-  const reads = new LeasedReads(context, { registers: proposer, acceptor, held: heldLeases, confirmed });
+  const reads = new LeasedReads(context, { proposer, acceptor, held: heldLeases, confirmed });
   const intentReads = new IntentReads(context, { reads, acceptor, intentProposer, decisions, statusCache });
   const intents = { intentProposer, decisions, statusCache, intentReads, acceptor };
 
@@ -162,7 +162,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
   const transactions = new TransactionRouting(context, coordinator, hotKeys, turns, intentResolver.window);
 
   // Requests for one key.
-  const local = new LocalRequests(context, { registers: proposer, reads, intentReads, acceptor, hotKeys, turns });
+  const local = new LocalRequests(context, { proposer, reads, intentReads, acceptor, hotKeys, turns });
   const guesses = new Guesses(context, { localRequests: local, hotKeys, turns });
   const requests = new RegisterRequests(context, local, hotKeys, guesses);
 

@@ -16,7 +16,7 @@ import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/pro
 import type { Request } from '@meridian/core/protocol/messages';
 import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import type { RegisterAnswer } from './registers.ts';
+import type { RegisterAnswer } from './proposer.ts';
 
 /** How a request was decided. */
 export type Counts = Pick<RegisterAnswer, 'store' | 'rounds' | 'asked' | 'answered'>;

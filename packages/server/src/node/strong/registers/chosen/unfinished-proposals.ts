@@ -11,7 +11,7 @@ import { yieldToOthers } from '../../../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../../../store/context.ts';
 import { pagesOf } from '../../../store/rows/pages.ts';
 import { valueAtHand } from '../known-values.ts';
-import type { Registers } from '../registers.ts';
+import type { Proposer } from '../proposer.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
 import { UnreplicatedValues } from './unreplicated-values.ts';
 
@@ -40,7 +40,7 @@ const ARRIVAL_MS_MAX = 60_000;
 export interface Finishing {
   readonly random: Random;
   /** The proposer reports to the learner, and so is built after it. */
-  readonly proposer: () => Pick<Registers, 'handOver' | 'isProposerOf' | 'settle'>;
+  readonly proposer: () => Pick<Proposer, 'handOver' | 'isProposerOf' | 'settle'>;
   /** See `HotKeys.isLeftToOthers`. */
   readonly isLeftToOthers: (key: RecordKey) => boolean;
   /** Called with each page of a scan, so that others need no scan of their own. */

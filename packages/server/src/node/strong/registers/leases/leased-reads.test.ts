@@ -43,7 +43,7 @@ it.each([
   };
   const held = { isReader: true, onRead() {}, in: () => [facts.lease] } as never;
   const reads = new LeasedReads(context as never, {
-    registers: { read: async () => ({ found, value: value(2), isByLease: false }) } as never,
+    proposer: { read: async () => ({ found, value: value(2), isByLease: false }) } as never,
     acceptor: { held: async () => facts.row } as never,
     held,
     confirmed: new ConfirmedKeys(context as never, held),

@@ -4,14 +4,14 @@ import type { Found } from '@meridian/core/consensus/paxos/operation';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { DurableAcceptor } from '../durable-acceptor.ts';
-import type { RegisterAnswer, Registers } from '../registers.ts';
+import type { Proposer, RegisterAnswer } from '../proposer.ts';
 import type { ConfirmedKeys } from './confirmed-keys.ts';
 import type { HeldLeases, Lease } from './held-leases.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'metrics' | 'store'>;
 
 interface Parts {
-  readonly registers: Registers;
+  readonly proposer: Proposer;
   readonly acceptor: DurableAcceptor;
   readonly held: HeldLeases;
   readonly confirmed: ConfirmedKeys;
@@ -32,13 +32,13 @@ export class LeasedReads {
    * @throws QUORUM_UNAVAILABLE
    */
   read(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
-    const { held, registers } = this.#parts;
+    const { held, proposer } = this.#parts;
     held.onRead(key);
-    return held.isReader ? this.#readLeased(key, requestId, deadline) : registers.read(key, requestId, deadline);
+    return held.isReader ? this.#readLeased(key, requestId, deadline) : proposer.read(key, requestId, deadline);
   }
 
   async #readLeased(key: RecordKey, requestId: string, deadline: Deadline): Promise<RegisterAnswer> {
-    const { acceptor, confirmed, registers } = this.#parts;
+    const { acceptor, confirmed, proposer } = this.#parts;
     const { clusterClock, metrics, store } = this.#context;
     const leases = confirmed.leasesFor(key);
     const confirmation = confirmed.under(key, leases);
@@ -51,7 +51,7 @@ export class LeasedReads {
         return { value, store: store.id, rounds: 0, asked: 1, answered: 1, hops: [], isByLease: true };
       }
     }
-    const answer = await registers.read(key, requestId, deadline);
+    const answer = await proposer.read(key, requestId, deadline);
     if (answer.found && confirmed.cover(key, leases, answer.value))
       void this.#confirm(key, answer.found, leases, requestId);
     return answer;
@@ -68,10 +68,10 @@ export class LeasedReads {
     leases: readonly Lease[],
     requestId: string,
   ): Promise<void> {
-    const { confirmed, registers } = this.#parts;
+    const { confirmed, proposer } = this.#parts;
     if (confirmed.confirm(key, { ballot, leases }, witnessesOf(queries, ballot))) return;
     const grantors = leases.map(({ grantor }) => grantor);
-    const more = await registers.askAlso(key, queries, grantors, requestId);
+    const more = await proposer.askAlso(key, queries, grantors, requestId);
     confirmed.confirm(key, { ballot, leases }, witnessesOf(more, ballot));
   }
 }

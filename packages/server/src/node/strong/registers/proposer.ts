@@ -98,7 +98,7 @@ export interface ChangeAnswer extends RegisterAnswer {
  * 2. A result is returned only if the quorum that decided it is still valid for the key. If the layout has changed meanwhile, the
  *    operation is first repeated with the new replicas.
  */
-export class Registers {
+export class Proposer {
   readonly statusCache: StatusCache;
   readonly intentProposer: IntentProposer;
   readonly decisions: Decisions;
