@@ -62,12 +62,13 @@ export const KEPT: Readonly<Record<string, string>> = {
   UnshownValues: '#looks',
   Views: '*',
 
-  // Backups and cuts, by their target or kind.
+  // Backups and watermarks, by their target or kind.
   BackupMaintenance: '#missing #unseen',
   Backups: '#copies #renewals',
-  Cuts: '#byKind #led',
+  BackupSnapshots: '#led',
   DueCopies: '#due',
   StoredCuts: '#cuts',
+  Watermarks: '#byKind',
 
   // Caches, and what a node remembers of recent requests. A `BoundedMap` needs no entry here.
   BallotCache: '*',

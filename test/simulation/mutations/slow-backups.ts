@@ -20,7 +20,7 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'age-of-last-upload': {
     rule: 'with transactions, a backup is as old as its last usable cut',
-    edits: [{ file: BACKUPS, find: 'copy.last, this.cuts.areNeeded)', replacement: 'copy.last, false)' }],
+    edits: [{ file: BACKUPS, find: 'copy.last, this.snapshots.areNeeded)', replacement: 'copy.last, false)' }],
     foundBy: scenario('slow-backups', 'cutThatIsNotStored'),
   },
   'own-part-makes-a-cut': {
@@ -42,7 +42,7 @@ export const SLOW_BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store whose backup has had a transaction needs cuts, also after a restart before the first',
     edits: [
       {
-        file: 'packages/server/src/node/backup/cuts.ts',
+        file: 'packages/server/src/node/backup/snapshots.ts',
         find: 'if (!wereNeeded && this.areNeeded)',
         replacement: 'if (wereNeeded && !this.areNeeded)',
       },

@@ -299,12 +299,12 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: '11: no store is released until all are copied',
     edits: [
       {
-        file: 'packages/server/src/node/backup/cuts.ts',
+        file: 'packages/server/src/node/backup/snapshots.ts',
         find: 'part.read.resolve(true);',
         replacement: 'await release(this.#context.store, part.id);\n part.read.resolve(true);',
       },
       {
-        file: 'packages/server/src/node/backup/cuts.ts',
+        file: 'packages/server/src/node/backup/snapshots.ts',
         find: 'const hasLasted = await release(this.#context.store, id);',
         replacement: 'const hasLasted = true;',
       },

@@ -97,19 +97,19 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('watch+usual-faults+plain'),
   },
-  'cut-is-not-fresh': {
+  'watermark-is-not-fresh': {
     rule: 'reported sequences count once the store has all writes of a later time',
     edits: [
       {
-        file: 'packages/server/src/node/watch/cuts.ts',
+        file: 'packages/server/src/node/watch/watermarks.ts',
         find: 'atMs + marginMs < freshAtMs',
         replacement: 'atMs + marginMs < nowMs',
       },
     ],
-    foundBy: scenario('watch-cuts', 'watcherLeavesLaggingSource'),
+    foundBy: scenario('watch-watermarks', 'watcherLeavesLaggingSource'),
   },
-  'cut-of-any-page': {
-    rule: 'only a complete page vouches for a cut',
+  'watermark-of-any-page': {
+    rule: 'only a complete page vouches for a watermark',
     edits: [
       {
         file: 'packages/server/src/node/watch/reading.ts',
@@ -119,7 +119,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('watch+calm+plain'),
   },
-  'cut-of-one-source': {
+  'watermark-of-one-source': {
     rule: 'the lowest entries of all sources count',
     edits: [
       {
@@ -128,45 +128,47 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'const lowest = Math.max(',
       },
     ],
-    foundBy: scenario('watch-cuts', 'watcherLeavesRegionWithOneLaggingStore'),
+    foundBy: scenario('watch-watermarks', 'watcherLeavesRegionWithOneLaggingStore'),
   },
-  'cut-before-comparison': {
-    rule: 'the cut stands still while a comparison is pending',
+  'watermark-before-comparison': {
+    rule: 'the watermark stands still while a comparison is pending',
     edits: [
       {
-        file: 'packages/server/src/node/watch/cuts.ts',
+        file: 'packages/server/src/node/watch/watermarks.ts',
         find: 'records || (isStrong && registers)',
         replacement: 'isStrong && registers',
       },
     ],
-    foundBy: scenario('watch-cuts', 'watcherLeavesSourceBeforeComparison'),
+    foundBy: scenario('watch-watermarks', 'watcherLeavesSourceBeforeComparison'),
   },
-  'cut-without-margin': {
-    rule: 'the cut of registers waits until their flags are written',
-    edits: [{ file: 'packages/server/src/node/watch/cuts.ts', find: 'isStrong ? UNFLAGGED_MS : 0', replacement: '0' }],
-    foundBy: seeds('watch-cuts+plain'),
+  'watermark-without-margin': {
+    rule: 'the watermark of registers waits until their flags are written',
+    edits: [
+      { file: 'packages/server/src/node/watch/watermarks.ts', find: 'isStrong ? UNFLAGGED_MS : 0', replacement: '0' },
+    ],
+    foundBy: seeds('watch-watermarks+plain'),
   },
   'late-flag-goes-unnoticed': {
     rule: 'a node says so if it cannot write flags in time',
     edits: [
       {
-        file: 'packages/server/src/node/watch/cuts.ts',
+        file: 'packages/server/src/node/watch/watermarks.ts',
         find: 'records || (isStrong && registers)',
         replacement: 'records',
       },
     ],
-    foundBy: seeds('watch-cuts+plain'),
+    foundBy: seeds('watch-watermarks+plain'),
   },
   'move-keeps-places': {
-    rule: 'after a move, every source begins at the cut',
+    rule: 'after a move, every source begins at the watermark',
     edits: [
       {
         file: 'packages/core/src/replication/watch/position.ts',
-        find: 'sequence: cut.sequences.get(id) as Sequence',
-        replacement: 'sequence: places.get(id)?.sequence ?? (cut.sequences.get(id) as Sequence)',
+        find: 'sequence: watermark.sequences.get(id) as Sequence',
+        replacement: 'sequence: places.get(id)?.sequence ?? (watermark.sequences.get(id) as Sequence)',
       },
     ],
-    foundBy: scenario('watch-cuts', 'sourceTakesOverKeysOfLaggingOne'),
+    foundBy: scenario('watch-watermarks', 'sourceTakesOverKeysOfLaggingOne'),
   },
   'swapped-namespace-goes-unnoticed': {
     rule: 'another namespace under the same name causes a reset',

@@ -5,7 +5,7 @@ import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { CUT, CUT_FIELD } from '@meridian/core/protocol/calls';
 import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { restored } from '../../../packages/server/src/node/backup/cuts.testing.ts';
+import { restored } from '../../../packages/server/src/node/backup/snapshots.testing.ts';
 import {
   onCluster,
   optionsOf,

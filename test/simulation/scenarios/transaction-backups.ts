@@ -15,7 +15,7 @@ import {
   REQUEST_FIELD,
 } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { keysWithRestoredRequests, restored } from '../../../packages/server/src/node/backup/cuts.testing.ts';
+import { keysWithRestoredRequests, restored } from '../../../packages/server/src/node/backup/snapshots.testing.ts';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import { put, transact } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';

@@ -79,7 +79,7 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     excludes: [...['layout-changes', 'namespace-moves', 'upgrade'], ...['lost-disks', 'damaged-disks', 'retirements']],
   },
   watch: { ...OF_WATCH, about: 'six watchers that move between nodes, and reads that wait', share: 0.1 },
-  'watch-cuts': {
+  'watch-watermarks': {
     ...OF_WATCH,
     about: 'the same, while a store cannot record that its value was chosen',
     share: 0.02,

@@ -505,7 +505,7 @@ export const watchResult = tuple(
   { to: watchPlace },
   { isComplete: flag },
   { clockMs: whole },
-  { cut: vector },
+  { watermark: vector },
   { epoch: whole },
   { waitedMs: whole },
   { stalenessMs: nullable(whole) },

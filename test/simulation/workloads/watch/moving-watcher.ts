@@ -12,7 +12,7 @@ import type { SimulatedNamespace } from '../../cluster/targets.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import { SimulatedServer } from '../../ports/simulated-database.ts';
 import type { AcknowledgedWrites } from './acknowledged-writes.ts';
-import { checkChosen, checkCursor, checkCut, differenceOf, isRemovedByWrongClock } from './watch-checks.ts';
+import { checkChosen, checkCursor, checkWatermark, differenceOf, isRemovedByWrongClock } from './watch-checks.ts';
 import { WatcherCopy, watchBroken } from './watcher-copy.ts';
 
 const OPTIONS = { requestId: 'watch', level: 'eventual', isDefaultLevel: false, timeoutMs: 2_000 } as const;
@@ -44,7 +44,7 @@ export class MovingWatcher {
   isSettled = false;
   sleepMsMax = 12_000;
   /** Only where no disk is lost, no layout changes and no clock is wrong, because a move may then end in a reset. */
-  checksCuts = false;
+  checksWatermarks = false;
   /** If it is set, `stalenessMs` is checked against these writes. */
   acknowledged: AcknowledgedWrites | undefined;
   readonly #cluster: SimulatedCluster;
@@ -147,11 +147,11 @@ export class MovingWatcher {
     else if (cursor !== undefined) {
       this.#cursor = cursor;
       this.#position = CURSORS.open(cursor, CURSORS.tagOf(this.#namespace, this.#scope))!;
-      if (events[0]?.type === 'ready' && (this.#position.cut?.sequences.size ?? 0) < this.#position.ids.length)
-        this.#count('ready without a cut');
+      if (events[0]?.type === 'ready' && (this.#position.watermark?.sequences.size ?? 0) < this.#position.ids.length)
+        this.#count('ready without a watermark');
       if (!this.#isDoubled || this.#position.places.size === 1)
         checkCursor(this.#cluster, this.#position, this.#scope, this.#copy);
-      if (this.checksCuts) checkCut(this.#cluster, this.#position, this.#scope, this.#copy);
+      if (this.checksWatermarks) checkWatermark(this.#cluster, this.#position, this.#scope, this.#copy);
     }
     if (!this.isSettled && this.#random.chance(this.#slowness))
       connection.fullUntilMs = this.#cluster.time.nowMs + this.#random.between(1, 800);

@@ -51,11 +51,11 @@ export function checkCursor(cluster: SimulatedCluster, position: Position, scope
   }
 }
 
-/** The cut says the same of all other stores. This checks it as if the watcher moved to each of them now, which it seldom does. */
-export function checkCut(cluster: SimulatedCluster, position: Position, scope: Scope, copy: WatcherCopy): void {
+/** The watermark says the same of all other stores. This checks it as if the watcher moved to each of them now, which it seldom does. */
+export function checkWatermark(cluster: SimulatedCluster, position: Position, scope: Scope, copy: WatcherCopy): void {
   const timeMs = Math.min(...[...position.places.values()].map((place) => place.timeMs));
   const moved = { plain: copy.plain, unnamed: copy.unnamed, hasMovedSinceReset: true };
-  for (const [id, sequence] of position.cut?.sequences ?? []) {
+  for (const [id, sequence] of position.watermark?.sequences ?? []) {
     const place = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untraced: null, walkFrom: null };
     checkCursor(cluster, { ...position, places: new Map([[id, place]]) }, scope, moved);
   }

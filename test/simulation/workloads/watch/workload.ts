@@ -27,7 +27,7 @@ const DOUBLE: SimulatedNamespace = {
   mode: 'eventual',
 };
 const WATCHERS = 6;
-/** Enough for the first cut of a strong namespace, which also waits until the proposals of the nodes' start are settled. */
+/** Enough for the first watermark of a strong namespace, which also waits until the proposals of the nodes' start are settled. */
 const WARM_UP_MS = 24_000;
 /** Until this time after the faults, a lost write can still spread, or a value expire. */
 const QUIET_MS = 12_000;
@@ -44,15 +44,15 @@ export class WatchWorkload implements Workload {
   readonly #delaysFlags: boolean;
   readonly #isCalm: boolean;
   /**
-   * Whether `#delayFlags` loses a proposal and its notice on a connection that stays open and carries later pings. TCP cannot do that. Cuts
-   * hold even so, but freshness is not judged then: a node takes a ping as proof that it has got the notices that were sent before.
+   * Whether `#delayFlags` loses a proposal and its notice on a connection that stays open and carries later pings. TCP cannot do that.
+   * Watermarks hold even so, but freshness is not judged then: a node takes a ping as proof that it has got the notices that were sent before.
    */
   readonly #losesSilently: boolean;
   #written = 0;
 
   constructor(run: Run, random: SeededRandom) {
     [this.#run, this.#random] = [run, random];
-    this.#delaysFlags = run.has('watch-cuts');
+    this.#delaysFlags = run.has('watch-watermarks');
     this.#isCalm = run.isCalm && !this.#delaysFlags;
     this.#losesSilently = this.#delaysFlags && random.chance(0.5);
     const { placement, ...settings } = random.pick(this.#fittingNamespaces());
@@ -80,7 +80,7 @@ export class WatchWorkload implements Workload {
     this.#watchers.start(WATCHERS, this.namespaces, SCOPES);
     for (const watcher of this.#watchers.all) {
       if (this.#isCalm) watcher.sleepMsMax = 5_000;
-      watcher.checksCuts = isCalm;
+      watcher.checksWatermarks = isCalm;
       if (isCalm && !this.#losesSilently) watcher.acknowledged = this.#acknowledged;
     }
     if (this.#delaysFlags) await this.#delayFlags();
@@ -91,11 +91,11 @@ export class WatchWorkload implements Workload {
     const watchers = this.#watchers;
     if (!this.#isCalm) await this.#run.cluster.time.sleep(QUIET_MS);
     await watchers.finish();
-    // A watcher that leaves before it is ready has no cut.
+    // A watcher that leaves before it is ready has no watermark.
     if (this.#isCalm && watchers.count(/^reset: (?!start|no-cut)/) > 0)
       throw watchBroken('a watcher that has kept up was reset');
     if (this.#isCalm && watchers.count(/^ready without/) > 0)
-      throw watchBroken('a cursor in a healthy cluster has no cut');
+      throw watchBroken('a cursor in a healthy cluster has no watermark');
   }
 
   counts(): Readonly<Record<string, number>> {

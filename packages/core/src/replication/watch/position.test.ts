@@ -9,7 +9,12 @@ const sequences = new Map([
   [US, 50 as Sequence],
   [EU, 30 as Sequence],
 ]);
-const position: Position = { ...basis, assignment: 1, places: new Map([[US, place]]), cut: { sequences, epoch: 8 } };
+const position: Position = {
+  ...basis,
+  assignment: 1,
+  places: new Map([[US, place]]),
+  watermark: { sequences, epoch: 8 },
+};
 const inUs: View = {
   ...basis,
   assignment: 1,
@@ -25,15 +30,15 @@ describe('a watcher with a cursor', () => {
     expect(stepFrom(position, inUs)).toEqual({ kind: 'stays', position });
   });
 
-  it('begins at the cut in other sources, and has no cut then', () => {
+  it('begins at the watermark in other sources, and has no watermark then', () => {
     const places = new Map([[EU, { ...place, sequence: 30, untraced: null }]]);
-    const moved = { ...position, assignment: 2, places, cut: undefined };
+    const moved = { ...position, assignment: 2, places, watermark: undefined };
     expect(stepFrom(position, inEu)).toEqual({ kind: 'moves', position: moved });
   });
 
   it.each<[string, string, View]>([
-    ['its cut lacks the new source', 'no-cut', { ...inEu, sources: [AP] }],
-    ['its cut is older than the layout', 'layout', { ...inEu, movesFromEpoch: 9 }],
+    ['its watermark lacks the new source', 'no-cut', { ...inEu, sources: [AP] }],
+    ['its watermark is older than the layout', 'layout', { ...inEu, movesFromEpoch: 9 }],
     ['any store has a new disk', 'disk', { ...inUs, ids: [US, EU, 'ap-1.b' as StoreId] }],
     ['any store was retired', 'disk', { ...inUs, standingOf: (id) => (id === AP ? 'retired' : 'present') }],
     ['the namespace was created anew', 'namespace', { ...inUs, namespace: 'default.2' as NamespaceId }],

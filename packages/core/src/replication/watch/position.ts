@@ -9,7 +9,7 @@ export const RESET_REASONS = ['start', 'cursor', 'removed', 'namespace', 'disk',
 export type ResetReason = (typeof RESET_REASONS)[number];
 
 /** For each store, a sequence up to which the watcher has all that this store has, or something later. */
-export interface Cut {
+export interface Watermark {
   readonly sequences: VersionVector;
   /** The phase of the layout in which that was found. */
   readonly epoch: number;
@@ -31,7 +31,7 @@ export interface Basis {
 export interface Position extends Basis {
   /** The place in each source. */
   readonly places: ReadonlyMap<StoreId, Place>;
-  readonly cut: Cut | undefined;
+  readonly watermark: Watermark | undefined;
   /** Until this time, a part of a key that the watcher holds may expire while the rest stays. Cursors of release 0.4.0 do not say. */
   readonly partsUntilMs?: number | undefined;
 }
@@ -60,24 +60,24 @@ export function stepFrom(position: Position, view: View): CursorAction {
   if (position.ids.some((id) => isLost(id, view))) return reset('disk');
   const known = position.ids.filter((id) => view.standingOf(id) === 'present');
   const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])], partsUntilMs: position.partsUntilMs };
-  const { places, cut } = position;
+  const { places, watermark } = position;
   const hasSameSources = position.assignment === view.assignment && view.sources.every((id) => places.has(id));
   if (hasSameSources && position.epoch >= view.staysFromEpoch)
-    return { kind: 'stays', position: { ...basis, epoch: position.epoch, places, cut } };
-  if (!cut || !view.sources.every((id) => cut.sequences.has(id))) return reset('no-cut');
-  if (cut.epoch < view.movesFromEpoch) return reset('layout');
+    return { kind: 'stays', position: { ...basis, epoch: position.epoch, places, watermark } };
+  if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
+  if (watermark.epoch < view.movesFromEpoch) return reset('layout');
   const timeMs = Math.min(...[...places.values()].map((place) => place.timeMs));
   const placeIn = (id: StoreId): Place => ({
-    sequence: cut.sequences.get(id) as Sequence,
+    sequence: watermark.sequences.get(id) as Sequence,
     timeMs,
     expiredUpTo: NO_SEQUENCE,
     untraced: null,
     walkFrom: null,
   });
-  // The cut is used up. The new sources may show older values, so it is no longer true that the watcher has all up to it.
+  // The watermark is used up. The new sources may show older values, so it is no longer true that the watcher has all up to it.
   return {
     kind: 'moves',
-    position: { ...basis, places: new Map(view.sources.map((id) => [id, placeIn(id)])), cut: undefined },
+    position: { ...basis, places: new Map(view.sources.map((id) => [id, placeIn(id)])), watermark: undefined },
   };
 }
 
@@ -103,12 +103,12 @@ export function awaitsPartialExpiry({ places, partsUntilMs = Number.POSITIVE_INF
   return [...places.values()].some(({ timeMs }) => timeMs <= partsUntilMs);
 }
 
-/** What holds for all keys, if each of these cuts holds for the keys of one source. */
-export function commonCut(cuts: readonly Cut[]): Cut {
+/** What holds for all keys, if each of these watermarks holds for the keys of one source. */
+export function commonWatermark(watermarks: readonly Watermark[]): Watermark {
   const sequences = new Map<StoreId, Sequence>();
-  for (const id of cuts[0]?.sequences.keys() ?? []) {
-    const lowest = Math.min(...cuts.map((cut) => cut.sequences.get(id) ?? -1));
+  for (const id of watermarks[0]?.sequences.keys() ?? []) {
+    const lowest = Math.min(...watermarks.map((watermark) => watermark.sequences.get(id) ?? -1));
     if (lowest >= 0) sequences.set(id, lowest as Sequence);
   }
-  return { sequences, epoch: Math.min(...cuts.map(({ epoch }) => epoch)) };
+  return { sequences, epoch: Math.min(...watermarks.map(({ epoch }) => epoch)) };
 }

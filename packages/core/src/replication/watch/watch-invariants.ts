@@ -29,8 +29,8 @@ export function assertGoesOn(
   );
   if (kind === 'stays') return;
   invariant(
-    view.sources.every((id) => position.places.get(id)?.sequence === before.cut?.sequences.get(id)),
-    'rule 8 of watch: after a move, each source begins at the cut',
+    view.sources.every((id) => position.places.get(id)?.sequence === before.watermark?.sequences.get(id)),
+    'rule 8 of watch: after a move, each source begins at the watermark',
   );
-  invariant(position.cut === undefined, 'rule 8 of watch: a move uses up the cut');
+  invariant(position.watermark === undefined, 'rule 8 of watch: a move uses up the watermark');
 }

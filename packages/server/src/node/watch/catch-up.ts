@@ -143,7 +143,7 @@ export class WatcherCatchUp {
       if (!page) return undefined;
       places.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
     }
-    const reading = readingAt({ ...basisOf(view), places, cut: undefined, partsUntilMs: 0 });
+    const reading = readingAt({ ...basisOf(view), places, watermark: undefined, partsUntilMs: 0 });
     watcher.own = reading;
     watcher.isReady = false;
     watcher.getsAllKeys = why !== 'now';

@@ -19,11 +19,11 @@ const POSITION = {
     ['eu-1.a', { sequence: 0, timeMs: 4, expiredUpTo: 5, untraced: 0, walkFrom: 'a/é' }],
     ['us-1.a', { sequence: 6, timeMs: 7, expiredUpTo: 8, untraced: null, walkFrom: null }],
   ]),
-  cut: { epoch: 0, sequences: new Map([['ap-1.a', 0]]) },
+  watermark: { epoch: 0, sequences: new Map([['ap-1.a', 0]]) },
   partsUntilMs: 9,
 } as unknown as Position;
 
-it.each([POSITION, { ...POSITION, isLww: false, cut: undefined, partsUntilMs: undefined }])(
+it.each([POSITION, { ...POSITION, isLww: false, watermark: undefined, partsUntilMs: undefined }])(
   'gives another node the whole position, if that has the same secret (%#)',
   (position) => {
     const text = cursors.textOf(position, TAG);

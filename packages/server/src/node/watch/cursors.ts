@@ -55,14 +55,24 @@ function invalid(detail: string): MeridianError {
 }
 
 /** Numbers that may be missing are written plus one, so that 0 stands for none. */
-function encoded({ namespace, isLww, file, epoch, assignment, ids, places, cut, partsUntilMs }: Position): Uint8Array {
+function encoded({
+  namespace,
+  isLww,
+  file,
+  epoch,
+  assignment,
+  ids,
+  places,
+  watermark,
+  partsUntilMs,
+}: Position): Uint8Array {
   writer.shortText(namespace);
-  for (const number of [Number(isLww), file, epoch, assignment, (cut?.epoch ?? -1) + 1, ids.length])
+  for (const number of [Number(isLww), file, epoch, assignment, (watermark?.epoch ?? -1) + 1, ids.length])
     writer.varint(number);
   for (const id of ids) {
     const place = places.get(id);
     writer.shortText(id);
-    writer.varint((cut?.sequences.get(id) ?? -1) + 1);
+    writer.varint((watermark?.sequences.get(id) ?? -1) + 1);
     writer.varint((place?.sequence ?? -1) + 1);
     if (!place) continue;
     for (const number of [place.timeMs, place.expiredUpTo, (place.untraced ?? -1) + 1, Number(place.walkFrom !== null)])
@@ -87,17 +97,17 @@ function decoded(reader: ByteReader): Position {
     epoch: reader.varint(),
     assignment: reader.varint(),
   };
-  const cutEpoch = optional();
+  const watermarkEpoch = optional();
   const [ids, sequences, places] = [[] as StoreId[], new Map<StoreId, Sequence>(), new Map<StoreId, Place>()];
   for (let left = reader.count(); left > 0; left--) {
     const id = reader.shortText() as StoreId;
-    const [inCut, sequence] = [optional(), optional()] as [Sequence | null, Sequence | null];
+    const [inWatermark, sequence] = [optional(), optional()] as [Sequence | null, Sequence | null];
     ids.push(id);
-    if (inCut !== null) sequences.set(id, inCut);
+    if (inWatermark !== null) sequences.set(id, inWatermark);
     if (sequence === null) continue;
     const place = { sequence, timeMs: reader.varint(), expiredUpTo: reader.varint() as Sequence, untraced: optional() };
     places.set(id, { ...place, walkFrom: reader.varint() === 1 ? textOfUtf8(reader.blob()) : null });
   }
-  const cut = cutEpoch === null ? undefined : { sequences, epoch: cutEpoch };
-  return { ...basis, ids, places, cut, partsUntilMs: reader.isAtEnd ? undefined : reader.varint() };
+  const watermark = watermarkEpoch === null ? undefined : { sequences, epoch: watermarkEpoch };
+  return { ...basis, ids, places, watermark, partsUntilMs: reader.isAtEnd ? undefined : reader.varint() };
 }

@@ -30,7 +30,7 @@ it('gets the whole page back', () => {
     to: PLACE,
     isComplete: true,
     clockMs: 8,
-    cut: new Map([[STORE, 9 as Sequence]]),
+    watermark: new Map([[STORE, 9 as Sequence]]),
     epoch: 10,
     waitedMs: 11,
     stalenessMs: 12,

@@ -36,8 +36,8 @@ export interface Page {
   readonly isComplete: boolean;
   /** The store's clock. It may be behind `to`, if that comes from another store. */
   readonly clockMs: number;
-  /** The store's cut and epoch before it read the page. */
-  readonly cut: VersionVector;
+  /** The store's watermark and epoch before it read the page. */
+  readonly watermark: VersionVector;
   readonly epoch: number;
   readonly waitedMs: number;
   /** How stale the store was after the wait. */
@@ -66,16 +66,26 @@ export function resultOf({
   to,
   isComplete,
   clockMs,
-  cut,
+  watermark,
   epoch,
   waitedMs,
   stalenessMs,
 }: Page): WatchResult {
   const sent = rows.map(({ list, key, sequence, timeMs, record }) => [list, key, sequence, timeMs, record] as const);
-  return [reset, sent, sentPlace(to), isComplete, clockMs, vectorEntries(cut), epoch, waitedMs, stalenessMs];
+  return [reset, sent, sentPlace(to), isComplete, clockMs, vectorEntries(watermark), epoch, waitedMs, stalenessMs];
 }
 
-export function pageIn([reset, sent, to, isComplete, clockMs, cut, epoch, waitedMs, stalenessMs]: WatchResult): Page {
+export function pageIn([
+  reset,
+  sent,
+  to,
+  isComplete,
+  clockMs,
+  watermark,
+  epoch,
+  waitedMs,
+  stalenessMs,
+]: WatchResult): Page {
   const rows = sent.map(([list, key, sequence, timeMs, record]) => ({
     list: list as RowPlace['list'],
     key,
@@ -83,7 +93,17 @@ export function pageIn([reset, sent, to, isComplete, clockMs, cut, epoch, waited
     timeMs,
     record,
   }));
-  return { reset, rows, to: placeIn(to), isComplete, clockMs, cut: vectorOf(cut), epoch, waitedMs, stalenessMs };
+  return {
+    reset,
+    rows,
+    to: placeIn(to),
+    isComplete,
+    clockMs,
+    watermark: vectorOf(watermark),
+    epoch,
+    waitedMs,
+    stalenessMs,
+  };
 }
 
 function sentPlace({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: Place): WatchPlace {

@@ -22,18 +22,18 @@ const after = (reading: Reading, source: StoreId, more = {}) =>
       isComplete: true,
       shownAtMs: 100,
       freshAtMs: 10,
-      cut: new Map(),
+      watermark: new Map(),
       epoch: 1,
       ...more,
     } as never,
     2,
   );
 
-it('has a cut and a staleness only once all sources were read to their end, and goes by the oldest', () => {
+it('has a watermark and a staleness only once all sources were read to their end, and goes by the oldest', () => {
   const partly = after(after(START, ONE), TWO, { isComplete: false });
-  expect([partly.position.cut, stalenessOf(partly, 50)]).toEqual([undefined, null]);
+  expect([partly.position.watermark, stalenessOf(partly, 50)]).toEqual([undefined, null]);
   const whole = after(partly, TWO, { freshAtMs: 30 });
-  expect([whole.position.cut?.epoch, stalenessOf(whole, 50)]).toEqual([1, 40]);
+  expect([whole.position.watermark?.epoch, stalenessOf(whole, 50)]).toEqual([1, 40]);
 });
 
 it.each([

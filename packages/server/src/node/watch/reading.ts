@@ -1,12 +1,12 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { isAtOrBefore, laterOf, type Place } from '@meridian/core/replication/watch/place';
-import { type Cut, commonCut, isWalking, type Position } from '@meridian/core/replication/watch/position';
+import { commonWatermark, isWalking, type Position, type Watermark } from '@meridian/core/replication/watch/position';
 import type { FetchedPage } from './pages.ts';
 
 /** What a source has vouched for with its last complete page. */
 interface Vouched {
-  readonly cut: Cut;
+  readonly watermark: Watermark;
   readonly freshAtMs: number | null;
 }
 
@@ -43,18 +43,18 @@ export function afterPage(before: Reading, page: FetchedPage, epoch: number): Re
   const reading = withPlace(before, source, laterOf(placeIn(before, source), to));
   // Rows move in the index, so only its end proves that the watcher has all that the source had.
   if (!page.isComplete) return reading;
-  const cut = { sequences: new Map(page.cut).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
-  const vouched = new Map(before.vouched).set(source, { cut, freshAtMs });
+  const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
+  const vouched = new Map(before.vouched).set(source, { watermark, freshAtMs });
   const { position } = reading;
   if (vouched.size < position.places.size || isWalking(position)) return { position, vouched };
-  const common = commonCut([...vouched.values()].map((one) => one.cut));
-  return { position: { ...position, epoch: common.epoch, cut: newerOf(position.cut, common) }, vouched };
+  const common = commonWatermark([...vouched.values()].map((one) => one.watermark));
+  return { position: { ...position, epoch: common.epoch, watermark: newerOf(position.watermark, common) }, vouched };
 }
 
 /** Checks a page before any of its events is sent. The rules are those of docs/internals/watch.md. */
 function assertContinues({ position }: Reading, { source, from, reset, shownAtMs }: FetchedPage): void {
   const place = position.places.get(source);
-  invariant(place !== undefined, 'rule 6 of watch: only the sources of a watcher vouch for its cut');
+  invariant(place !== undefined, 'rule 6 of watch: only the sources of a watcher vouch for its watermark');
   invariant(reset === null, 'rule 3 of watch: a watcher does not read on after its source has asked for a reset');
   invariant(
     from !== null && isAtOrBefore(from, place),
@@ -63,8 +63,8 @@ function assertContinues({ position }: Reading, { source, from, reset, shownAtMs
   invariant(shownAtMs >= place.timeMs - 1, 'rule 4 of watch: what has expired for a watcher is not shown to it again');
 }
 
-/** A node that has just started has no cut yet. The watcher's own still holds then, because it has only gone on from there. */
-function newerOf(before: Cut | undefined, now: Cut): Cut {
+/** A node that has just started has no watermark yet. The watcher's own still holds then, because it has only gone on from there. */
+function newerOf(before: Watermark | undefined, now: Watermark): Watermark {
   return before && now.sequences.size === 1 && before.sequences.size > 1 ? before : now;
 }
 

@@ -16,11 +16,11 @@ import { stalenessMs } from '../store/freshness/staleness.ts';
 import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import type { Strong } from '../strong/strong.ts';
-import type { Cuts } from './cuts.ts';
 import type { Page, PageRequest, PageRow } from './page.ts';
 import { PartialExpiries } from './partial-expiries.ts';
 import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
 import type { UnshownValues } from './unshown-values.ts';
+import type { Watermarks } from './watermarks.ts';
 
 type Dependencies = Clocks &
   Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'sleeps' | 'status' | 'store'>;
@@ -38,7 +38,7 @@ interface Waiter {
 /** This node's store as a source of watchers, those of this node and of others. It keeps nothing for a watcher between two pages. */
 export class WatchSource {
   readonly #context: Dependencies;
-  readonly #cuts: Cuts;
+  readonly #watermarks: Watermarks;
   readonly #flags: Strong['promptFlags'];
   readonly #limits: WatchLimits;
   readonly #unshown: UnshownValues;
@@ -48,13 +48,13 @@ export class WatchSource {
 
   constructor(
     context: Dependencies,
-    cuts: Cuts,
+    watermarks: Watermarks,
     flags: Strong['promptFlags'],
     unshown: UnshownValues,
     limits: WatchLimits,
   ) {
     this.#context = context;
-    this.#cuts = cuts;
+    this.#watermarks = watermarks;
     this.#flags = flags;
     this.#unshown = unshown;
     this.#limits = limits;
@@ -139,7 +139,7 @@ export class WatchSource {
       to,
       isComplete: false,
       clockMs,
-      cut: EMPTY_VECTOR,
+      watermark: EMPTY_VECTOR,
       epoch,
       waitedMs: 0,
       stalenessMs: null,
@@ -152,7 +152,7 @@ export class WatchSource {
     // What the page vouches for must be found before it is read.
     const before = {
       clockMs: clusterClock.wallMs(),
-      cut: this.#cuts.of(namespace),
+      watermark: this.#watermarks.of(namespace),
       epoch: catalog.layout.epoch,
       waitedMs: Math.floor(clock.monotonicMs() - beganAtMs),
       stalenessMs:

@@ -16,7 +16,6 @@ import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { WatcherCatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
-import { Cuts } from './cuts.ts';
 import { Feed, type FeedParts } from './feed.ts';
 import { requestIn, resultOf } from './page.ts';
 import { Pages } from './pages.ts';
@@ -28,6 +27,7 @@ import { type UnshownParts, UnshownValues } from './unshown-values.ts';
 import { type NamespaceView, type ViewDependencies, Views } from './views.ts';
 import { readWhenChanged } from './waiting-read.ts';
 import { Watcher, type WatcherParts } from './watcher.ts';
+import { Watermarks } from './watermarks.ts';
 
 type Dependencies = ViewDependencies &
   Pick<
@@ -64,7 +64,7 @@ export class Watches implements WatchService {
   readonly #context: Dependencies;
   readonly #parts: WatchParts;
   readonly #limits: WatchLimits;
-  readonly #cuts: Cuts;
+  readonly #watermarks: Watermarks;
   readonly #source: WatchSource;
   readonly #views: Views;
   readonly #catchUp: WatcherCatchUp;
@@ -81,10 +81,10 @@ export class Watches implements WatchService {
     this.#parts = parts;
     this.#limits = limits;
     this.#seats = new Seats(limits.watchersMax);
-    this.#cuts = new Cuts(context);
+    this.#watermarks = new Watermarks(context);
     this.#source = new WatchSource(
       context,
-      this.#cuts,
+      this.#watermarks,
       parts.strong.promptFlags,
       new UnshownValues(context, parts),
       limits,
@@ -230,7 +230,7 @@ export class Watches implements WatchService {
   }
 
   onTick(): void {
-    this.#cuts.onTick();
+    this.#watermarks.onTick();
     for (const feed of this.#feeds.values()) if (!this.#isCurrent(feed.view)) feed.end();
     if (this.#seats.taken > 0 && !this.#isTicking)
       inBackground(this.#context.log, 'telling watchers of progress', this.#tellProgress());

@@ -23,7 +23,7 @@ type Read = (point: Point, names: readonly string[], skipsLost?: boolean) => Pro
 
 /**
  * Keeps a restore from containing half of a transaction. For each namespace that has had transactions, `rows` is switched to the state at
- * the latest cut that includes enough stores. A cut is a consistent point across the backups of several stores (`node/backup/cuts.ts`).
+ * the latest cut that includes enough stores. A cut is a consistent point across the backups of several stores (`node/backup/snapshots.ts`).
  * `segments` are the segments up to the time to restore. With `maySplit`, a cut after a loss is used even if it may have parts of
  * transactions.
  * @throws what `read` throws

@@ -14,7 +14,7 @@ import type { WallClock } from '../../../ports/clock.ts';
 import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
 
 /*
- * Holds keep a backup consistent across stores. While the stores are copied for a cut (`node/backup/cuts.ts`), each store is held: it
+ * Holds keep a backup consistent across stores. While the stores are copied for a cut (`node/backup/snapshots.ts`), each store is held: it
  * accepts no commit marker and no resolved idempotency record, and removes no register. So no transaction can be resolved and lose its markers
  * between the copies of two stores. Holds are saved in the store's own metadata (`Store.note`),
  * so that they apply to all nodes that share the store.

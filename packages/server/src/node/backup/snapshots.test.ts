@@ -5,9 +5,9 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import type { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { isSureOf, restored } from './cuts.testing.ts';
 import { listBackup } from './listing.ts';
 import { segmentsOfPack } from './pack-file.ts';
+import { isSureOf, restored } from './snapshots.testing.ts';
 
 const ACCOUNTS = ['a', 'b', 'c', 'd', 'e', 'f'];
 

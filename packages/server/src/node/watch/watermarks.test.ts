@@ -5,7 +5,7 @@ import { UNFLAGGED_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { Cuts } from './cuts.ts';
+import { Watermarks } from './watermarks.ts';
 
 const USUAL = {
   mode: 'eventual',
@@ -22,7 +22,7 @@ function tracking(situation: Partial<typeof USUAL>) {
   const { mode, own, isOwnBootstrapped, ...given } = { ...USUAL, ...situation };
   const peer = { ...given, storeId: 'eu.a', sequence: 5, registersFreshAtMs: given.freshAtMs };
   const [clock, store] = [manualClock(), { id: 'us.a' }];
-  const cuts = new Cuts(
+  const watermarks = new Watermarks(
     stub<NodeContext>({
       clock,
       sleeps: new Sleeps(clock),
@@ -34,10 +34,14 @@ function tracking(situation: Partial<typeof USUAL>) {
       peers: { all: () => [peer], otherStores: () => [['eu', [peer]]], ofStore: () => peer },
     }),
   );
-  cuts.onTick();
+  watermarks.onTick();
   [clock.nowMs, peer.sequence] = [2 * UNFLAGGED_MS, 6];
-  cuts.onTick();
-  return { cuts, store, sequences: () => [...cuts.of(stub<Namespace>({ mode, placement: 'all' })).values()] };
+  watermarks.onTick();
+  return {
+    watermarks,
+    store,
+    sequences: () => [...watermarks.of(stub<Namespace>({ mode, placement: 'all' })).values()],
+  };
 }
 
 describe('the point from which a watcher can go on at another store', () => {
@@ -64,10 +68,10 @@ describe('the point from which a watcher can go on at another store', () => {
   });
 
   it('is forgotten when this store takes a new id', () => {
-    const { cuts, store, sequences } = tracking({});
+    const { watermarks, store, sequences } = tracking({});
     store.id = 'us.b';
     expect(sequences()).toEqual([]);
-    cuts.onTick();
+    watermarks.onTick();
     expect(sequences()).toEqual([]);
   });
 });

@@ -60,7 +60,7 @@ interface Led {
  * After its own backup, a node asks the live node whose name sorts first to lead a cut. Nodes need not agree on the leader, because each
  * cut has its own id and its own holds. A cluster that has never run a transaction makes no cuts.
  */
-export class Cuts {
+export class BackupSnapshots {
   readonly #context: Dependencies;
   readonly #copies: CutCopies;
   /** These three collections are keyed by backup target. */

@@ -15,7 +15,7 @@ type Dependencies = Pick<
 
 /** A report can wait for twice `UNFLAGGED_MS` if the store lags. This keeps more reports than are taken in that time. */
 const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;
-/** These are always tracked. Their cuts hold for fewer regions too, so a new namespace has one at once. */
+/** These are always tracked. Their watermarks hold for fewer regions too, so a new namespace has one at once. */
 const EVERYWHERE = {
   eventual: { mode: 'eventual', placement: 'all' },
   strong: { mode: 'strong', placement: 'all' },
@@ -26,17 +26,17 @@ interface Tracked {
   readonly namespace: NamespaceKind;
   /** The sequences that the peers had reported by some recent moments, the oldest first. */
   reports: { readonly atMs: number; readonly sequences: VersionVector }[];
-  cut: VersionVector;
+  watermark: VersionVector;
 }
 
 /**
- * Finds the *cut* of this store: for each other store, a sequence up to which this one has all that the other has. A watcher that has read
- * this store to its end can go on at any other store from there.
+ * Finds the *watermark* of this store: for each other store, a sequence up to which this one has all that the other has. A watcher that has
+ * read this store to its end can go on at any other store from there.
  *
  * The sequences come from pings. They count once this store has merged all writes that any store had made by a later time. Claims would not
  * do, because a store's index also has the writes of others, and ones that its claims do not cover yet.
  */
-export class Cuts {
+export class Watermarks {
   readonly #context: Dependencies;
   #byKind = new Map<string, Tracked>();
   #definitions: number | undefined;
@@ -48,7 +48,7 @@ export class Cuts {
 
   of(namespace: Namespace): VersionVector {
     const isOfThisDisk = this.#storeId === this.#context.store.id;
-    return (isOfThisDisk && this.#trackedFor(namespace)?.cut) || EMPTY_VECTOR;
+    return (isOfThisDisk && this.#trackedFor(namespace)?.watermark) || EMPTY_VECTOR;
   }
 
   #trackedFor(namespace: NamespaceKind): Tracked | undefined {
@@ -70,7 +70,7 @@ export class Cuts {
     this.#byKind = new Map(
       [...catalog.all(), ...Object.values(EVERYWHERE)].map((namespace) => [
         this.#kindOf(namespace),
-        { reports: [], cut: EMPTY_VECTOR, ...this.#trackedFor(namespace), namespace },
+        { reports: [], watermark: EMPTY_VECTOR, ...this.#trackedFor(namespace), namespace },
       ]),
     );
   }
@@ -98,9 +98,9 @@ export class Cuts {
     const report = tracked.reports[counted];
     invariant(
       !isStrong || !report || report.atMs + UNFLAGGED_MS < nowMs,
-      'rule 7 of watch: the cut of a strong namespace waits until chosen values are flagged',
+      'rule 7 of watch: the watermark of a strong namespace waits until chosen values are flagged',
     );
-    tracked.cut = report?.sequences ?? tracked.cut;
+    tracked.watermark = report?.sequences ?? tracked.watermark;
     const waiting = tracked.reports.slice(counted + 1).slice(-REPORTS_MAX);
     tracked.reports = [...waiting, { atMs: nowMs, sequences: this.#reported(namespace) }];
   }
