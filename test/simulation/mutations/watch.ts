@@ -40,8 +40,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/catch-up.ts',
-        find: 'reason: why }, reading.position)',
-        replacement: "reason: why }, why === 'start' ? reading.position : undefined)",
+        find: 'reason: why }, progress.checkpoint)',
+        replacement: "reason: why }, why === 'start' ? progress.checkpoint : undefined)",
       },
     ],
     foundBy: scenario('watch-gaps', 'connectionBreaksRightAfterReset'),
@@ -112,8 +112,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'only a complete page vouches for a watermark',
     edits: [
       {
-        file: 'packages/server/src/node/watch/reading.ts',
-        find: 'if (!page.isComplete) return reading;',
+        file: 'packages/server/src/node/watch/progress.ts',
+        find: 'if (!page.isComplete) return progress;',
         replacement: '',
       },
     ],
@@ -123,7 +123,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the lowest entries of all sources count',
     edits: [
       {
-        file: 'packages/core/src/replication/watch/position.ts',
+        file: 'packages/core/src/replication/watch/checkpoint.ts',
         find: 'const lowest = Math.min(',
         replacement: 'const lowest = Math.max(',
       },
@@ -159,13 +159,13 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('watch-watermarks+plain'),
   },
-  'move-keeps-places': {
+  'move-keeps-offsets': {
     rule: 'after a move, every source begins at the watermark',
     edits: [
       {
-        file: 'packages/core/src/replication/watch/position.ts',
+        file: 'packages/core/src/replication/watch/checkpoint.ts',
         find: 'sequence: watermark.sequences.get(id) as Sequence',
-        replacement: 'sequence: places.get(id)?.sequence ?? (watermark.sequences.get(id) as Sequence)',
+        replacement: 'sequence: offsets.get(id)?.sequence ?? (watermark.sequences.get(id) as Sequence)',
       },
     ],
     foundBy: scenario('watch-watermarks', 'sourceTakesOverKeysOfLaggingOne'),
@@ -174,8 +174,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'another namespace under the same name causes a reset',
     edits: [
       {
-        file: 'packages/core/src/replication/watch/position.ts',
-        find: 'position.namespace !== view.namespace || ',
+        file: 'packages/core/src/replication/watch/checkpoint.ts',
+        find: 'checkpoint.namespace !== view.namespace || ',
         replacement: '',
       },
     ],
@@ -200,11 +200,11 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: seeds('watch+usual-faults+plain'),
   },
   'feed-is-joined-too-early': {
-    rule: 'a feed goes back to the places of those who join',
+    rule: 'a feed goes back to the offsets of those who join',
     edits: [
       {
         file: 'packages/server/src/node/watch/feed.ts',
-        find: 'from = earlierOf(from, placeIn(own as Reading, source));',
+        find: 'from = earlierOf(from, offsetIn(own as WatchProgress, source));',
         replacement: '',
       },
     ],
@@ -231,8 +231,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/watch/feed.ts',
-        find: 'return shownAtMs < placeIn(',
-        replacement: 'return -shownAtMs > placeIn(',
+        find: 'return shownAtMs < offsetIn(',
+        replacement: 'return -shownAtMs > offsetIn(',
       },
     ],
     foundBy: scenario('watch', 'moveToSlowClock'),
@@ -241,8 +241,8 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the new id of any store causes a reset',
     edits: [
       {
-        file: 'packages/core/src/replication/watch/position.ts',
-        find: "if (position.ids.some((id) => isLost(id, view))) return reset('disk');",
+        file: 'packages/core/src/replication/watch/checkpoint.ts',
+        find: "if (checkpoint.ids.some((id) => isLost(id, view))) return reset('disk');",
         replacement: '',
       },
     ],
@@ -318,7 +318,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/feed.ts',
-        find: 'placeBefore(left, placeIn(before, page.source), page.to)',
+        find: 'offsetBefore(left, offsetIn(before, page.source), page.to)',
         replacement: 'page.to',
       },
     ],

@@ -14,7 +14,7 @@ import {
 } from '../base/shape.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { detailedEdit } from '../record/edits/edit-fields.ts';
-import type { ResetReason } from '../replication/watch/position.ts';
+import type { ResetReason } from '../replication/watch/checkpoint.ts';
 import {
   context,
   extraFields,
@@ -198,8 +198,8 @@ const writeMany = tuple(
 
 /** The most keys and prefixes that one WATCH call names. */
 export const WATCH_SCOPES_MAX = 64;
-/** A watcher's `Place`. */
-const watchPlace = tuple(
+/** A watcher's `SourceOffset`. */
+const watchOffset = tuple(
   { sequence },
   { timeMs: whole },
   { expiredUpTo: sequence },
@@ -213,8 +213,8 @@ const watch = tuple(
   // The id that the store must have.
   { storeId },
   { scopes: list(tuple({ text: text(1024) }, { isPrefix: flag }), WATCH_SCOPES_MAX) },
-  // `null` asks for the present place.
-  { from: nullable(watchPlace) },
+  // `null` asks for the present offset.
+  { from: nullable(watchOffset) },
   // How long to wait for a change.
   { waitMs: whole },
 );
@@ -502,7 +502,7 @@ const watchedRow = tuple({ list: whole }, { key: recordKey }, { sequence }, { ti
 export const watchResult = tuple(
   { reset: nullable(text<ResetReason>(16)) },
   { rows: list(watchedRow, 100_000) },
-  { to: watchPlace },
+  { to: watchOffset },
   { isComplete: flag },
   { clockMs: whole },
   { watermark: vector },
@@ -543,7 +543,7 @@ export type ResolveCall = ValueOf<typeof resolveMarkers>;
 export type CutCall = ValueOf<typeof cut>;
 export type CutResult = ValueOf<typeof cutResult>;
 export type WatchCall = ValueOf<typeof watch>;
-export type WatchPlace = ValueOf<typeof watchPlace>;
+export type WatchOffset = ValueOf<typeof watchOffset>;
 export type WatchResult = ValueOf<typeof watchResult>;
 export type ReadCall = ValueOf<typeof read>;
 export type ReadResult = ValueOf<typeof readResult>;

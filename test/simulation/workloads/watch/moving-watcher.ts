@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import type { Position } from '@meridian/core/replication/watch/position';
+import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
 import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { RightsCheck, WatchEvent, WatchSink } from '@meridian/server/node/service/watch';
@@ -61,7 +61,7 @@ export class MovingWatcher {
   readonly #slowness: number;
   #connection: Connection | undefined;
   #cursor: string | undefined;
-  #position: Position | undefined;
+  #checkpoint: Checkpoint | undefined;
   #resetAtMs = 0;
   #isOver = false;
 
@@ -146,12 +146,15 @@ export class MovingWatcher {
     if (breaks) connection.isOpen = false;
     else if (cursor !== undefined) {
       this.#cursor = cursor;
-      this.#position = CURSORS.open(cursor, CURSORS.tagOf(this.#namespace, this.#scope))!;
-      if (events[0]?.type === 'ready' && (this.#position.watermark?.sequences.size ?? 0) < this.#position.ids.length)
+      this.#checkpoint = CURSORS.open(cursor, CURSORS.tagOf(this.#namespace, this.#scope))!;
+      if (
+        events[0]?.type === 'ready' &&
+        (this.#checkpoint.watermark?.sequences.size ?? 0) < this.#checkpoint.ids.length
+      )
         this.#count('ready without a watermark');
-      if (!this.#isDoubled || this.#position.places.size === 1)
-        checkCursor(this.#cluster, this.#position, this.#scope, this.#copy);
-      if (this.checksWatermarks) checkWatermark(this.#cluster, this.#position, this.#scope, this.#copy);
+      if (!this.#isDoubled || this.#checkpoint.offsets.size === 1)
+        checkCursor(this.#cluster, this.#checkpoint, this.#scope, this.#copy);
+      if (this.checksWatermarks) checkWatermark(this.#cluster, this.#checkpoint, this.#scope, this.#copy);
     }
     if (!this.isSettled && this.#random.chance(this.#slowness))
       connection.fullUntilMs = this.#cluster.time.nowMs + this.#random.between(1, 800);
@@ -175,17 +178,17 @@ export class MovingWatcher {
     if (!('key' in event)) return;
     if (connection.isRevoked) throw watchBroken(`${event.key} was sent after the token was revoked`);
     if (!isInScope(event.key, this.#scope)) throw watchBroken(`${event.key} is not watched`);
-    if (!mayGoBack) checkChosen(this.#cluster, this.#position!, event);
+    if (!mayGoBack) checkChosen(this.#cluster, this.#checkpoint!, event);
   }
 
   /** Says how it differs from what its node's reads show. Call it when all is quiet. */
   async difference(): Promise<string | undefined> {
-    const [connection, position] = [this.#connection, this.#position];
-    if (!connection?.isOpen || !connection.isReady || !position) return 'is not ready';
+    const [connection, checkpoint] = [this.#connection, this.#checkpoint];
+    if (!connection?.isOpen || !connection.isReady || !checkpoint) return 'is not ready';
     const disks = this.#cluster.onePerStore().map(({ disk }) => disk);
     const stored = disks
       .flatMap((disk): RecordKey[] => [...disk.durableKeys()])
-      .filter((key) => key.startsWith(`${position.namespace}\0`));
+      .filter((key) => key.startsWith(`${checkpoint.namespace}\0`));
     const { plain, ofClient } = this.#copy;
     for (const key of new Set([...stored.map(plainKeyOf), ...plain.keys(), ...ofClient.keys()])) {
       if (!isInScope(key, this.#scope)) continue;
@@ -193,8 +196,8 @@ export class MovingWatcher {
         connection.process.node.service.keyValues.get(this.#namespace, key, OPTIONS))().catch(() => undefined);
       if (!read) return `cannot read ${key}`;
       const isLacking = read.values.length > 0 && !plain.has(key) && !ofClient.has(key);
-      if (isLacking && this.#mayLack(recordKey(position.namespace, key))) continue;
-      const rows = disks.flatMap((disk) => disk.durableRecord(recordKey(position.namespace, key)) ?? []);
+      if (isLacking && this.#mayLack(recordKey(checkpoint.namespace, key))) continue;
+      const rows = disks.flatMap((disk) => disk.durableRecord(recordKey(checkpoint.namespace, key)) ?? []);
       const ofPlain = differenceOf(this.#cluster, plain.get(key), read.values, rows);
       const inClient = differenceOf(this.#cluster, ofClient.get(key) ?? plain.get(key), read.values, rows);
       if (ofPlain ?? inClient) return `${ofPlain ?? inClient} for ${key}${ofPlain ? '' : ' in the client'}`;

@@ -4,8 +4,8 @@ import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/id
 import { descends } from '@meridian/core/record/causality/version-vector';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';
-import type { Place } from '@meridian/core/replication/watch/place';
-import type { Position } from '@meridian/core/replication/watch/position';
+import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
+import type { SourceOffset } from '@meridian/core/replication/watch/offset';
 import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
 import { decompress } from '@meridian/server/adapters/compression/codings';
 import type { SeenValue } from '@meridian/server/node/service/key-values';
@@ -21,43 +21,48 @@ const CLOCK_AHEAD_MS = 2_000;
 
 type Held = Pick<WatcherCopy, 'plain' | 'unnamed' | 'hasMovedSinceReset'>;
 
-/** A cursor says that its watcher has every row up to its places, or something later. This reads the disks to see whether that is so. */
-export function checkCursor(cluster: SimulatedCluster, position: Position, scope: Scope, copy: Held): void {
-  const sources = [...position.places].flatMap(([id, place]) => {
+/** A cursor says that its watcher has every row up to its offsets, or something later. This reads the disks to see whether that is so. */
+export function checkCursor(cluster: SimulatedCluster, checkpoint: Checkpoint, scope: Scope, copy: Held): void {
+  const sources = [...checkpoint.offsets].flatMap(([id, offset]) => {
     const member = memberWith(cluster, id);
-    return member ? [{ member, place }] : [];
+    return member ? [{ member, offset }] : [];
   });
   // After a change of the layout, a store can have rows of which it is not the source.
   const hasChanged = cluster.alive.some(({ process }) => process!.node.layoutProgress.epoch > 0);
-  if (sources.length < position.places.size || (hasChanged && sources.length > 1)) return;
-  const prefix = recordKey(position.namespace, '');
-  for (const { member, place } of sources) {
+  if (sources.length < checkpoint.offsets.size || (hasChanged && sources.length > 1)) return;
+  const prefix = recordKey(checkpoint.namespace, '');
+  for (const { member, offset } of sources) {
     const isAlone = (key: RecordKey) =>
       sources.every((other) => other.member === member || !other.member.disk.durableRecord(key));
     for (const [key, bytes, sequence] of member.disk.durableRows()) {
       if (
-        sequence > place.sequence ||
+        sequence > offset.sequence ||
         !key.startsWith(prefix) ||
         !isInScope(plainKeyOf(key), scope) ||
         isIdempotencyRecordKey(key)
       )
         continue;
-      const missed = isAlone(key) && whatIsMissed(cluster, position, place, plainKeyOf(key), bytes, copy);
+      const missed = isAlone(key) && whatIsMissed(cluster, checkpoint, offset, plainKeyOf(key), bytes, copy);
       if (missed)
         throw watchBroken(
-          `a cursor at ${place.sequence} of ${member.name} is past ${missed} of ${plainKeyOf(key)} at ${sequence}`,
+          `a cursor at ${offset.sequence} of ${member.name} is past ${missed} of ${plainKeyOf(key)} at ${sequence}`,
         );
     }
   }
 }
 
 /** The watermark says the same of all other stores. This checks it as if the watcher moved to each of them now, which it seldom does. */
-export function checkWatermark(cluster: SimulatedCluster, position: Position, scope: Scope, copy: WatcherCopy): void {
-  const timeMs = Math.min(...[...position.places.values()].map((place) => place.timeMs));
+export function checkWatermark(
+  cluster: SimulatedCluster,
+  checkpoint: Checkpoint,
+  scope: Scope,
+  copy: WatcherCopy,
+): void {
+  const timeMs = Math.min(...[...checkpoint.offsets.values()].map((offset) => offset.timeMs));
   const moved = { plain: copy.plain, unnamed: copy.unnamed, hasMovedSinceReset: true };
-  for (const [id, sequence] of position.watermark?.sequences ?? []) {
-    const place = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untraced: null, walkFrom: null };
-    checkCursor(cluster, { ...position, places: new Map([[id, place]]) }, scope, moved);
+  for (const [id, sequence] of checkpoint.watermark?.sequences ?? []) {
+    const offset = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untraced: null, walkFrom: null };
+    checkCursor(cluster, { ...checkpoint, offsets: new Map([[id, offset]]) }, scope, moved);
   }
 }
 
@@ -67,19 +72,19 @@ function memberWith({ alive }: SimulatedCluster, id: StoreId): Member | undefine
 
 function whatIsMissed(
   cluster: SimulatedCluster,
-  { isLww }: Position,
-  place: Place,
+  { isLww }: Checkpoint,
+  offset: SourceOffset,
   key: string,
   bytes: Uint8Array,
   copy: Held,
 ) {
   const record = decodedRow(bytes);
-  if (!record || (place.walkFrom !== null && compareKeys(key, place.walkFrom) >= 0)) return undefined;
+  if (!record || (offset.walkFrom !== null && compareKeys(key, offset.walkFrom) >= 0)) return undefined;
   const version = isRegisterBytes(bytes) ? vectorOfVersion(record.siblings[0]!.dot.sequence) : record.vector;
   const held = copy.unnamed?.has(key) ? undefined : copy.plain.get(key);
   // Without the version of a deleted key, the client could not know an older value that comes after a move.
   if (!held && !copy.hasMovedSinceReset) return 'the row';
-  if (unseenFrom(bytes) < place.timeMs)
+  if (unseenFrom(bytes) < offset.timeMs)
     return held?.type === 'put' && descends(version, versionOf(held)) ? 'the end' : undefined;
   if (held && descends(versionOf(held), version)) return undefined;
   const isShownAt = (nowMs: number) => isShown(record, { nowMs, isLww, decompress });
@@ -89,7 +94,7 @@ function whatIsMissed(
 }
 
 /** A value that a watcher is shown was flagged as chosen on a disk. */
-export function checkChosen(cluster: SimulatedCluster, { namespace }: Position, { key, version }: KeyEvent): void {
+export function checkChosen(cluster: SimulatedCluster, { namespace }: Checkpoint, { key, version }: KeyEvent): void {
   const rows = cluster.members.map(({ disk }) => disk.durableRecord(recordKey(namespace, key)));
   if (version === undefined || rows.includes(undefined) || !cluster.members.every(isWhole)) return;
   if (rows.every((row) => (decodedRow(row!)?.siblings[0]?.dot.sequence ?? 0) < version))

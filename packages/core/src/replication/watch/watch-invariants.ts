@@ -1,36 +1,36 @@
 // A watcher that broke one of these rules would miss changes, and never learn of it. The numbers are those of docs/internals/watch.md.
 
 import { invariant } from '../../base/invariant.ts';
-import { type Place, type RowPlace, WRITTEN } from './place.ts';
-import type { CursorAction, Position, View } from './position.ts';
+import type { Checkpoint, CursorAction, View } from './checkpoint.ts';
+import { type RowOffset, type SourceOffset, WRITTEN } from './offset.ts';
 
 /** Checks the rows that a source has found after `from`. A cursor within a page covers all rows before it, so their order matters. */
-export function assertInOrder(rows: readonly RowPlace[], from: Place): void {
-  let list: RowPlace['list'] = WRITTEN;
+export function assertInOrder(rows: readonly RowOffset[], from: SourceOffset): void {
+  let list: RowOffset['list'] = WRITTEN;
   let { sequence } = from;
   for (const row of rows) {
     invariant(row.list >= list, 'rule 1 of watch: a page has its written, expired and existing rows in this order');
     list = row.list;
     if (list !== WRITTEN) continue;
-    invariant(row.sequence >= sequence, 'rule 1 of watch: the written rows of a page follow its place, in order');
+    invariant(row.sequence >= sequence, 'rule 1 of watch: the written rows of a page follow its offset, in order');
     sequence = row.sequence;
   }
 }
 
 /** Checks a step by which a watcher at `before` goes on without a reset. */
 export function assertGoesOn(
-  before: Position,
-  { kind, position }: Exclude<CursorAction, { kind: 'reset' }>,
+  before: Checkpoint,
+  { kind, checkpoint }: Exclude<CursorAction, { kind: 'reset' }>,
   view: View,
 ): void {
   invariant(
-    before.namespace === view.namespace && view.sources.every((id) => position.places.has(id)),
-    'rule 9 of watch: a watcher goes on only in the same namespace, and with a place in every source',
+    before.namespace === view.namespace && view.sources.every((id) => checkpoint.offsets.has(id)),
+    'rule 9 of watch: a watcher goes on only in the same namespace, and with an offset in every source',
   );
   if (kind === 'stays') return;
   invariant(
-    view.sources.every((id) => position.places.get(id)?.sequence === before.watermark?.sequences.get(id)),
+    view.sources.every((id) => checkpoint.offsets.get(id)?.sequence === before.watermark?.sequences.get(id)),
     'rule 8 of watch: after a move, each source begins at the watermark',
   );
-  invariant(position.watermark === undefined, 'rule 8 of watch: a move uses up the watermark');
+  invariant(checkpoint.watermark === undefined, 'rule 8 of watch: a move uses up the watermark');
 }

@@ -1,4 +1,4 @@
-import type { ResetReason } from '@meridian/core/replication/watch/position';
+import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { Scope } from '@meridian/core/replication/watch/scope';
 import type { ReadAnswer, SeenValue } from './key-values.ts';
 import type { RequestOptions } from './request.ts';

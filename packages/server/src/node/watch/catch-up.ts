@@ -1,24 +1,24 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import { type Place, placeBefore } from '@meridian/core/replication/watch/place';
 import {
   awaitsPartialExpiry,
   basisOf,
   isWalking,
   type ResetReason,
   stepFrom,
-} from '@meridian/core/replication/watch/position';
+} from '@meridian/core/replication/watch/checkpoint';
+import { offsetBefore, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { isInScope } from '@meridian/core/replication/watch/scope';
 import { assertGoesOn } from '@meridian/core/replication/watch/watch-invariants';
 import type { Clock } from '../../ports/clock.ts';
 import { yieldToOthers } from '../runtime/timing.ts';
 import type { WantedKeys } from './page.ts';
 import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
-import { afterPage, placeIn, type Reading, readingAt, withPartsUntil, withPlace } from './reading.ts';
+import { afterPage, offsetIn, progressAt, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
 import { Review } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
-/** The pause after a source has failed or has asked for a reset, and while its clock is behind the watcher's place. */
+/** The pause after a source has failed or has asked for a reset, and while its clock is behind the watcher's offset. */
 const RETRY_MS = 100;
 
 /** What a watcher does after its turn: read on, read on after a pause, wait for its client, or join the feed. */
@@ -30,7 +30,7 @@ interface CatchUpParts {
   readonly pages: Pages;
   readonly readersMax: number;
   readonly onReset: () => void;
-  readonly onCaughtUp: (watcher: Watcher, view: NamespaceView, reading: Reading) => void;
+  readonly onCaughtUp: (watcher: Watcher, view: NamespaceView, progress: WatchProgress) => void;
 }
 
 /** Brings watchers up to date that are new, have moved, or were too slow for their feed. They read pages of their own, a few at a time. */
@@ -78,12 +78,12 @@ export class WatcherCatchUp {
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
     const begun = await this.#begin(watcher, view, keys);
     if (!begun) return 'later';
-    if (watcher.knownTo !== view.servers && view.of.mode === 'eventual' && awaitsPartialExpiry(begun.position))
+    if (watcher.knownTo !== view.servers && view.of.mode === 'eventual' && awaitsPartialExpiry(begun.checkpoint))
       return this.#review(watcher, view, keys, begun);
     watcher.knownTo = view.servers;
     watcher.review = undefined;
     const fetched = await Promise.all(
-      view.sources.map((source) => pages.fetch(view, source, keys, placeIn(begun, source))),
+      view.sources.map((source) => pages.fetch(view, source, keys, offsetIn(begun, source))),
     );
     for (const page of fetched) {
       if (page?.reset) {
@@ -94,74 +94,74 @@ export class WatcherCatchUp {
     }
     if (fetched.includes(undefined)) return 'later';
     if (!fetched.every((page) => page?.isComplete)) return 'again';
-    const reading = watcher.own as Reading;
+    const progress = watcher.own as WatchProgress;
     if (!watcher.isReady) {
       const mayLackKeys = watcher.getsAllKeys && views.hasJustRestarted;
       if (mayLackKeys && fetched.some((page) => page?.freshAtMs === null)) return 'later';
-      watcher.tellReady(reading);
+      watcher.tellReady(progress);
     }
     if (fetched.some((page) => page && page.shownAtMs > page.clockMs)) return 'later';
-    if (!watcher.isOver) this.#parts.onCaughtUp(watcher, view, reading);
+    if (!watcher.isOver) this.#parts.onCaughtUp(watcher, view, progress);
     return 'caught up';
   }
 
-  /** The watcher's places stand still meanwhile, so it gets the expiries of that time afterwards. */
-  async #review(watcher: Watcher, view: NamespaceView, keys: WantedKeys, reading: Reading): Promise<Next> {
+  /** The watcher's offsets stand still meanwhile, so it gets the expiries of that time afterwards. */
+  async #review(watcher: Watcher, view: NamespaceView, keys: WantedKeys, progress: WatchProgress): Promise<Next> {
     const review = watcher.review?.view === view ? watcher.review : new Review(view);
     watcher.review = review;
     if (!(await review.readOn(this.#parts.pages, keys))) return 'later';
     if (review.isDone) {
-      watcher.own = { ...reading, position: { ...reading.position, partsUntilMs: review.partsUntilMs } };
+      watcher.own = { ...progress, checkpoint: { ...progress.checkpoint, partsUntilMs: review.partsUntilMs } };
       watcher.knownTo = view.servers;
     }
     return 'again';
   }
 
-  /** Finds the watcher's places in the sources of this view. Returns `undefined` if one of them has not answered. */
-  async #begin(watcher: Watcher, view: NamespaceView, keys: WantedKeys): Promise<Reading | undefined> {
+  /** Finds the watcher's offsets in the sources of this view. Returns `undefined` if one of them has not answered. */
+  async #begin(watcher: Watcher, view: NamespaceView, keys: WantedKeys): Promise<WatchProgress | undefined> {
     const { own } = watcher;
     if (typeof own === 'string') return this.#beginAnew(watcher, view, keys, own);
-    const step = stepFrom(own.position, view);
+    const step = stepFrom(own.checkpoint, view);
     if (step.kind === 'reset') return this.#beginAnew(watcher, view, keys, step.reason);
-    assertGoesOn(own.position, step, view);
-    watcher.own = step.kind === 'stays' ? { ...own, position: step.position } : readingAt(step.position);
-    if (step.kind === 'moves') watcher.tell({ type: 'moved' }, step.position);
+    assertGoesOn(own.checkpoint, step, view);
+    watcher.own = step.kind === 'stays' ? { ...own, checkpoint: step.checkpoint } : progressAt(step.checkpoint);
+    if (step.kind === 'moves') watcher.tell({ type: 'moved' }, step.checkpoint);
     return watcher.own;
   }
 
-  /** The places are taken before the first key is read, so that no change during the walk is missed. */
+  /** The offsets are taken before the first key is read, so that no change during the walk is missed. */
   async #beginAnew(
     watcher: Watcher,
     view: NamespaceView,
     keys: WantedKeys,
     why: ResetReason | 'now',
-  ): Promise<Reading | undefined> {
-    const places = new Map<StoreId, Place>();
+  ): Promise<WatchProgress | undefined> {
+    const offsets = new Map<StoreId, SourceOffset>();
     for (const page of await Promise.all(
       view.sources.map((source) => this.#parts.pages.fetch(view, source, keys, null)),
     )) {
       if (!page) return undefined;
-      places.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
+      offsets.set(page.source, { ...page.to, walkFrom: why === 'now' ? null : '' });
     }
-    const reading = readingAt({ ...basisOf(view), places, watermark: undefined, partsUntilMs: 0 });
-    watcher.own = reading;
+    const progress = progressAt({ ...basisOf(view), offsets, watermark: undefined, partsUntilMs: 0 });
+    watcher.own = progress;
     watcher.isReady = false;
     watcher.getsAllKeys = why !== 'now';
-    if (why !== 'now') watcher.tell({ type: 'reset', reason: why }, reading.position);
+    if (why !== 'now') watcher.tell({ type: 'reset', reason: why }, progress.checkpoint);
     if (why !== 'now' && why !== 'start') this.#parts.onReset();
-    return reading;
+    return progress;
   }
 
   /** Returns whether the client has taken the whole page. */
   async #deliver(watcher: Watcher, view: NamespaceView, page: FetchedPage, keys: WantedKeys): Promise<boolean> {
     const entries = await this.#parts.pages.entriesOf(view, page, keys, watcher.asked.withValues);
-    const before = withPartsUntil(watcher.own as Reading, partsUntilMsOf(entries));
+    const before = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
     const after = afterPage(before, page, view.epoch);
-    const upTo = (entry: Entry): Reading =>
-      withPlace(before, page.source, placeBefore(entry, placeIn(before, page.source), page.to));
+    const upTo = (entry: Entry): WatchProgress =>
+      withOffset(before, page.source, offsetBefore(entry, offsetIn(before, page.source), page.to));
     // A client that takes only a few events on each connection must get ahead too. The whole state is taken in one go.
-    const isStepwise = !watcher.isReady && !isWalking(before.position);
-    const left = watcher.deliver(entries, after.position, isStepwise ? (entry) => upTo(entry).position : undefined);
+    const isStepwise = !watcher.isReady && !isWalking(before.checkpoint);
+    const left = watcher.deliver(entries, after.checkpoint, isStepwise ? (entry) => upTo(entry).checkpoint : undefined);
     watcher.own = left ? upTo(left) : after;
     return !left;
   }

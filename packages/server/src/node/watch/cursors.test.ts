@@ -1,4 +1,4 @@
-import type { Position } from '@meridian/core/replication/watch/position';
+import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
 import { expect, it } from 'vitest';
 import { keyedSeal } from '../../adapters/system/keyed-seal.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
@@ -8,26 +8,26 @@ const cursorsWith = (secret: number) => new Cursors(keyedSeal(new Uint8Array(32)
 const cursors = cursorsWith(1);
 const TAG = cursors.tagOf('shop', { text: 'a/', isPrefix: true });
 const INVALID = expect.objectContaining({ code: 'INVALID_CURSOR' });
-const POSITION = {
+const CHECKPOINT = {
   namespace: 'shop.1',
   isLww: true,
   file: 1,
   epoch: 2,
   assignment: 3,
   ids: ['ap-1.a', 'eu-1.a', 'us-1.a'],
-  places: new Map([
+  offsets: new Map([
     ['eu-1.a', { sequence: 0, timeMs: 4, expiredUpTo: 5, untraced: 0, walkFrom: 'a/é' }],
     ['us-1.a', { sequence: 6, timeMs: 7, expiredUpTo: 8, untraced: null, walkFrom: null }],
   ]),
   watermark: { epoch: 0, sequences: new Map([['ap-1.a', 0]]) },
   partsUntilMs: 9,
-} as unknown as Position;
+} as unknown as Checkpoint;
 
-it.each([POSITION, { ...POSITION, isLww: false, watermark: undefined, partsUntilMs: undefined }])(
-  'gives another node the whole position, if that has the same secret (%#)',
-  (position) => {
-    const text = cursors.textOf(position, TAG);
-    expect(cursorsWith(1).open(text, TAG)).toEqual(position);
+it.each([CHECKPOINT, { ...CHECKPOINT, isLww: false, watermark: undefined, partsUntilMs: undefined }])(
+  'gives another node the whole checkpoint, if that has the same secret (%#)',
+  (checkpoint) => {
+    const text = cursors.textOf(checkpoint, TAG);
+    expect(cursorsWith(1).open(text, TAG)).toEqual(checkpoint);
     expect(cursorsWith(2).open(text, TAG)).toBeUndefined();
   },
 );
@@ -37,7 +37,7 @@ it.each([
   ['prefix', 'shop', 'b/', true],
   ['kind of scope', 'shop', 'a/', false],
 ])('refuses the cursor of another %s', (_what, namespace, text, isPrefix) => {
-  expect(() => cursors.open(cursors.textOf(POSITION, TAG), cursors.tagOf(namespace, { text, isPrefix }))).toThrow(
+  expect(() => cursors.open(cursors.textOf(CHECKPOINT, TAG), cursors.tagOf(namespace, { text, isPrefix }))).toThrow(
     INVALID,
   );
 });

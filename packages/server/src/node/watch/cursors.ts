@@ -2,8 +2,8 @@ import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
-import type { Place } from '@meridian/core/replication/watch/place';
-import type { Position } from '@meridian/core/replication/watch/position';
+import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
+import type { SourceOffset } from '@meridian/core/replication/watch/offset';
 import type { Scope } from '@meridian/core/replication/watch/scope';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Seal } from '../../ports/seal.ts';
@@ -14,13 +14,13 @@ const CURSOR = /^([\w-]+)\.([0-9a-z]{1,7})$/;
 const writer = new ByteWriter();
 
 /**
- * A cursor is a signed position, a dot, and a hash of the watched keys. All watchers of a feed share the first part, so it is made once for
+ * A cursor is a signed checkpoint, a dot, and a hash of the watched keys. All watchers of a feed share the first part, so it is made once for
  * them. The signature finds a damaged cursor, which could otherwise skip changes.
  */
 export class Cursors {
   readonly #seal: Seal;
   readonly #hashes: Hashes;
-  readonly #texts = new WeakMap<Position, string>();
+  readonly #texts = new WeakMap<Checkpoint, string>();
 
   constructor(seal: Seal, hashes: Hashes) {
     this.#seal = seal;
@@ -31,9 +31,9 @@ export class Cursors {
     return BigInt.asUintN(32, this.#hashes.text(`${namespace}\0${isPrefix}\0${text}`)).toString(36);
   }
 
-  textOf(position: Position, tag: string): string {
-    const text = this.#texts.get(position) ?? this.#seal.seal(PURPOSE, encoded(position));
-    this.#texts.set(position, text);
+  textOf(checkpoint: Checkpoint, tag: string): string {
+    const text = this.#texts.get(checkpoint) ?? this.#seal.seal(PURPOSE, encoded(checkpoint));
+    this.#texts.set(checkpoint, text);
     return `${text}.${tag}`;
   }
 
@@ -41,7 +41,7 @@ export class Cursors {
    * Returns `undefined` for a cursor that is damaged, or signed with another secret.
    * @throws INVALID_CURSOR if the text is no cursor at all, or one for other keys
    */
-  open(text: string, tag: string): Position | undefined {
+  open(text: string, tag: string): Checkpoint | undefined {
     const [, signed, itsTag] = CURSOR.exec(text) ?? [];
     if (signed === undefined) throw invalid('This is not the cursor of a watch. Send the "id" of an event, or "now".');
     const bytes = this.#seal.open(PURPOSE, signed);
@@ -62,29 +62,34 @@ function encoded({
   epoch,
   assignment,
   ids,
-  places,
+  offsets,
   watermark,
   partsUntilMs,
-}: Position): Uint8Array {
+}: Checkpoint): Uint8Array {
   writer.shortText(namespace);
   for (const number of [Number(isLww), file, epoch, assignment, (watermark?.epoch ?? -1) + 1, ids.length])
     writer.varint(number);
   for (const id of ids) {
-    const place = places.get(id);
+    const offset = offsets.get(id);
     writer.shortText(id);
     writer.varint((watermark?.sequences.get(id) ?? -1) + 1);
-    writer.varint((place?.sequence ?? -1) + 1);
-    if (!place) continue;
-    for (const number of [place.timeMs, place.expiredUpTo, (place.untraced ?? -1) + 1, Number(place.walkFrom !== null)])
+    writer.varint((offset?.sequence ?? -1) + 1);
+    if (!offset) continue;
+    for (const number of [
+      offset.timeMs,
+      offset.expiredUpTo,
+      (offset.untraced ?? -1) + 1,
+      Number(offset.walkFrom !== null),
+    ])
       writer.varint(number);
-    if (place.walkFrom !== null) writer.blob(utf8BytesOf(place.walkFrom));
+    if (offset.walkFrom !== null) writer.blob(utf8BytesOf(offset.walkFrom));
   }
   // Release 0.4.0 reads no further than this, so both accept each other's cursors.
   if (partsUntilMs !== undefined) writer.varint(Math.ceil(partsUntilMs));
   return writer.take();
 }
 
-function decoded(reader: ByteReader): Position {
+function decoded(reader: ByteReader): Checkpoint {
   const optional = (): number | null => {
     const number = reader.varint();
     return number === 0 ? null : number - 1;
@@ -98,16 +103,21 @@ function decoded(reader: ByteReader): Position {
     assignment: reader.varint(),
   };
   const watermarkEpoch = optional();
-  const [ids, sequences, places] = [[] as StoreId[], new Map<StoreId, Sequence>(), new Map<StoreId, Place>()];
+  const [ids, sequences, offsets] = [[] as StoreId[], new Map<StoreId, Sequence>(), new Map<StoreId, SourceOffset>()];
   for (let left = reader.count(); left > 0; left--) {
     const id = reader.shortText() as StoreId;
     const [inWatermark, sequence] = [optional(), optional()] as [Sequence | null, Sequence | null];
     ids.push(id);
     if (inWatermark !== null) sequences.set(id, inWatermark);
     if (sequence === null) continue;
-    const place = { sequence, timeMs: reader.varint(), expiredUpTo: reader.varint() as Sequence, untraced: optional() };
-    places.set(id, { ...place, walkFrom: reader.varint() === 1 ? textOfUtf8(reader.blob()) : null });
+    const offset = {
+      sequence,
+      timeMs: reader.varint(),
+      expiredUpTo: reader.varint() as Sequence,
+      untraced: optional(),
+    };
+    offsets.set(id, { ...offset, walkFrom: reader.varint() === 1 ? textOfUtf8(reader.blob()) : null });
   }
   const watermark = watermarkEpoch === null ? undefined : { sequences, epoch: watermarkEpoch };
-  return { ...basis, ids, places, watermark, partsUntilMs: reader.isAtEnd ? undefined : reader.varint() };
+  return { ...basis, ids, offsets, watermark, partsUntilMs: reader.isAtEnd ? undefined : reader.varint() };
 }

@@ -1,7 +1,7 @@
 import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { WATCH_SCOPES_MAX } from '@meridian/core/protocol/calls';
-import { earlierOf, isBeyond, isSamePlace, placeBefore, WRITTEN } from '@meridian/core/replication/watch/place';
+import { earlierOf, isBeyond, isSameOffset, offsetBefore, WRITTEN } from '@meridian/core/replication/watch/offset';
 import { isInScope, type Scope, ScopeIndex } from '@meridian/core/replication/watch/scope';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -11,7 +11,7 @@ import type { KeyEvent } from '../service/watch.ts';
 import type { WatcherCatchUp } from './catch-up.ts';
 import type { WantedKeys } from './page.ts';
 import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
-import { afterPage, placeIn, type Reading, withPartsUntil, withPlace } from './reading.ts';
+import { afterPage, offsetIn, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
 import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -36,8 +36,8 @@ interface Member {
   readonly watcher: Watcher;
   /** How many watchers have joined before it. */
   readonly number: number;
-  /** Its own reading, until it is at the feed's places in all sources. */
-  own: Reading | undefined;
+  /** Its own progress, until it is at the feed's offsets in all sources. */
+  own: WatchProgress | undefined;
   /** The sources from which it has not had a complete page of the feed. */
   unserved: Set<StoreId> | undefined;
 }
@@ -45,19 +45,19 @@ interface Member {
 /**
  * Reads the end of each source once for all watchers of a namespace that have caught up, and shares the events and the cursor among them.
  *
- * A watcher joins at its own places, which are a moment behind the feed's or ahead of them. The feed then reads its next page from the
- * earlier place, and gives each watcher the rows beyond its own. A watcher whose connection is full leaves, and catches up alone later.
+ * A watcher joins at its own offsets, which are a moment behind the feed's or ahead of them. The feed then reads its next page from the
+ * earlier offset, and gives each watcher the rows beyond its own. A watcher whose connection is full leaves, and catches up alone later.
  */
 export class Feed {
   readonly view: NamespaceView;
   readonly #parts: FeedParts;
   readonly #members = new Set<Member>();
   readonly #byScope = new ScopeIndex<Member>();
-  /** The members that have a reading of their own. */
+  /** The members that have progress of their own. */
   readonly #joining = new Set<Member>();
   /** What the sources are asked for. It may have keys of members that have left. */
   #scopes: readonly Scope[] | undefined;
-  #reading: Reading;
+  #progress: WatchProgress;
   /** The last event of each register, whose row is written several times for one value. */
   #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'> & { readonly joins: number }>();
   #joins = 0;
@@ -67,9 +67,9 @@ export class Feed {
   readonly #interrupts = new Map<StoreId, () => void>();
   #isOver = false;
 
-  constructor(view: NamespaceView, reading: Reading, parts: FeedParts) {
+  constructor(view: NamespaceView, progress: WatchProgress, parts: FeedParts) {
     this.view = view;
-    this.#reading = reading;
+    this.#progress = progress;
     this.#parts = parts;
   }
 
@@ -82,24 +82,24 @@ export class Feed {
       });
   }
 
-  join(watcher: Watcher, own: Reading): void {
+  join(watcher: Watcher, own: WatchProgress): void {
     const member: Member = { watcher, number: this.#joins++, own, unserved: new Set(this.view.sources) };
     const { scope } = watcher.asked;
     this.#members.add(member);
     this.#joining.add(member);
     this.#byScope.add(scope, member);
     if (!this.#scopes?.some((asked) => covers(asked, scope))) this.#scopes = undefined;
-    watcher.membership = { reading: () => member.own ?? this.#reading, leave: () => this.#remove(member) };
+    watcher.membership = { progress: () => member.own ?? this.#progress, leave: () => this.#remove(member) };
     for (const interrupt of this.#interrupts.values()) interrupt();
   }
 
-  #remove(member: Member, reading = member.own ?? this.#reading): void {
+  #remove(member: Member, progress = member.own ?? this.#progress): void {
     const { watcher } = member;
     this.#members.delete(member);
     this.#joining.delete(member);
     this.#byScope.delete(watcher.asked.scope, member);
     watcher.membership = undefined;
-    watcher.own = reading;
+    watcher.own = progress;
     if (this.#members.size === 0) this.end();
     else if (this.#members.size < (this.#scopes?.length ?? 0)) this.#scopes = undefined;
   }
@@ -120,9 +120,9 @@ export class Feed {
     while (!this.#isOver && isCurrent(this.view)) {
       // Only those who are here now get this page. It may begin too late for others, or lack their keys.
       const joining = new Set(this.#joining);
-      let [from, waitMs] = [placeIn(this.#reading, source), WAIT_MS];
+      let [from, waitMs] = [offsetIn(this.#progress, source), WAIT_MS];
       for (const { own, unserved } of joining) {
-        from = earlierOf(from, placeIn(own as Reading, source));
+        from = earlierOf(from, offsetIn(own as WatchProgress, source));
         if (unserved?.has(source)) waitMs = 0;
       }
       const keys = this.#keys();
@@ -143,7 +143,7 @@ export class Feed {
   }
 
   async #take(page: FetchedPage, keys: WantedKeys, joining: ReadonlySet<Member>): Promise<void> {
-    if (page.reset || isBehind(page, this.#reading)) return this.end();
+    if (page.reset || isBehind(page, this.#progress)) return this.end();
     const entries = await this.#parts.pages.entriesOf(this.view, page, keys);
     const delivered = this.#delivered.then(() => this.#deliver(page, entries, joining));
     this.#delivered = delivered;
@@ -152,38 +152,42 @@ export class Feed {
 
   async #deliver(page: FetchedPage, entries: readonly Entry[], joining: ReadonlySet<Member>): Promise<void> {
     const { clock, watchersInTurn } = this.#parts;
-    this.#reading = withPartsUntil(this.#reading, partsUntilMsOf(entries));
-    const after = afterPage(this.#reading, page, this.view.epoch);
+    this.#progress = withPartsUntil(this.#progress, partsUntilMsOf(entries));
+    const after = afterPage(this.#progress, page, this.view.epoch);
     let served = 0;
     for (const [member, its] of this.#batchesOf(page, entries, joining)) {
       if (++served % watchersInTurn === 0) await yieldToOthers(clock);
       if (this.#members.has(member)) this.#serve(member, page, its, after);
     }
-    this.#reading = after;
+    this.#progress = after;
     for (const member of joining) {
       const { own, unserved } = member;
-      if (!own || unserved?.size || !this.view.sources.every((id) => isSamePlace(placeIn(own, id), placeIn(after, id))))
+      if (
+        !own ||
+        unserved?.size ||
+        !this.view.sources.every((id) => isSameOffset(offsetIn(own, id), offsetIn(after, id)))
+      )
         continue;
-      this.#reading = withPartsUntil(this.#reading, own.position.partsUntilMs ?? 0);
+      this.#progress = withPartsUntil(this.#progress, own.checkpoint.partsUntilMs ?? 0);
       member.own = undefined;
       member.unserved = undefined;
       this.#joining.delete(member);
     }
   }
 
-  /** The entries that are new to each member. Joining members are listed even without any, because their readings must advance. */
+  /** The entries that are new to each member. Joining members are listed even without any, because their progress must advance. */
   #batchesOf(
     { source }: FetchedPage,
     entries: readonly Entry[],
     joining: ReadonlySet<Member>,
   ): ReadonlyMap<Member, readonly Entry[]> {
     const batches = new Map<Member, Entry[]>([...joining].map((member) => [member, []]));
-    const place = placeIn(this.#reading, source);
+    const offset = offsetIn(this.#progress, source);
     for (const entry of entries) {
-      const newFrom = isBeyond(entry, place) ? this.#firstWithout(entry) : this.#joins;
+      const newFrom = isBeyond(entry, offset) ? this.#firstWithout(entry) : this.#joins;
       for (const member of this.#byScope.itemsOf(plainKeyOf(entry.key))) {
         const isNew = member.number >= newFrom;
-        if (!(member.own ? joining.has(member) && isBeyond(entry, placeIn(member.own, source)) : isNew)) continue;
+        if (!(member.own ? joining.has(member) && isBeyond(entry, offsetIn(member.own, source)) : isNew)) continue;
         const batch = batches.get(member);
         if (batch) batch.push(entry);
         else batches.set(member, [entry]);
@@ -206,21 +210,21 @@ export class Feed {
     return isRepeated ? last.joins : 0;
   }
 
-  #serve(member: Member, page: FetchedPage, entries: readonly Entry[], ofFeed: Reading): void {
+  #serve(member: Member, page: FetchedPage, entries: readonly Entry[], ofFeed: WatchProgress): void {
     const { watcher } = member;
     const own = member.own && withPartsUntil(member.own, partsUntilMsOf(entries));
-    const before = own ?? this.#reading;
+    const before = own ?? this.#progress;
     if (own && isBehind(page, own)) {
       this.#remove(member);
       this.#parts.catchUp.add(watcher);
       return;
     }
     const after = own ? afterPage(own, page, this.view.epoch) : ofFeed;
-    const left = watcher.deliver(entries, after.position);
+    const left = watcher.deliver(entries, after.checkpoint);
     if (left && !watcher.isOver) {
-      const place = placeBefore(left, placeIn(before, page.source), page.to);
-      invariant(isBeyond(left, place), 'rule 10 of watch: a watcher leaves its feed before its first unsent event');
-      this.#remove(member, withPlace(before, page.source, place));
+      const offset = offsetBefore(left, offsetIn(before, page.source), page.to);
+      invariant(isBeyond(left, offset), 'rule 10 of watch: a watcher leaves its feed before its first unsent event');
+      this.#remove(member, withOffset(before, page.source, offset));
       this.#parts.catchUp.addWhenItTakesEvents(watcher);
     } else if (own) {
       member.own = after;
@@ -234,6 +238,6 @@ function covers(asked: Scope, scope: Scope): boolean {
 }
 
 /** Whether the page may show values that have expired for a reader, because the source's clock has gone back. */
-function isBehind({ source, shownAtMs }: FetchedPage, reading: Reading): boolean {
-  return shownAtMs < placeIn(reading, source).timeMs - 1;
+function isBehind({ source, shownAtMs }: FetchedPage, progress: WatchProgress): boolean {
+  return shownAtMs < offsetIn(progress, source).timeMs - 1;
 }

@@ -1,13 +1,19 @@
 import type { NamespaceId, RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { EXPIRED, type Place } from '@meridian/core/replication/watch/place';
+import { EXPIRED, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { expect, it } from 'vitest';
 import { callOf, keysIn, type Page, pageIn, requestIn, resultOf } from './page.ts';
 
-const PLACE: Place = { sequence: 1 as Sequence, timeMs: 2, expiredUpTo: 3 as Sequence, untraced: 4, walkFrom: 'a/1' };
+const OFFSET: SourceOffset = {
+  sequence: 1 as Sequence,
+  timeMs: 2,
+  expiredUpTo: 3 as Sequence,
+  untraced: 4,
+  walkFrom: 'a/1',
+};
 const STORE = 'us-1.a' as StoreId;
 
-it('asks another node for the same keys from the same place', () => {
-  const asked = { namespace: 'shop.1' as NamespaceId, store: STORE, from: PLACE, waitMs: 5 };
+it('asks another node for the same keys from the same offset', () => {
+  const asked = { namespace: 'shop.1' as NamespaceId, store: STORE, from: OFFSET, waitMs: 5 };
   const { keys, ...arrived } = requestIn(
     callOf({
       ...asked,
@@ -27,7 +33,7 @@ it('gets the whole page back', () => {
     rows: [
       { list: EXPIRED, key: 'shop.1\0a/1' as RecordKey, sequence: 5 as Sequence, timeMs: 6, record: Uint8Array.of(7) },
     ],
-    to: PLACE,
+    to: OFFSET,
     isComplete: true,
     clockMs: 8,
     watermark: new Map([[STORE, 9 as Sequence]]),

@@ -1,9 +1,9 @@
 import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
-import { WATCH, type WatchCall, type WatchPlace, type WatchResult } from '@meridian/core/protocol/calls';
+import { WATCH, type WatchCall, type WatchOffset, type WatchResult } from '@meridian/core/protocol/calls';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { Place, RowPlace } from '@meridian/core/replication/watch/place';
-import type { ResetReason } from '@meridian/core/replication/watch/position';
+import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
+import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
 import { type Scope, ScopeIndex } from '@meridian/core/replication/watch/scope';
 
 /** The keys that a page is read for. `scopes` may cover more keys than `has` accepts. */
@@ -16,22 +16,22 @@ export interface PageRequest {
   readonly namespace: NamespaceId;
   readonly store: StoreId;
   readonly keys: WantedKeys;
-  /** `null` asks for the store's present place, and for no rows. */
-  readonly from: Place | null;
+  /** `null` asks for the store's present offset, and for no rows. */
+  readonly from: SourceOffset | null;
   /** How long to wait if there is nothing new. */
   readonly waitMs: number;
 }
 
-export interface PageRow extends RowPlace {
+export interface PageRow extends RowOffset {
   readonly record: Uint8Array;
 }
 
-/** What a store has for watchers after some place. */
+/** What a store has for watchers after some offset. */
 export interface Page {
-  /** Set if the store cannot tell all that has happened since that place. The page has no rows then. */
+  /** Set if the store cannot tell all that has happened since that offset. The page has no rows then. */
   readonly reset: ResetReason | null;
   readonly rows: readonly PageRow[];
-  readonly to: Place;
+  readonly to: SourceOffset;
   /** Whether a watcher at `to` has all that the store shows. */
   readonly isComplete: boolean;
   /** The store's clock. It may be behind `to`, if that comes from another store. */
@@ -52,12 +52,12 @@ export function keysIn(scopes: readonly Scope[]): WantedKeys {
 
 export function callOf({ namespace, store, keys, from, waitMs }: PageRequest): WatchCall {
   const scopes = keys.scopes.map(({ text, isPrefix }) => [text, isPrefix] as const);
-  return [WATCH, namespace, store, scopes, from && sentPlace(from), waitMs];
+  return [WATCH, namespace, store, scopes, from && sentOffset(from), waitMs];
 }
 
 export function requestIn([, namespace, store, scopes, from, waitMs]: WatchCall): PageRequest {
   const keys = keysIn(scopes.map(([text, isPrefix]) => ({ text, isPrefix })));
-  return { namespace, store, keys, from: from && placeIn(from), waitMs };
+  return { namespace, store, keys, from: from && offsetIn(from), waitMs };
 }
 
 export function resultOf({
@@ -72,7 +72,7 @@ export function resultOf({
   stalenessMs,
 }: Page): WatchResult {
   const sent = rows.map(({ list, key, sequence, timeMs, record }) => [list, key, sequence, timeMs, record] as const);
-  return [reset, sent, sentPlace(to), isComplete, clockMs, vectorEntries(watermark), epoch, waitedMs, stalenessMs];
+  return [reset, sent, sentOffset(to), isComplete, clockMs, vectorEntries(watermark), epoch, waitedMs, stalenessMs];
 }
 
 export function pageIn([
@@ -87,7 +87,7 @@ export function pageIn([
   stalenessMs,
 ]: WatchResult): Page {
   const rows = sent.map(([list, key, sequence, timeMs, record]) => ({
-    list: list as RowPlace['list'],
+    list: list as RowOffset['list'],
     key,
     sequence,
     timeMs,
@@ -96,7 +96,7 @@ export function pageIn([
   return {
     reset,
     rows,
-    to: placeIn(to),
+    to: offsetIn(to),
     isComplete,
     clockMs,
     watermark: vectorOf(watermark),
@@ -106,10 +106,10 @@ export function pageIn([
   };
 }
 
-function sentPlace({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: Place): WatchPlace {
+function sentOffset({ sequence, timeMs, expiredUpTo, untraced, walkFrom }: SourceOffset): WatchOffset {
   return [sequence, timeMs, expiredUpTo, untraced, walkFrom];
 }
 
-function placeIn([sequence, timeMs, expiredUpTo, untraced, walkFrom]: WatchPlace): Place {
+function offsetIn([sequence, timeMs, expiredUpTo, untraced, walkFrom]: WatchOffset): SourceOffset {
   return { sequence, timeMs, expiredUpTo, untraced, walkFrom };
 }

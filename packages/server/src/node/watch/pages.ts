@@ -6,7 +6,7 @@ import { contextOfAll } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';
 import { decodeStored } from '@meridian/core/replication/stored-record';
-import type { Place, RowPlace } from '@meridian/core/replication/watch/place';
+import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
 import { ABSENT_ENTRY } from '../kv/register-conditions.ts';
 import { seenValues, showingOf, type ValueReader } from '../kv/seen-values.ts';
 import type { Tokens } from '../kv/tokens.ts';
@@ -30,8 +30,8 @@ const EVENT_BYTES = 200;
 /** A page as it has come from one source. */
 export interface FetchedPage extends Page {
   readonly source: StoreId;
-  /** The place after which it was read. `null` if only the present place was asked for. */
-  readonly from: Place | null;
+  /** The offset after which it was read. `null` if only the present offset was asked for. */
+  readonly from: SourceOffset | null;
   /** The time by which its values are shown. */
   readonly shownAtMs: number;
   /** By this node's `Sleeps.uptimeMs`, the time as of which the source had all writes. */
@@ -39,7 +39,7 @@ export interface FetchedPage extends Page {
 }
 
 /** A row of a page, as watchers get it. */
-export interface Entry extends RowPlace {
+export interface Entry extends RowOffset {
   readonly event: KeyEvent;
   readonly bytes: number;
   /** When the last part of its row expires that the rest outlasts, or 0. */
@@ -69,7 +69,7 @@ export class Pages {
     view: NamespaceView,
     source: StoreId,
     keys: WantedKeys,
-    from: Place | null,
+    from: SourceOffset | null,
     waitMs = 0,
   ): Promise<FetchedPage | undefined> {
     const askedAtMs = this.#context.sleeps.uptimeMs();

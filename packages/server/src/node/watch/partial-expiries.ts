@@ -4,7 +4,7 @@ import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { endsIn } from '@meridian/core/record/view/key-parts';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
-import { EXPIRED, type RowPlace } from '@meridian/core/replication/watch/place';
+import { EXPIRED, type RowOffset } from '@meridian/core/replication/watch/offset';
 import type { StoredRow } from '../../ports/store.ts';
 
 /** The times at which a part of a record expires while the rest stays: one of several concurrent values, or a value beside a ledger. */
@@ -39,7 +39,7 @@ export class PartialExpiries {
   }
 
   /** The expiries from one time to another, both included. Their rows may have changed since. */
-  *between(fromMs: number, toMs: number): Generator<RowPlace> {
+  *between(fromMs: number, toMs: number): Generator<RowOffset> {
     for (const [key, { sequence, endsMs }] of this.#byKey)
       for (const timeMs of endsMs)
         if (timeMs >= fromMs && timeMs <= toMs) yield { list: EXPIRED, key, sequence, timeMs };

@@ -1,4 +1,4 @@
-import type { Place } from '@meridian/core/replication/watch/place';
+import type { SourceOffset } from '@meridian/core/replication/watch/offset';
 import { expect, it } from 'vitest';
 import { keysIn } from './page.ts';
 import { Review } from './review.ts';
@@ -15,7 +15,7 @@ it('walks all keys of a source, waits while it is away, and begins again after a
   ];
   const askedFrom: unknown[] = [];
   const pages = {
-    fetch: async (_view: unknown, _source: string, _keys: unknown, from: Place | null) =>
+    fetch: async (_view: unknown, _source: string, _keys: unknown, from: SourceOffset | null) =>
       answers[askedFrom.push(from?.walkFrom) - 1],
     entriesOf: async (_view: unknown, page: unknown) => [page],
   };

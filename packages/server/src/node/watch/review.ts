@@ -1,5 +1,5 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import type { Place } from '@meridian/core/replication/watch/place';
+import type { SourceOffset } from '@meridian/core/replication/watch/offset';
 import type { WantedKeys } from './page.ts';
 import { type Pages, partsUntilMsOf } from './pages.ts';
 import type { NamespaceView } from './views.ts';
@@ -12,28 +12,28 @@ export class Review {
   readonly view: NamespaceView;
   /** The last partial expiry among the rows so far. */
   partsUntilMs = 0;
-  /** The place in each source that is not finished. `null` before its first page. */
-  readonly #places: Map<StoreId, Place | null>;
+  /** The offset in each source that is not finished. `null` before its first page. */
+  readonly #offsets: Map<StoreId, SourceOffset | null>;
 
   constructor(view: NamespaceView) {
     this.view = view;
-    this.#places = new Map(view.sources.map((source) => [source, null]));
+    this.#offsets = new Map(view.sources.map((source) => [source, null]));
   }
 
   get isDone(): boolean {
-    return this.#places.size === 0;
+    return this.#offsets.size === 0;
   }
 
   /** Reads one page from each source. Returns whether all have given one. */
   async readOn(pages: Pages, keys: WantedKeys): Promise<boolean> {
-    const steps = [...this.#places].map(async ([source, from]) => {
+    const steps = [...this.#offsets].map(async ([source, from]) => {
       const page = await pages.fetch(this.view, source, keys, from);
-      if (page?.reset) this.#places.set(source, null);
+      if (page?.reset) this.#offsets.set(source, null);
       if (!page || page.reset) return false;
       const entries = await pages.entriesOf(this.view, page, keys, false);
       this.partsUntilMs = Math.max(this.partsUntilMs, partsUntilMsOf(entries));
-      if (page.isComplete) this.#places.delete(source);
-      else this.#places.set(source, from ? page.to : { ...page.to, walkFrom: '' });
+      if (page.isComplete) this.#offsets.delete(source);
+      else this.#offsets.set(source, from ? page.to : { ...page.to, walkFrom: '' });
       return true;
     });
     return (await Promise.all(steps)).every(Boolean);

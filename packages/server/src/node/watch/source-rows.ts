@@ -12,7 +12,7 @@ import {
   isIdempotencyRecordKey,
 } from '@meridian/core/consensus/transactions/idempotency-records';
 import { deadFromMs, unseenFromMs } from '@meridian/core/replication/stored-record';
-import { EXISTING, EXPIRED, isBeyond, type Place, WRITTEN } from '@meridian/core/replication/watch/place';
+import { EXISTING, EXPIRED, isBeyond, type SourceOffset, WRITTEN } from '@meridian/core/replication/watch/offset';
 import type { Scope } from '@meridian/core/replication/watch/scope';
 import { deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
 import type { PageLimits, Store, StoredRow } from '../../ports/store.ts';
@@ -27,10 +27,10 @@ const EXPIRED_EVERY_MS = 100;
 /** A watcher that is further behind in time tries to catch up by key. */
 const BEHIND_MS = 1_000;
 
-/** Some rows of one list, the part of a place that follows them, and whether that is the end of the list. */
-interface Part<Fields extends keyof Place> {
+/** Some rows of one list, the part of an offset that follows them, and whether that is the end of the list. */
+interface Part<Fields extends keyof SourceOffset> {
   readonly rows: readonly PageRow[];
-  readonly to: Pick<Place, Fields>;
+  readonly to: Pick<SourceOffset, Fields>;
   readonly isComplete: boolean;
 }
 
@@ -65,7 +65,7 @@ export class SourceRows {
     this.#partial = partial;
   }
 
-  async after(request: PageRequest, from: Place, nowMs: number): Promise<Part<keyof Place>> {
+  async after(request: PageRequest, from: SourceOffset, nowMs: number): Promise<Part<keyof SourceOffset>> {
     const [written, whole] = (await this.#byKey(request, from, nowMs)) ?? [
       await this.#written(request, from),
       await this.#expired(request, from, nowMs),
@@ -83,7 +83,11 @@ export class SourceRows {
   }
 
   /** A watcher of few keys that is far behind reads these keys, and not all that the store has written meanwhile. */
-  async #byKey(request: PageRequest, from: Place, nowMs: number): Promise<readonly [Written, Expired] | undefined> {
+  async #byKey(
+    request: PageRequest,
+    from: SourceOffset,
+    nowMs: number,
+  ): Promise<readonly [Written, Expired] | undefined> {
     const { sequence } = this.#store;
     const [scope, another] = request.keys.scopes;
     const isBehind = sequence - from.sequence > this.#limits.rowsMax || nowMs - from.timeMs > BEHIND_MS;
@@ -103,7 +107,7 @@ export class SourceRows {
     ];
   }
 
-  async #written(request: PageRequest, from: Place): Promise<Written> {
+  async #written(request: PageRequest, from: SourceOffset): Promise<Written> {
     const rows: PageRow[] = [];
     for (let [sequence, pages] = [from.sequence, 1]; ; pages++) {
       const { upTo, isComplete, rows: found } = await this.#store.changes(sequence, this.#limits);
@@ -121,7 +125,7 @@ export class SourceRows {
     );
   }
 
-  async #expired(request: PageRequest, from: Place, nowMs: number): Promise<Expired> {
+  async #expired(request: PageRequest, from: SourceOffset, nowMs: number): Promise<Expired> {
     const { timeMs, expiredUpTo } = from;
     if (nowMs < timeMs + (request.waitMs > 0 && expiredUpTo === NO_SEQUENCE ? EXPIRED_EVERY_MS : 0))
       return { rows: [], to: { timeMs, expiredUpTo }, isComplete: true };
@@ -137,7 +141,7 @@ export class SourceRows {
   }
 
   /** Adds the rows of which a part has expired in the same time, and sorts all. */
-  async #withPartial(request: PageRequest, from: Place, expired: Expired): Promise<Expired> {
+  async #withPartial(request: PageRequest, from: SourceOffset, expired: Expired): Promise<Expired> {
     const to = { ...from, ...expired.to };
     if (to.timeMs === from.timeMs && to.expiredUpTo === from.expiredUpTo) return expired;
     const due = [...this.#partial.between(from.timeMs, to.timeMs)].filter(
@@ -178,6 +182,6 @@ function expiredOf(rows: readonly StoredRow[]): readonly PageRow[] {
   return rows.flatMap((row) => (unseenFromMs(row.record) ? listed(EXPIRED, row, deadFromMs(row.record)) : []));
 }
 
-function timeAfter({ timeMs, expiredUpTo }: Place, nowMs: number): Expired['to'] {
+function timeAfter({ timeMs, expiredUpTo }: SourceOffset, nowMs: number): Expired['to'] {
   return nowMs < timeMs ? { timeMs, expiredUpTo } : { timeMs: nowMs + 1, expiredUpTo: NO_SEQUENCE };
 }

@@ -5,8 +5,8 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { isReadable, plainLengthOf } from '@meridian/core/replication/stored-record';
-import { type Place, placeBefore } from '@meridian/core/replication/watch/place';
-import type { ResetReason } from '@meridian/core/replication/watch/position';
+import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
+import { offsetBefore, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { assertInOrder } from '@meridian/core/replication/watch/watch-invariants';
 import type { Commit } from '../../ports/store.ts';
 import { notReady } from '../runtime/errors.ts';
@@ -25,7 +25,7 @@ import type { Watermarks } from './watermarks.ts';
 type Dependencies = Clocks &
   Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'sleeps' | 'status' | 'store'>;
 
-/** The clocks of two nodes differ by less than this. A place that is further ahead comes from a clock that was wrong. */
+/** The clocks of two nodes differ by less than this. An offset that is further ahead comes from a clock that was wrong. */
 const CLOCKS_APART_MS = 5_000;
 
 interface Waiter {
@@ -99,17 +99,17 @@ export class WatchSource {
     for (const waiter of this.#waiters) waiter.wake();
   }
 
-  /** Waits for a commit with a wanted row, and returns the place before it. */
-  #untilWanted(request: PageRequest, place: Place): Promise<Place> {
+  /** Waits for a commit with a wanted row, and returns the offset before it. */
+  #untilWanted(request: PageRequest, offset: SourceOffset): Promise<SourceOffset> {
     const { clock, store } = this.#context;
-    if (store.sequence > place.sequence) return Promise.resolve(place);
+    if (store.sequence > offset.sequence) return Promise.resolve(offset);
     return new Promise((resolve) => {
       const wake = (): void => {
         cancelTimer();
         this.#waiters.delete(waiter);
-        resolve({ ...place, sequence: waiter.sequence });
+        resolve({ ...offset, sequence: waiter.sequence });
       };
-      const waiter: Waiter = { request, sequence: place.sequence, wake };
+      const waiter: Waiter = { request, sequence: offset.sequence, wake };
       const cancelTimer = clock.timer(request.waitMs, wake);
       this.#waiters.add(waiter);
     });
@@ -146,7 +146,7 @@ export class WatchSource {
     };
   }
 
-  async #read(request: PageRequest, from: Place, beganAtMs: number): Promise<Page> {
+  async #read(request: PageRequest, from: SourceOffset, beganAtMs: number): Promise<Page> {
     const { store, catalog, clock, clusterClock } = this.#context;
     const namespace = this.#ensureServing(request);
     // What the page vouches for must be found before it is read.
@@ -176,15 +176,15 @@ export class WatchSource {
       ...before,
       reset,
       rows: served,
-      to: next ? placeBefore(next, { ...from, untraced: to.untraced }, to) : to,
+      to: next ? offsetBefore(next, { ...from, untraced: to.untraced }, to) : to,
       isComplete: found.isComplete && !next,
     };
   }
 
   #whyReset(
     { namespace }: PageRequest,
-    from: Place,
-    to: Place,
+    from: SourceOffset,
+    to: SourceOffset,
     untracedTimes: readonly number[],
     clockMs: number,
   ): ResetReason | null {
@@ -200,7 +200,7 @@ export class WatchSource {
     return isUntraced ? 'removed' : null;
   }
 
-  /** The last times at which values went in a way that no place can be compared with. A time from a wrong clock is one of them. */
+  /** The last times at which values went in a way that no offset can be compared with. A time from a wrong clock is one of them. */
   #untracedTimes({ namespace }: PageRequest, clockMs: number): readonly number[] {
     const { unshownAtMs = 0, expiredUpToMs = 0 } = this.#context.localStore.removedFrom(namespace) ?? {};
     return [

@@ -3,7 +3,7 @@ import { type RecordKey, type RegionName, type StoreId, type StoreName, storeNam
 import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
-import type { View } from '@meridian/core/replication/watch/position';
+import type { View } from '@meridian/core/replication/watch/checkpoint';
 import { AWAY, type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';

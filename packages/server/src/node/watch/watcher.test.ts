@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { Position } from '@meridian/core/replication/watch/position';
+import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
 import { expect, it, vi } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { PING_MS } from '../runtime/limits.ts';
@@ -32,7 +32,7 @@ function newWatcher() {
   };
   const asked = { scope: { text: '', isPrefix: true }, cursor: 'now', withValues: true, progressMs: 700 };
   const watcher = new Watcher('shop', asked, 'now', sink, optionsOf(), parts as never);
-  return { watcher, sink, parts, deliver: () => watcher.deliver(ENTRIES, {} as Position) };
+  return { watcher, sink, parts, deliver: () => watcher.deliver(ENTRIES, {} as Checkpoint) };
 }
 
 it('sends a page in batches while the client has room, and the cursor only with the last', () => {

@@ -1,5 +1,5 @@
 import { invariant } from '@meridian/core/base/invariant';
-import { isWalking, type Position, type ResetReason } from '@meridian/core/replication/watch/position';
+import { type Checkpoint, isWalking, type ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { Clock } from '../../ports/clock.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -13,7 +13,7 @@ import {
 } from '../service/watch.ts';
 import type { Cursors } from './cursors.ts';
 import type { Entry } from './pages.ts';
-import { type Reading, stalenessOf } from './reading.ts';
+import { stalenessOf, type WatchProgress } from './progress.ts';
 import type { Review } from './review.ts';
 
 export interface WatcherParts {
@@ -27,7 +27,7 @@ export interface WatcherParts {
 
 /** The feed that a watcher is in, as the watcher sees it. */
 export interface Membership {
-  readonly reading: () => Reading;
+  readonly progress: () => WatchProgress;
   readonly leave: () => void;
 }
 
@@ -38,8 +38,8 @@ export interface Membership {
 export class Watcher {
   readonly namespace: string;
   readonly asked: WatchRequest;
-  /** How far it is while it is in no feed. Before it has places: why it needs the whole state, or that it wants none. */
-  own: Reading | ResetReason | 'now';
+  /** How far it is while it is in no feed. Before it has offsets: why it needs the whole state, or that it wants none. */
+  own: WatchProgress | ResetReason | 'now';
   membership: Membership | undefined;
   /** Whether it has got `ready` since it began or was reset. */
   isReady = false;
@@ -117,7 +117,7 @@ export class Watcher {
    * Sends the events of a page, and after the last one the cursor of `end`. With `before`, each event gets a cursor of its own. Returns the
    * first entry that the client has not taken.
    */
-  deliver(entries: readonly Entry[], end: Position, before?: (entry: Entry) => Position): Entry | undefined {
+  deliver(entries: readonly Entry[], end: Checkpoint, before?: (entry: Entry) => Checkpoint): Entry | undefined {
     const batchBytesMax = before ? 1 : this.#parts.batchBytesMax;
     for (let at = 0; at < entries.length; ) {
       if (!this.takesEvents()) return entries[at];
@@ -131,44 +131,44 @@ export class Watcher {
         events.push(entry.event);
         bytes += entry.bytes;
       }
-      const position = at === entries.length ? end : before?.(entries[at] as Entry);
-      this.#send(events, position);
+      const checkpoint = at === entries.length ? end : before?.(entries[at] as Entry);
+      this.#send(events, checkpoint);
     }
     return undefined;
   }
 
   /** Sends an event that is about the stream, and not about a key. It is small, so it needs no room. */
-  tell(event: WatchEvent, position: Position | undefined): void {
-    if (!this.isOver) this.#send([event], position);
+  tell(event: WatchEvent, checkpoint: Checkpoint | undefined): void {
+    if (!this.isOver) this.#send([event], checkpoint);
   }
 
-  tellReady(reading: Reading): void {
-    invariant(!isWalking(reading.position), 'rule 2 of watch: a watcher is ready only after it has walked all keys');
+  tellReady(progress: WatchProgress): void {
+    invariant(!isWalking(progress.checkpoint), 'rule 2 of watch: a watcher is ready only after it has walked all keys');
     this.isReady = true;
-    this.tell({ type: 'ready', ...this.#freshnessOf(reading) }, reading.position);
+    this.tell({ type: 'ready', ...this.#freshnessOf(progress) }, progress.checkpoint);
   }
 
   tellProgressIfDue(nowMs: number): void {
     if (nowMs < this.#progressDueAtMs || !this.takesEvents()) return;
     // Count from when it was due, or each interval would be rounded up to the node's ticks.
     this.#progressDueAtMs = Math.max(this.#progressDueAtMs + this.asked.progressMs, nowMs);
-    const reading = this.membership?.reading() ?? (typeof this.own === 'string' ? undefined : this.own);
-    this.tell({ type: 'progress', ...this.#freshnessOf(reading) }, reading?.position);
+    const progress = this.membership?.progress() ?? (typeof this.own === 'string' ? undefined : this.own);
+    this.tell({ type: 'progress', ...this.#freshnessOf(progress) }, progress?.checkpoint);
   }
 
-  #freshnessOf(reading: Reading | undefined): Freshness {
+  #freshnessOf(progress: WatchProgress | undefined): Freshness {
     const nowMs = this.#parts.sleeps.uptimeMs();
     const reach = this.#parts.reachIn(this.namespace);
     return {
-      stalenessMs: reading && this.isReady ? stalenessOf(reading, nowMs) : null,
+      stalenessMs: progress && this.isReady ? stalenessOf(progress, nowMs) : null,
       elapsedMs: Math.floor(nowMs - (this.#firstSentAtMs ?? nowMs)),
       ...(reach < 1 && { reach }),
     };
   }
 
-  #send(events: readonly WatchEvent[], position: Position | undefined): void {
+  #send(events: readonly WatchEvent[], checkpoint: Checkpoint | undefined): void {
     this.#firstSentAtMs ??= this.#parts.sleeps.uptimeMs();
-    this.#sink.send(events, position && this.#parts.cursors.textOf(position, this.#tag));
+    this.#sink.send(events, checkpoint && this.#parts.cursors.textOf(checkpoint, this.#tag));
   }
 
   fail(error: unknown): void {

@@ -19,8 +19,8 @@ import { Cursors } from './cursors.ts';
 import { Feed, type FeedParts } from './feed.ts';
 import { requestIn, resultOf } from './page.ts';
 import { Pages } from './pages.ts';
+import { progressAt, type WatchProgress } from './progress.ts';
 import { reachOf } from './reach.ts';
-import { type Reading, readingAt } from './reading.ts';
 import { Seats } from './seats.ts';
 import { WatchSource } from './source.ts';
 import { type UnshownParts, UnshownValues } from './unshown-values.ts';
@@ -128,7 +128,7 @@ export class Watches implements WatchService {
     const { cursors } = this.#watcherParts;
     const { cursor } = asked;
     await this.#parts.namespaces.find(namespace, options);
-    const position =
+    const checkpoint =
       cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;
     this.#views.of(namespace);
     if (asked.reachAbove !== undefined && this.#reachIn(namespace) <= asked.reachAbove)
@@ -141,7 +141,7 @@ export class Watches implements WatchService {
     const watcher = new Watcher(
       namespace,
       asked,
-      position ? readingAt(position) : anew,
+      checkpoint ? progressAt(checkpoint) : anew,
       sink,
       options,
       this.#watcherParts,
@@ -208,11 +208,11 @@ export class Watches implements WatchService {
     if (this.#context.lifecycle.isStopping) throw stopping();
   }
 
-  #join(watcher: Watcher, view: NamespaceView, reading: Reading): void {
+  #join(watcher: Watcher, view: NamespaceView, progress: WatchProgress): void {
     const running = this.#feeds.get(view);
-    const feed = running ?? new Feed(view, reading, this.#feedParts);
+    const feed = running ?? new Feed(view, progress, this.#feedParts);
     this.#feeds.set(view, feed);
-    feed.join(watcher, reading);
+    feed.join(watcher, progress);
     if (!running) feed.start();
   }
 

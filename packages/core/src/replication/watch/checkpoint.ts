@@ -2,7 +2,7 @@
 
 import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '../../base/ids.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
-import type { Place } from './place.ts';
+import type { SourceOffset } from './offset.ts';
 
 /** Why a watcher gets the whole state. */
 export const RESET_REASONS = ['start', 'cursor', 'removed', 'namespace', 'disk', 'layout', 'no-cut', 'clock'] as const;
@@ -15,7 +15,7 @@ export interface Watermark {
   readonly epoch: number;
 }
 
-/** What a node and a cursor must agree on, for the cursor's places to mean the same to both. */
+/** What a node and a cursor must agree on, for the cursor's offsets to mean the same to both. */
 export interface Basis {
   readonly namespace: NamespaceId;
   readonly isLww: boolean;
@@ -28,9 +28,10 @@ export interface Basis {
   readonly ids: readonly StoreId[];
 }
 
-export interface Position extends Basis {
-  /** The place in each source. */
-  readonly places: ReadonlyMap<StoreId, Place>;
+/** All that a watcher needs to resume. A cursor is its signed text. */
+export interface Checkpoint extends Basis {
+  /** The offset in each source. */
+  readonly offsets: ReadonlyMap<StoreId, SourceOffset>;
   readonly watermark: Watermark | undefined;
   /** Until this time, a part of a key that the watcher holds may expire while the rest stays. Cursors of release 0.4.0 do not say. */
   readonly partsUntilMs?: number | undefined;
@@ -50,24 +51,24 @@ export interface View extends Basis {
 
 export type CursorAction =
   | { readonly kind: 'reset'; readonly reason: ResetReason }
-  | { readonly kind: 'stays' | 'moves'; readonly position: Position };
+  | { readonly kind: 'stays' | 'moves'; readonly checkpoint: Checkpoint };
 
-/** Decides whether a watcher goes on at its places, moves to other stores, or needs the whole state. */
-export function stepFrom(position: Position, view: View): CursorAction {
-  if (position.namespace !== view.namespace || position.isLww !== view.isLww) return reset('namespace');
-  if (position.epoch === 0 && position.file !== view.file) return reset('layout');
+/** Decides whether a watcher goes on at its offsets, moves to other stores, or needs the whole state. */
+export function stepFrom(checkpoint: Checkpoint, view: View): CursorAction {
+  if (checkpoint.namespace !== view.namespace || checkpoint.isLww !== view.isLww) return reset('namespace');
+  if (checkpoint.epoch === 0 && checkpoint.file !== view.file) return reset('layout');
   // The watcher may hold writes that were lost with that disk, and no event would take them back.
-  if (position.ids.some((id) => isLost(id, view))) return reset('disk');
-  const known = position.ids.filter((id) => view.standingOf(id) === 'present');
-  const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])], partsUntilMs: position.partsUntilMs };
-  const { places, watermark } = position;
-  const hasSameSources = position.assignment === view.assignment && view.sources.every((id) => places.has(id));
-  if (hasSameSources && position.epoch >= view.staysFromEpoch)
-    return { kind: 'stays', position: { ...basis, epoch: position.epoch, places, watermark } };
+  if (checkpoint.ids.some((id) => isLost(id, view))) return reset('disk');
+  const known = checkpoint.ids.filter((id) => view.standingOf(id) === 'present');
+  const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])], partsUntilMs: checkpoint.partsUntilMs };
+  const { offsets, watermark } = checkpoint;
+  const hasSameSources = checkpoint.assignment === view.assignment && view.sources.every((id) => offsets.has(id));
+  if (hasSameSources && checkpoint.epoch >= view.staysFromEpoch)
+    return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets, watermark } };
   if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
   if (watermark.epoch < view.movesFromEpoch) return reset('layout');
-  const timeMs = Math.min(...[...places.values()].map((place) => place.timeMs));
-  const placeIn = (id: StoreId): Place => ({
+  const timeMs = Math.min(...[...offsets.values()].map((offset) => offset.timeMs));
+  const offsetIn = (id: StoreId): SourceOffset => ({
     sequence: watermark.sequences.get(id) as Sequence,
     timeMs,
     expiredUpTo: NO_SEQUENCE,
@@ -77,7 +78,7 @@ export function stepFrom(position: Position, view: View): CursorAction {
   // The watermark is used up. The new sources may show older values, so it is no longer true that the watcher has all up to it.
   return {
     kind: 'moves',
-    position: { ...basis, places: new Map(view.sources.map((id) => [id, placeIn(id)])), watermark: undefined },
+    checkpoint: { ...basis, offsets: new Map(view.sources.map((id) => [id, offsetIn(id)])), watermark: undefined },
   };
 }
 
@@ -94,13 +95,13 @@ export function basisOf({ namespace, isLww, file, epoch, assignment, ids }: Basi
   return { namespace, isLww, file, epoch, assignment, ids };
 }
 
-export function isWalking({ places }: Position): boolean {
-  return [...places.values()].some(({ walkFrom }) => walkFrom !== null);
+export function isWalking({ offsets }: Checkpoint): boolean {
+  return [...offsets.values()].some(({ walkFrom }) => walkFrom !== null);
 }
 
-/** Whether a part of a key that the watcher holds may expire after its places. */
-export function awaitsPartialExpiry({ places, partsUntilMs = Number.POSITIVE_INFINITY }: Position): boolean {
-  return [...places.values()].some(({ timeMs }) => timeMs <= partsUntilMs);
+/** Whether a part of a key that the watcher holds may expire after its offsets. */
+export function awaitsPartialExpiry({ offsets, partsUntilMs = Number.POSITIVE_INFINITY }: Checkpoint): boolean {
+  return [...offsets.values()].some(({ timeMs }) => timeMs <= partsUntilMs);
 }
 
 /** What holds for all keys, if each of these watermarks holds for the keys of one source. */

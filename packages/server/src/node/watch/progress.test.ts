@@ -1,23 +1,23 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { afterPage, type Reading, readingAt, stalenessOf } from './reading.ts';
+import { afterPage, progressAt, stalenessOf, type WatchProgress } from './progress.ts';
 
 const [ONE, TWO] = ['us-1.a', 'us-2.a'] as [StoreId, StoreId];
-const PLACE = { sequence: 5, timeMs: 100, expiredUpTo: 0, untraced: null, walkFrom: null };
-const START = readingAt({
-  places: new Map([
-    [ONE, PLACE],
-    [TWO, PLACE],
+const OFFSET = { sequence: 5, timeMs: 100, expiredUpTo: 0, untraced: null, walkFrom: null };
+const START = progressAt({
+  offsets: new Map([
+    [ONE, OFFSET],
+    [TWO, OFFSET],
   ]),
 } as never);
 
-const after = (reading: Reading, source: StoreId, more = {}) =>
+const after = (progress: WatchProgress, source: StoreId, more = {}) =>
   afterPage(
-    reading,
+    progress,
     {
       source,
-      from: PLACE,
-      to: PLACE,
+      from: OFFSET,
+      to: OFFSET,
       reset: null,
       isComplete: true,
       shownAtMs: 100,
@@ -31,15 +31,15 @@ const after = (reading: Reading, source: StoreId, more = {}) =>
 
 it('has a watermark and a staleness only once all sources were read to their end, and goes by the oldest', () => {
   const partly = after(after(START, ONE), TWO, { isComplete: false });
-  expect([partly.position.watermark, stalenessOf(partly, 50)]).toEqual([undefined, null]);
+  expect([partly.checkpoint.watermark, stalenessOf(partly, 50)]).toEqual([undefined, null]);
   const whole = after(partly, TWO, { freshAtMs: 30 });
-  expect([whole.position.watermark?.epoch, stalenessOf(whole, 50)]).toEqual([1, 40]);
+  expect([whole.checkpoint.watermark?.epoch, stalenessOf(whole, 50)]).toEqual([1, 40]);
 });
 
 it.each([
   ['comes from another store', 6, { source: 'eu-1.a' }],
   ['asks for a reset', 3, { reset: 'removed' }],
-  ['leaves a gap', 10, { from: { ...PLACE, sequence: 6 } }],
+  ['leaves a gap', 10, { from: { ...OFFSET, sequence: 6 } }],
   ['could show expired values again', 4, { shownAtMs: 98 }],
 ])('stops at a page that %s, by rule %i', (_what, rule, page) => {
   expect(() => after(START, ONE, page)).toThrow(`rule ${rule} `);

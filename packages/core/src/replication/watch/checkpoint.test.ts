@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId } from '../../base/ids.ts';
-import { type Position, stepFrom, type View } from './position.ts';
+import { type Checkpoint, stepFrom, type View } from './checkpoint.ts';
 
 const [US, EU, AP] = ['us-1.a', 'eu-1.a', 'ap-1.a'] as [StoreId, StoreId, StoreId];
 const basis = { namespace: 'default.1' as NamespaceId, isLww: false, file: 1, epoch: 8, ids: [US, EU, AP] };
-const place = { sequence: 50 as Sequence, timeMs: 1_000, expiredUpTo: NO_SEQUENCE, untraced: 0, walkFrom: null };
+const offset = { sequence: 50 as Sequence, timeMs: 1_000, expiredUpTo: NO_SEQUENCE, untraced: 0, walkFrom: null };
 const sequences = new Map([
   [US, 50 as Sequence],
   [EU, 30 as Sequence],
 ]);
-const position: Position = {
+const checkpoint: Checkpoint = {
   ...basis,
   assignment: 1,
-  places: new Map([[US, place]]),
+  offsets: new Map([[US, offset]]),
   watermark: { sequences, epoch: 8 },
 };
 const inUs: View = {
@@ -26,14 +26,14 @@ const inUs: View = {
 const inEu: View = { ...inUs, assignment: 2, sources: [EU] };
 
 describe('a watcher with a cursor', () => {
-  it('goes on at its places with the same sources', () => {
-    expect(stepFrom(position, inUs)).toEqual({ kind: 'stays', position });
+  it('goes on at its offsets with the same sources', () => {
+    expect(stepFrom(checkpoint, inUs)).toEqual({ kind: 'stays', checkpoint });
   });
 
   it('begins at the watermark in other sources, and has no watermark then', () => {
-    const places = new Map([[EU, { ...place, sequence: 30, untraced: null }]]);
-    const moved = { ...position, assignment: 2, places, watermark: undefined };
-    expect(stepFrom(position, inEu)).toEqual({ kind: 'moves', position: moved });
+    const offsets = new Map([[EU, { ...offset, sequence: 30, untraced: null }]]);
+    const moved = { ...checkpoint, assignment: 2, offsets, watermark: undefined };
+    expect(stepFrom(checkpoint, inEu)).toEqual({ kind: 'moves', checkpoint: moved });
   });
 
   it.each<[string, string, View]>([
@@ -44,11 +44,11 @@ describe('a watcher with a cursor', () => {
     ['the namespace was created anew', 'namespace', { ...inUs, namespace: 'default.2' as NamespaceId }],
     ['conflicts are shown in another way', 'namespace', { ...inUs, isLww: true }],
   ])('is reset if %s', (_why, reason, view) => {
-    expect(stepFrom(position, view)).toEqual({ kind: 'reset', reason });
+    expect(stepFrom(checkpoint, view)).toEqual({ kind: 'reset', reason });
   });
 });
 
 it('another cluster file resets a watcher only until the layout has been changed online', () => {
-  const steps = [0, 8].map((epoch) => stepFrom({ ...position, epoch }, { ...inUs, epoch, file: 2 }));
+  const steps = [0, 8].map((epoch) => stepFrom({ ...checkpoint, epoch }, { ...inUs, epoch, file: 2 }));
   expect(steps.map(({ kind }) => kind)).toEqual(['reset', 'stays']);
 });

@@ -1,0 +1,87 @@
+import type { StoreId } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import {
+  type Checkpoint,
+  commonWatermark,
+  isWalking,
+  type Watermark,
+} from '@meridian/core/replication/watch/checkpoint';
+import { isAtOrBefore, laterOf, type SourceOffset } from '@meridian/core/replication/watch/offset';
+import type { FetchedPage } from './pages.ts';
+
+/** What a source has vouched for with its last complete page. */
+interface Vouched {
+  readonly watermark: Watermark;
+  readonly freshAtMs: number | null;
+}
+
+/** How far a watcher has got, or all watchers of a feed: the checkpoint for its cursor, and what its sources have vouched for. Immutable. */
+export interface WatchProgress {
+  readonly checkpoint: Checkpoint;
+  readonly vouched: ReadonlyMap<StoreId, Vouched>;
+}
+
+export function progressAt(checkpoint: Checkpoint): WatchProgress {
+  return { checkpoint, vouched: new Map() };
+}
+
+export function offsetIn({ checkpoint }: WatchProgress, source: StoreId): SourceOffset {
+  return checkpoint.offsets.get(source) as SourceOffset;
+}
+
+export function withOffset(
+  { checkpoint, vouched }: WatchProgress,
+  source: StoreId,
+  offset: SourceOffset,
+): WatchProgress {
+  return { checkpoint: { ...checkpoint, offsets: new Map(checkpoint.offsets).set(source, offset) }, vouched };
+}
+
+/** Call it before the watcher gets rows of which parts expire up to this time. */
+export function withPartsUntil(progress: WatchProgress, partsUntilMs: number): WatchProgress {
+  const { checkpoint } = progress;
+  return partsUntilMs > (checkpoint.partsUntilMs ?? 0)
+    ? { ...progress, checkpoint: { ...checkpoint, partsUntilMs } }
+    : progress;
+}
+
+/** After all events of a page. `epoch` is the one in which this node has asked for it. */
+export function afterPage(before: WatchProgress, page: FetchedPage, epoch: number): WatchProgress {
+  const { source, to, freshAtMs } = page;
+  assertContinues(before, page);
+  const progress = withOffset(before, source, laterOf(offsetIn(before, source), to));
+  // Rows move in the index, so only its end proves that the watcher has all that the source had.
+  if (!page.isComplete) return progress;
+  const watermark = { sequences: new Map(page.watermark).set(source, to.sequence), epoch: Math.min(epoch, page.epoch) };
+  const vouched = new Map(before.vouched).set(source, { watermark, freshAtMs });
+  const { checkpoint } = progress;
+  if (vouched.size < checkpoint.offsets.size || isWalking(checkpoint)) return { checkpoint, vouched };
+  const common = commonWatermark([...vouched.values()].map((one) => one.watermark));
+  return {
+    checkpoint: { ...checkpoint, epoch: common.epoch, watermark: newerOf(checkpoint.watermark, common) },
+    vouched,
+  };
+}
+
+/** Checks a page before any of its events is sent. The rules are those of docs/internals/watch.md. */
+function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, shownAtMs }: FetchedPage): void {
+  const offset = checkpoint.offsets.get(source);
+  invariant(offset !== undefined, 'rule 6 of watch: only the sources of a watcher vouch for its watermark');
+  invariant(reset === null, 'rule 3 of watch: a watcher does not read on after its source has asked for a reset');
+  invariant(
+    from !== null && isAtOrBefore(from, offset),
+    'rule 10 of watch: a page begins no later than the offset of any watcher that gets it',
+  );
+  invariant(shownAtMs >= offset.timeMs - 1, 'rule 4 of watch: what has expired for a watcher is not shown to it again');
+}
+
+/** A node that has just started has no watermark yet. The watcher's own still holds then, because it has only gone on from there. */
+function newerOf(before: Watermark | undefined, now: Watermark): Watermark {
+  return before && now.sequences.size === 1 && before.sequences.size > 1 ? before : now;
+}
+
+/** The watcher has every write that any region had acknowledged this long ago. */
+export function stalenessOf({ checkpoint, vouched }: WatchProgress, nowMs: number): number | null {
+  const times = [...checkpoint.offsets.keys()].map((source) => vouched.get(source)?.freshAtMs ?? null);
+  return times.includes(null) ? null : Math.max(0, Math.ceil(nowMs - Math.min(...(times as number[]))));
+}
