@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import type { Commit, Store } from '@meridian/server/ports/store';
+import type { Store, StoreCommit } from '@meridian/server/ports/store';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { StoreMedium } from './store/subject.ts';
 
@@ -231,9 +231,9 @@ async function allOf(store: Store): Promise<Record<string, string>> {
 }
 
 /** Collects the commits that a listener gets. */
-function follow(store: Store): { readonly records: Map<RecordKey, string>; readonly commits: Commit[] } {
+function follow(store: Store): { readonly records: Map<RecordKey, string>; readonly commits: StoreCommit[] } {
   const records = new Map<RecordKey, string>();
-  const commits: Commit[] = [];
+  const commits: StoreCommit[] = [];
   store.onCommit((commit) => {
     commits.push(commit);
     for (const { key, record } of commit.rows) records.set(key, textOf(record));
@@ -241,7 +241,7 @@ function follow(store: Store): { readonly records: Map<RecordKey, string>; reado
   return { records, commits };
 }
 
-function expectUnbroken(commits: readonly Commit[]): void {
+function expectUnbroken(commits: readonly StoreCommit[]): void {
   let followersTo = 0;
   for (const { from, upTo, rows } of commits) {
     expect(from).toBe(followersTo);

@@ -1,9 +1,9 @@
 // One request on one register. The core's proposer makes each decision. This file stands in for `OperationRun`, which sends and retries.
 
 import type { Ballot, ProposerId } from '@meridian/core/consensus/paxos/ballot';
-import type { CacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
+import type { BallotCacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
 import { NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
-import type { Member, Members, Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { Member, Members, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { Attempt, Done, Operation, OperationResult, Transition } from '@meridian/core/consensus/paxos/operation';
 import {
   onAnswers,
@@ -41,7 +41,7 @@ export type Client = Interned<{
   readonly canSettle?: boolean;
   /** What it tells the replicas, and leaves to the next request, when it is over. */
   readonly chosen?: Ballot | null;
-  readonly cache?: CacheEntry | undefined;
+  readonly cache?: BallotCacheEntry | undefined;
 }>;
 
 /** A client after an event, and the question that it now sends to some replicas. */
@@ -76,7 +76,7 @@ export const begin = memoized((client: Client, seen: Seen, members: Members, bef
 });
 
 /** Without a reply, the call to that replica has failed. */
-export const hear = memoized((client: Client, from: number, reply: Reply | undefined): Reaction => {
+export const hear = memoized((client: Client, from: number, reply: PaxosReply | undefined): Reaction => {
   const operation = client.operation as Operation;
   return react(client, onAnswers(operation, [{ member: operation.attempt.members[from] as Member, reply }]));
 });

@@ -3,9 +3,9 @@
 
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import type { Ballot } from '@meridian/core/consensus/paxos/ballot';
-import { awaitedReaders, type Scope } from '@meridian/core/consensus/paxos/lease-scope';
+import { awaitedReaders, type LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
 import { isAnswer, witnessesOf, witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
-import type { Accept, Member, Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { Accept, Member, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { Done } from '@meridian/core/consensus/paxos/operation';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
@@ -23,7 +23,7 @@ const [reader, grantor] = membersOf(3, false) as [Member, Member];
 const KEY = 'n.1/k' as RecordKey;
 
 export type Lease = Interned<{
-  readonly scope: Scope;
+  readonly scope: LeaseScope;
   /** Set once a read or a write has confirmed the key under this lease. */
   readonly confirmed?: { readonly ballot: Ballot | undefined };
   /** Whether the grantor has lost its disk, and with that all knowledge of the lease. */
@@ -50,7 +50,7 @@ export const answerAsGrantor = memoized(
     const isTold = question.kind === 'accept' && answered.reply.kind === 'accepted' && question.baseHome !== undefined;
     return {
       disk: answered.disk,
-      reply: intern(withReaders(answered.reply, readers) as Reply),
+      reply: intern(withReaders(answered.reply, readers) as PaxosReply),
       told: isTold ? intern({ kind: question.kind, ballot: question.ballot, baseHome: question.baseHome }) : told,
     };
   },

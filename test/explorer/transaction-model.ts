@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { MeridianError } from '@meridian/core/base/errors';
-import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import { type Interned, idsOf, intern, memoized } from './interning.ts';
 import { answer, type Disk, describeDisk } from './replica.ts';
 import type { Model, Step } from './search.ts';
@@ -19,7 +19,7 @@ export interface TransactionPlan {
 }
 
 type Letter = Interned<{ readonly to: number; readonly question: Interned<Question> }>;
-type Heard = readonly [Letter, Interned<Reply> | undefined];
+type Heard = readonly [Letter, Interned<PaxosReply> | undefined];
 
 /** A running node cannot be copied. So it is known by the replies that it has heard, and played again from these for each new one. */
 type Node = Interned<{
@@ -48,14 +48,14 @@ async function play(
   { actions, after }: Seen,
   heard: readonly Heard[],
 ): Promise<Node> {
-  const open: { letter: Letter; resolve: (reply: Reply | undefined) => void }[] = [];
+  const open: { letter: Letter; resolve: (reply: PaxosReply | undefined) => void }[] = [];
   let ended: Pick<Seen, 'outcome' | 'answer'> = { outcome: 'unknown' };
   let broken: string | undefined;
   const onBroken = (reason: string): void => {
     broken = reason;
   };
   const ask = (key: string, question: Question) =>
-    new Promise<Reply | undefined>((resolve) =>
+    new Promise<PaxosReply | undefined>((resolve) =>
       open.push({ letter: letterOf(KEYS.indexOf(key), intern(question)), resolve }),
     );
   runOnNewNode(request, rank, { ask, onBroken }).then(

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import type { Report } from '@meridian/server/cli/bench/report';
+import type { BenchReport } from '@meridian/server/cli/bench/report';
 import { deviceBytesWritten } from '../device-bytes.ts';
 import { type Figure, figure } from '../figure.ts';
 import { peakMemory } from '../resident-memory.ts';
@@ -47,7 +47,7 @@ async function measure(
     [output] = await Promise.all([text(bench.stdout!), once(bench, 'close')]);
   });
   if (output === '') throw new Error(`meridian bench has ended with ${bench.exitCode}`);
-  const { latencyMs, perSecond, failed } = JSON.parse(output) as Report;
+  const { latencyMs, perSecond, failed } = JSON.parse(output) as BenchReport;
   if (failed > 0) throw new Error(`${failed} operations have failed: ${output}`);
   const line = (
     what: string,

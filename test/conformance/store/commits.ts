@@ -1,4 +1,4 @@
-import type { Commit } from '@meridian/server/ports/store';
+import type { StoreCommit } from '@meridian/server/ports/store';
 import { describe, expect, it } from 'vitest';
 import { key, put, remove, text } from './moves.ts';
 import type { StoreUnderTest } from './subject.ts';
@@ -26,7 +26,7 @@ export function describeCommits(subject: StoreUnderTest): void {
     });
 
     it('notify once each, after they can be read, and cover every sequence exactly once', async () => {
-      const commits: Commit[] = [];
+      const commits: StoreCommit[] = [];
       const reads: Promise<Uint8Array | undefined>[] = [];
       subject.store.onCommit((commit) => {
         commits.push(commit);

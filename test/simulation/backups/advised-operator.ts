@@ -1,5 +1,5 @@
 import { explained, warningText } from '@meridian/server/cli/backup/backup-reports';
-import type { RestorePlan, Wanted } from '@meridian/server/restore/plan/plan-restore';
+import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/plan-restore';
 import { planOrAdvise } from '@meridian/server/restore/plan/ways-out';
 import type { BackupSource } from '@meridian/server/restore/read-backup';
 import { RestoreRefused } from '@meridian/server/restore/restore-errors';
@@ -11,7 +11,7 @@ import { SILENT } from './simulated-restore.ts';
 
 export interface Command {
   readonly source: BackupSource;
-  readonly wanted: Wanted;
+  readonly wanted: WantedRestore;
   readonly cluster?: RestoreCluster;
 }
 

@@ -3,7 +3,7 @@ import { isSamePlacement, type Placement } from '@meridian/core/cluster/placemen
 import { explained } from '@meridian/server/cli/backup/backup-reports';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
-import { planRestore, type RestorePlan, type Wanted } from '@meridian/server/restore/plan/plan-restore';
+import { planRestore, type RestorePlan, type WantedRestore } from '@meridian/server/restore/plan/plan-restore';
 import type { BackupSource } from '@meridian/server/restore/read-backup';
 import { type RestoredNamespace, restore } from '@meridian/server/restore/restore';
 import { RestoreInterrupted, RestoreRefused } from '@meridian/server/restore/restore-errors';
@@ -87,7 +87,12 @@ async function rebuild(former: Operator, source: BackupSource, seed: number): Pr
 }
 
 /** Restores everything, and adds the first flags that a refusal names. */
-async function followAdvice(operator: Operator, source: BackupSource, wanted: Wanted, left: number): Promise<void> {
+async function followAdvice(
+  operator: Operator,
+  source: BackupSource,
+  wanted: WantedRestore,
+  left: number,
+): Promise<void> {
   try {
     await restoreAndJudge(operator, source, wanted).catch((error: unknown) => {
       if (error instanceof RestoreRefused) explained('main', {})(error);
@@ -110,7 +115,7 @@ async function followAdvice(operator: Operator, source: BackupSource, wanted: Wa
 async function restoreAndJudge(
   operator: Operator,
   source: BackupSource,
-  wanted: Wanted,
+  wanted: WantedRestore,
   endsAfter?: number,
 ): Promise<void> {
   const results: RestoredNamespace[] = [];

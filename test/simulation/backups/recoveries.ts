@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { CUT } from '@meridian/core/protocol/calls';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
-import type { Wanted } from '@meridian/server/restore/plan/plan-restore';
+import type { WantedRestore } from '@meridian/server/restore/plan/plan-restore';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
@@ -182,7 +182,7 @@ class Shop {
 
   async judge(): Promise<void> {
     const [{ cluster, nowMs }, { backedUpMs, notedMs }] = [this.#operator, this.#times];
-    const whole = (namespace: string): Wanted => ({ kind: 'namespace', namespace });
+    const whole = (namespace: string): WantedRestore => ({ kind: 'namespace', namespace });
     if (this.#plot.isPruned) await pruneBackup(cluster.backups, nowMs, async () => {}, SILENT);
     for (const namespace of ['bank', 'default', 'exact']) await this.#restore(whole(namespace));
     // The rest needs the snapshot of the first backup.
@@ -192,7 +192,7 @@ class Shop {
       await this.#restore({ kind: 'keys', namespace: 'bank', prefix, replace: false }, backedUpMs);
   }
 
-  async #restore(wanted: Wanted, atMs?: number): Promise<void> {
+  async #restore(wanted: WantedRestore, atMs?: number): Promise<void> {
     const { cluster, requests } = this.#operator;
     const calls = { ...callsOf(cluster.members[0]!, cluster, requests), hasKeys: async () => true };
     const command = { source: sourceOf(cluster, atMs), wanted, ...(wanted.kind === 'keys' && { cluster: calls }) };

@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
-import type { RestorePlan, Wanted } from '@meridian/server/restore/plan/plan-restore';
+import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/plan-restore';
 import type { Warning } from '@meridian/server/restore/surroundings';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
@@ -80,7 +80,7 @@ export class RestoreJudge {
   }
 
   /** Plans a restore as the command does, and checks each key. Returns the names of its namespaces, unless it is refused. */
-  async check(wanted: Wanted, mustSucceed: boolean, atMs?: number): Promise<readonly string[] | undefined> {
+  async check(wanted: WantedRestore, mustSucceed: boolean, atMs?: number): Promise<readonly string[] | undefined> {
     const command = { source: sourceOf(this.#cluster, atMs), wanted };
     const answer = await ask(command);
     this.counts[answer.plan ? 'restores' : 'refusedRestores'] += 1;

@@ -3,7 +3,7 @@ import type { Edit } from '@meridian/core/record/edits/edit';
 import type { WriteAnswer } from '@meridian/server/node/service/key-values';
 import type { WriteConditions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import type { Wanted } from '@meridian/server/restore/plan/plan-restore';
+import type { WantedRestore } from '@meridian/server/restore/plan/plan-restore';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';
@@ -173,7 +173,7 @@ class RestoresRun {
     await this.#time.sleep(SETTLE_MS);
   }
 
-  #wanted(namespace: string): Wanted {
+  #wanted(namespace: string): WantedRestore {
     if (this.#way === 'namespace') return { kind: 'namespace', namespace };
     return { kind: 'keys', namespace, prefix: '', replace: this.#way === 'replacing keys' };
   }

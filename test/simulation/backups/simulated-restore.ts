@@ -3,7 +3,7 @@ import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodePast } from '@meridian/core/consensus/codec/past-codec';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
-import { planRestore, type Wanted } from '@meridian/server/restore/plan/plan-restore';
+import { planRestore, type WantedRestore } from '@meridian/server/restore/plan/plan-restore';
 import { type BackupSource, readBackup } from '@meridian/server/restore/read-backup';
 import { type RestoredNamespace, restore } from '@meridian/server/restore/restore';
 import type { Observer, RestoreCluster, Time, Warning } from '@meridian/server/restore/surroundings';
@@ -64,7 +64,7 @@ export async function restoreAt(
   member: Member,
   cluster: SimulatedCluster,
   requests: Requests,
-  wanted: Wanted,
+  wanted: WantedRestore,
   atMs?: number,
   allowsMissing = false,
 ): Promise<SimulatedRestore> {

@@ -7,7 +7,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/watch/watcher.ts',
-        find: 'at === entries.length ? end : before?.(entries[at] as Entry)',
+        find: 'at === entries.length ? end : before?.(entries[at] as PageEntry)',
         replacement: 'end',
       },
     ],

@@ -16,7 +16,6 @@ import type { CancelTimer, Clock } from '@meridian/server/ports/clock';
 import type { Random } from '@meridian/server/ports/random';
 import {
   type ChangesPage,
-  type Commit,
   type DeadPage,
   type DeadPlace,
   type Decide,
@@ -26,6 +25,7 @@ import {
   type RowPage,
   type ScanLimits,
   type Store,
+  type StoreCommit,
   type StoredRow,
   StoreFailedError,
   StoreFullError,
@@ -292,7 +292,7 @@ export class SimulatedStore implements Store {
     });
   }
 
-  onCommit(listener: (commit: Commit) => void): void {
+  onCommit(listener: (commit: StoreCommit) => void): void {
     this.#group.onCommit(listener);
   }
 

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
-import type { Waiting } from '@meridian/server/node/service/watch';
+import type { ReadWait } from '@meridian/server/node/service/watch';
 import {
   codeOf,
   onCluster,
@@ -13,7 +13,7 @@ import {
 import { createNamespace, KEYS, removeSoon, untilRemoved } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 
-const waitingForValue = (waitMs: number): Waiting => ({
+const waitingForValue = (waitMs: number): ReadWait => ({
   waitMs,
   isNews: ({ values }) => values.length > 0,
   reidentify: () => ({ checkAhead: () => undefined }),

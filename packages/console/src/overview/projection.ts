@@ -1,5 +1,5 @@
 /** A place in degrees. */
-export interface Place {
+export interface GeoPoint {
   readonly latitude: number;
   readonly longitude: number;
 }
@@ -10,7 +10,7 @@ export interface Point {
 }
 
 /** Places the world on a drawing: `scale` pixels for a degree to the east. `left` and `top` are its edges in degrees. */
-export interface View {
+export interface Viewport {
   readonly scale: number;
   readonly height: number;
   readonly left: number;
@@ -29,7 +29,7 @@ const SPAN_MIN = 70;
  * Fits all places into a drawing of this width, and as little else as possible. `shape`: the height for a width of 1,
  * unless the places need more.
  */
-export function viewOf(places: readonly Place[], width: number, shape: number): View {
+export function viewOf(places: readonly GeoPoint[], width: number, shape: number): Viewport {
   const easts = places.map(({ longitude }) => longitude);
   const norths = places.map(({ latitude }) => latitude);
   const [west, east] = [Math.min(...easts) - MARGIN, Math.max(...easts) + MARGIN];
@@ -48,7 +48,7 @@ export function viewOf(places: readonly Place[], width: number, shape: number): 
 }
 
 /** Places for regions of which some have the latitude 0, which says that their place is unknown. No map is drawn under them. */
-export function inCircle<Region extends Place>(regions: readonly Region[]): readonly Region[] {
+export function inCircle<Region extends GeoPoint>(regions: readonly Region[]): readonly Region[] {
   return regions.map((region, at) => {
     const angle = (2 * Math.PI * at) / regions.length;
     return { ...region, latitude: 15 * Math.sin(angle), longitude: -60 * Math.cos(angle) };
@@ -59,7 +59,7 @@ function within(value: number, least: number, most: number): number {
   return Math.max(least, Math.min(most, value));
 }
 
-export function pointOf({ latitude, longitude }: Place, { scale, left, top }: View): Point {
+export function pointOf({ latitude, longitude }: GeoPoint, { scale, left, top }: Viewport): Point {
   return { x: (longitude - left) * scale, y: (top - latitude) * scale * STRETCH };
 }
 

@@ -5,12 +5,12 @@ import type { VNode } from 'preact';
 import type { WantedLabel } from './labels.ts';
 import { placeLabels } from './labels.ts';
 import { isSilent } from './links.ts';
-import { pointOf, type View } from './projection.ts';
+import { pointOf, type Viewport } from './projection.ts';
 
 interface RegionMarksProps {
   readonly regions: readonly RegionStatus[];
   readonly here: string;
-  readonly view: View;
+  readonly view: Viewport;
   readonly width: number;
 }
 

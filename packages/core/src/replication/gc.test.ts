@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { StoreId } from '../base/ids.ts';
 import { dot, record, sibling, vector } from '../record/entries/record.testing.ts';
-import { addReport, NO_REPORTS, type Report, withoutRemoved } from './gc.ts';
+import { addReport, type ClaimReport, NO_REPORTS, withoutRemoved } from './gc.ts';
 
-const report = (sequence: number, id = 'eu.a'): Report => ({
+const report = (sequence: number, id = 'eu.a'): ClaimReport => ({
   id: id as StoreId,
   claims: vector({ [id]: sequence }),
   pastMs: 0,

@@ -13,7 +13,7 @@ import { type VersionedRecord, withChanges } from '../record/entries/record.ts';
  * Another store's report of its replication progress. `claims` covers every write that the store had merged when it reported, including its
  * own writes.
  */
-export interface Report {
+export interface ClaimReport {
   readonly id: StoreId;
   readonly claims: VersionVector;
   /** The reporting store has promised not to prolong values that expire by this time (`ExpiryPromise`). */
@@ -26,9 +26,9 @@ export interface Report {
  */
 export interface Reports {
   /** The latest report for which this store has itself merged every write that the report covers. Tombstone removal relies only on it. */
-  readonly counted: Report | undefined;
+  readonly counted: ClaimReport | undefined;
   /** A newer report, which replaces `counted` once this store has merged all the writes that it covers. */
-  readonly next: Report | undefined;
+  readonly next: ClaimReport | undefined;
 }
 
 export const NO_REPORTS: Reports = { counted: undefined, next: undefined };
@@ -38,11 +38,11 @@ export const NO_REPORTS: Reports = { counted: undefined, next: undefined };
  * same writes (rule 1 of removal). Otherwise a record could look deleted merely because a write that was concurrent with the delete has not
  * arrived yet. `merged` holds the claims of this store.
  */
-export function addReport({ counted, next }: Reports, latest: Report, merged: VersionVector): Reports {
-  const isMerged = ({ id, claims }: Report) => id === latest.id && descends(merged, claims);
+export function addReport({ counted, next }: Reports, latest: ClaimReport, merged: VersionVector): Reports {
+  const isMerged = ({ id, claims }: ClaimReport) => id === latest.id && descends(merged, claims);
   if (isMerged(latest)) return { counted: latest, next: undefined };
   if (next && isMerged(next)) return { counted: next, next: latest };
-  const ofSame = (report: Report | undefined) => (report?.id === latest.id ? report : undefined);
+  const ofSame = (report: ClaimReport | undefined) => (report?.id === latest.id ? report : undefined);
   return { counted: ofSame(counted), next: ofSame(next) ?? latest };
 }
 
@@ -51,7 +51,11 @@ export function addReport({ counted, next }: Reports, latest: Report, merged: Ve
  * which is 0 for a deleted record. By rule 2 of removal, all replicas must say so. Having merged just the delete is not enough, because a
  * replica that missed another of the writes could still send a value that the record has replaced.
  */
-export function allowsRemoval(report: Omit<Report, 'id'> | undefined, vector: VersionVector, endMs: number): boolean {
+export function allowsRemoval(
+  report: Omit<ClaimReport, 'id'> | undefined,
+  vector: VersionVector,
+  endMs: number,
+): boolean {
   return report !== undefined && descends(report.claims, vector) && report.pastMs >= endMs;
 }
 

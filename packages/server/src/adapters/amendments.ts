@@ -1,8 +1,8 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { type Draft, extended } from './commit-batch.ts';
+import { type CommitDraft, extended } from './commit-batch.ts';
 
 /** A change to a store's metadata (id, replication positions, notes). It is queued and committed in order with the updates of records. */
-export type Amendment<Result = unknown> = (draft: Draft) => Result;
+export type Amendment<Result = unknown> = (draft: CommitDraft) => Result;
 
 /**
  * Gives the store a new id, and records a replication position which says that it has all writes made under the old id. It does nothing if
@@ -17,7 +17,7 @@ export function renewed(former: StoreId, id: StoreId): Amendment<void> {
   };
 }
 
-export function withoutPositions(draft: Draft): void {
+export function withoutPositions(draft: CommitDraft): void {
   if (draft.positions.size > 0) draft.positions = new Map();
 }
 

@@ -1,9 +1,9 @@
 import { appended } from '@meridian/core/base/appended';
 import type { RecordKey } from '@meridian/core/base/ids';
 import {
-  type Commit,
   type Decide,
   type RowChange,
+  type StoreCommit,
   StoreFailedError,
   StoreFullError,
   type UpdateQueue,
@@ -60,7 +60,7 @@ export class GroupCommit implements UpdateQueue {
   readonly #target: CommitTarget;
   readonly #soon: (fire: () => void) => void;
   readonly #onError: (error: unknown) => void;
-  readonly #listeners: ((commit: Commit) => void)[] = [];
+  readonly #listeners: ((commit: StoreCommit) => void)[] = [];
   readonly #rowListeners: ((changes: readonly RowChange[]) => void)[] = [];
   #state: StoreState;
   #queue: Request[] = [];
@@ -87,7 +87,7 @@ export class GroupCommit implements UpdateQueue {
     return this.#isClosed;
   }
 
-  onCommit(listener: (commit: Commit) => void): void {
+  onCommit(listener: (commit: StoreCommit) => void): void {
     this.#listeners.push(listener);
   }
 

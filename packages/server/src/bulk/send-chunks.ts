@@ -9,7 +9,7 @@ export interface ChunkSender<Chunk> {
 }
 
 /** The first failure of a chunk, and the chunks that were taken from the source but not written. */
-export interface Stop<Chunk> {
+export interface SendFailure<Chunk> {
   readonly error: unknown;
   readonly unwritten: readonly Chunk[];
 }
@@ -21,7 +21,7 @@ export interface Stop<Chunk> {
 export async function sendChunks<Chunk>(
   chunks: AsyncIterator<Chunk, void, void>,
   sender: ChunkSender<Chunk>,
-): Promise<Stop<Chunk> | undefined> {
+): Promise<SendFailure<Chunk> | undefined> {
   const inFlight = new Map<Promise<void>, Chunk>();
   const unwritten: Chunk[] = [];
   let stopped: { readonly error: unknown } | undefined;

@@ -28,7 +28,7 @@ export class UrlParameters {
   }
 
   /** PEM files: the authorities that may sign the server's certificate, and this node's own certificate and key. */
-  certificates(): CertificateFiles {
+  certificates(): DatabaseCertificateFiles {
     const certificate = this.get('sslcert');
     const key = this.get('sslkey');
     if ((certificate === undefined) !== (key === undefined))
@@ -37,7 +37,7 @@ export class UrlParameters {
   }
 }
 
-export interface CertificateFiles {
+export interface DatabaseCertificateFiles {
   readonly rootCertificate: string | undefined;
   readonly certificate: string | undefined;
   readonly key: string | undefined;

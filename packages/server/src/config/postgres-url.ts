@@ -1,4 +1,4 @@
-import { type CertificateFiles, decodedPart, UrlParameters } from './database-url.ts';
+import { type DatabaseCertificateFiles, decodedPart, UrlParameters } from './database-url.ts';
 import { isLoopback } from './loopback.ts';
 import { choice, integer, matching } from './setting-kinds.ts';
 
@@ -10,7 +10,7 @@ export interface PostgresUrl {
   readonly user: string;
   readonly password?: string | undefined;
   readonly passwordFile?: string | undefined;
-  readonly tls: { readonly mode: TlsMode } & Partial<CertificateFiles>;
+  readonly tls: { readonly mode: PostgresTlsMode } & Partial<DatabaseCertificateFiles>;
   readonly channelBinding?: 'prefer' | 'require' | undefined;
   readonly options?: string | undefined;
   readonly applicationName?: string | undefined;
@@ -21,9 +21,9 @@ export interface PostgresUrl {
   readonly statementTimeoutMs: number;
 }
 
-export type TlsMode = 'disable' | 'require' | 'verify-ca' | 'verify-full';
+export type PostgresTlsMode = 'disable' | 'require' | 'verify-ca' | 'verify-full';
 
-const TLS_MODE = choice<TlsMode>('disable', 'require', 'verify-ca', 'verify-full');
+const TLS_MODE = choice<PostgresTlsMode>('disable', 'require', 'verify-ca', 'verify-full');
 const CHANNEL_BINDING = choice('disable', 'prefer', 'require');
 const TRUE_OR_FALSE = choice('true', 'false');
 /** A zero byte would end the text early in the message that opens a connection. */
@@ -105,7 +105,7 @@ function connectionOf(
   };
 }
 
-function channelBindingOf(parameters: UrlParameters, mode: TlsMode): PostgresUrl['channelBinding'] {
+function channelBindingOf(parameters: UrlParameters, mode: PostgresTlsMode): PostgresUrl['channelBinding'] {
   const binding = parameters.read('channel_binding', CHANNEL_BINDING, 'disable');
   if (binding === 'require' && mode === 'disable')
     throw new Error('channel_binding=require needs TLS, so it works neither with sslmode=disable nor on a Unix socket');

@@ -1,8 +1,8 @@
-import { type CertificateFiles, decodedPart, readPart, UrlParameters } from './database-url.ts';
+import { type DatabaseCertificateFiles, decodedPart, readPart, UrlParameters } from './database-url.ts';
 import { bytes, integer, matching, type SettingKind } from './setting-kinds.ts';
 
 /** Which Redis to use as a cache, and how. */
-export interface RedisSettings extends CertificateFiles {
+export interface RedisSettings extends DatabaseCertificateFiles {
   /** One server, or some servers of a cluster, from which the client finds the others. */
   readonly servers: readonly { readonly host: string; readonly port: number }[];
   readonly isCluster: boolean;

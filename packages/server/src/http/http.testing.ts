@@ -7,7 +7,7 @@ import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import type { TlsPort } from '../adapters/tls/tls-port.ts';
 import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
-import { RequestLimits } from '../node/rate-limits/request-limits.ts';
+import { RequestLimiter } from '../node/rate-limits/request-limits.ts';
 import type { Service, ServiceAccess } from '../node/service/service.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
 import { QUIET_MACHINE } from '../ports/machine.testing.ts';
@@ -89,7 +89,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
   const http = await createHttpServer({
     compressor: new ThreadedCompressor(),
     access: serviceAccess,
-    requestLimits: rateLimits && new RequestLimits(rateLimits, systemClock, log),
+    requestLimits: rateLimits && new RequestLimiter(rateLimits, systemClock, log),
     trustedProxies,
     limits,
     corsOrigins,

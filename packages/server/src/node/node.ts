@@ -3,7 +3,7 @@ import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { TokenEnd } from '../ports/machine.ts';
-import type { Commit } from '../ports/store.ts';
+import type { StoreCommit } from '../ports/store.ts';
 import { VersionGate } from './cluster/version-gate.ts';
 import type { Demand } from './kv/demand.ts';
 import type { BackgroundTask } from './runtime/background-task.ts';
@@ -111,7 +111,7 @@ export class MeridianNode {
     await this.#options.store.close();
   }
 
-  readonly #onCommit = (commit: Commit): void => {
+  readonly #onCommit = (commit: StoreCommit): void => {
     const { context, replication, strong } = this.#parts;
     const { rows } = commit;
     context.catalog.onRows(rows);

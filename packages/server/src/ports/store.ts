@@ -57,7 +57,7 @@ export interface UpdateDecision<Result> {
 export type Decide<Result> = (view: UpdateView) => UpdateDecision<Result>;
 
 /** Changes that became durable, made by any node of the store. Each commit begins at the sequence where the previous one ended. */
-export interface Commit {
+export interface StoreCommit {
   readonly from: Sequence;
   readonly upTo: Sequence;
   /** The rows written, in the order of their sequences. A key that was written twice occurs once, with its last value. */
@@ -349,7 +349,7 @@ export interface Store {
   isShortOfRoom?(): boolean;
   metrics(): Promise<StoreMetrics>;
   /** Called after each commit that wrote records, in order, when all of it is durable and visible. */
-  onCommit(listener: (commit: Commit) => void): void;
+  onCommit(listener: (commit: StoreCommit) => void): void;
   /**
    * Called with the rows that a commit has written or removed, in the turn of the event loop in which they became visible. A shared store
    * omits it, because it does not know which rows other nodes have replaced.

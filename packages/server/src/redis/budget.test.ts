@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeCommand } from '../../../../test/support/resp-client.ts';
 import type { Service } from '../node/service/service.ts';
-import { Output } from './output.ts';
+import { ReplyOutput } from './output.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
 import { WorkingCopy } from './working-copy.ts';
 
@@ -79,7 +79,7 @@ describe('a failure while an answer is made', () => {
     const { connect, logged, node } = await openResp();
     // The read waits, so that its answer is made outside of the code that reads commands and catches their errors.
     node.gate = Promise.resolve();
-    const broken = vi.spyOn(Output.prototype, method).mockImplementationOnce(() => {
+    const broken = vi.spyOn(ReplyOutput.prototype, method).mockImplementationOnce(() => {
       throw new RangeError('Invalid string length');
     });
     onTestFinished(() => broken.mockRestore());

@@ -12,7 +12,7 @@ const NO_MEMORY = new MeridianError('RATE_LIMITED', 'The read waits for memory, 
 export type Reserve = (bytes: number) => void;
 
 /** Reads or makes values. It must change nothing before its last call of `reserve`, because it may be repeated. */
-export type Attempt<Result> = (reserve: Reserve) => Result | Promise<Result>;
+export type BudgetedWork<Result> = (reserve: Reserve) => Result | Promise<Result>;
 
 /** The bytes that one attempt has, and those that it has asked for last. */
 interface Reservation {
@@ -74,7 +74,7 @@ export class Budget {
    * @throws RATE_LIMITED if it has waited for others so long that the client may have given up
    */
   withMemory<Result>(
-    attempt: Attempt<Result>,
+    attempt: BudgetedWork<Result>,
     held: Reservation = { bytes: 0, wantedBytes: 0 },
   ): Result | Promise<Result> {
     let result: Result | Promise<Result>;
@@ -109,13 +109,13 @@ export class Budget {
     return result;
   }
 
-  #failed<Result>(attempt: Attempt<Result>, held: Reservation, thrown: unknown): Promise<Result> {
+  #failed<Result>(attempt: BudgetedWork<Result>, held: Reservation, thrown: unknown): Promise<Result> {
     this.#released(held, undefined);
     if (thrown !== NO_MEMORY) throw thrown;
     return this.#repeated(attempt, held);
   }
 
-  async #repeated<Result>(attempt: Attempt<Result>, held: Reservation): Promise<Result> {
+  async #repeated<Result>(attempt: BudgetedWork<Result>, held: Reservation): Promise<Result> {
     this.#waiting += 1;
     const beganAtMs = performance.now();
     await this.#own.take(held.wantedBytes);

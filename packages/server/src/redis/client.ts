@@ -15,7 +15,7 @@ const FIRST_ANSWER_BYTES = 1024 * 1024;
 const USER_LENGTH_MAX = 256;
 
 /** The commands since `MULTI`. */
-export interface Transaction {
+export interface MultiTransaction {
   readonly commands: (readonly string[])[];
   bytes: number;
   /** The keys that they name, but not many more than a strong namespace allows. */
@@ -44,7 +44,7 @@ export class Client {
   /** Changes only while no other command runs. */
   protocol: Protocol = 2;
   name = '';
-  transaction: Transaction | undefined;
+  transaction: MultiTransaction | undefined;
   watched: Watched | undefined;
   /** The expected size of each answer that is not ready yet. */
   expectedBytes = FIRST_ANSWER_BYTES;

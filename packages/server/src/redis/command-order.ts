@@ -1,14 +1,14 @@
 import { hashedPartOf } from '@meridian/core/base/hash-tag';
 import { OVERDUE, overloaded } from '../admission/request-queue.ts';
 import type { Client } from './client.ts';
-import { type RunOutcome, runLengthOf, runTogether } from './command-run.ts';
+import { type CommandRunOutcome, runLengthOf, runTogether } from './command-run.ts';
 import { KeyOrder } from './key-order.ts';
 import type { Single } from './replies.ts';
-import { attempt, type Done, type Work } from './work.ts';
+import { attempt, type CommandWork, type EncodedAnswer } from './work.ts';
 
 /** A command that waits for earlier ones, or for later ones to share a run with. */
-export interface Waiting {
-  readonly work: Work;
+export interface WaitingCommand {
+  readonly work: CommandWork;
   /** Set once a run with the commands before it has been refused. */
   beginsRun: boolean;
   /** Counted by `CommandOrder.watch`. */
@@ -32,7 +32,7 @@ const READ_RUN = { keysMax: 16, bytesMax: 4 * 1024 * 1024 };
  * Where keys cannot be used in one step, only the commands of each key or hash tag keep their order. Otherwise a connection in a region without the
  * namespace could send only one command for each round trip.
  */
-export class CommandOrder<Command extends Waiting> {
+export class CommandOrder<Command extends WaitingCommand> {
   readonly #client: Client;
   readonly #answering: Answering<Command>;
   readonly #waiting: Command[] = [];
@@ -50,7 +50,7 @@ export class CommandOrder<Command extends Waiting> {
   }
 
   /** Whether a command must go to `enqueue`, not to `start`. If more commands may follow at once, it waits for them until `begin`. */
-  mustWait(work: Work, mayFollow: boolean): boolean {
+  mustWait(work: CommandWork, mayFollow: boolean): boolean {
     if ((work.keys as readonly string[]).length === 0 || this.#byKey) return false;
     return (
       this.#running > 0 || this.#waiting.length > 0 || (mayFollow && (work.plain !== undefined || !isLocalRead(work)))
@@ -62,7 +62,7 @@ export class CommandOrder<Command extends Waiting> {
   }
 
   /** Never throws or rejects. */
-  start(work: Work): Done {
+  start(work: CommandWork): EncodedAnswer {
     const keys = work.keys as readonly string[];
     if (keys.length === 0) return this.#attempt(work);
     const started = this.#byKey
@@ -120,10 +120,10 @@ export class CommandOrder<Command extends Waiting> {
     return this.#waiting.findLastIndex(({ waitedMs }) => waitedMs >= OVERDUE.ms) + 1 - this.#firstRefusable;
   }
 
-  readonly #runNext = (): RunOutcome | Promise<RunOutcome> => {
+  readonly #runNext = (): CommandRunOutcome | Promise<CommandRunOutcome> => {
     const works = this.#nextWorks();
     this.#runLength = works.length;
-    const first = works[0] as Work;
+    const first = works[0] as CommandWork;
     const outcome =
       works.length > 1 && !this.#client.budget.isGone
         ? runTogether(this.#client, works)
@@ -133,20 +133,20 @@ export class CommandOrder<Command extends Waiting> {
   };
 
   /** Reads at the front do not join later writes, because most of them are answered at once. */
-  #nextWorks(): readonly Work[] {
-    const works: Work[] = [];
+  #nextWorks(): readonly CommandWork[] {
+    const works: CommandWork[] = [];
     for (const { work, beginsRun } of this.#waiting) {
       if (beginsRun && works.length > 0) break;
       works.push(work);
     }
-    const first = works[0] as Work;
+    const first = works[0] as CommandWork;
     if (!isLocalRead(first) || this.#hasWaitedForRead) return works.slice(0, runLengthOf(works));
     const others = first.plain ? works.findIndex((work) => !work.plain || !work.reads) : 1;
     const fitting = Math.max(1, Math.floor(READ_RUN.bytesMax / (this.#client.expectedBytes + 1)));
     return works.slice(0, Math.min(others < 0 ? works.length : others, fitting, READ_RUN.keysMax));
   }
 
-  #settle(outcome: RunOutcome): void {
+  #settle(outcome: CommandRunOutcome): void {
     const waiting = this.#waiting;
     this.#runLength = 0;
     if (outcome.kind === 'answered') {
@@ -174,7 +174,7 @@ export class CommandOrder<Command extends Waiting> {
   }
 
   /** A client that has gone may have sent the same to another node. */
-  #attempt(work: Work): Done {
+  #attempt(work: CommandWork): EncodedAnswer {
     return this.#client.budget.isGone ? null : attempt(this.#client, work);
   }
 
@@ -187,10 +187,10 @@ export class CommandOrder<Command extends Waiting> {
   };
 }
 
-function answered(reply: Done): RunOutcome | Promise<RunOutcome> {
+function answered(reply: EncodedAnswer): CommandRunOutcome | Promise<CommandRunOutcome> {
   return reply instanceof Promise ? reply.then(answered) : { kind: 'answered', replies: [reply] };
 }
 
-function isLocalRead({ reads }: Work): boolean {
+function isLocalRead({ reads }: CommandWork): boolean {
   return reads !== undefined && !reads.seemsStrong;
 }

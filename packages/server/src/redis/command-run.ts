@@ -8,12 +8,12 @@ import { type Outcome, resultOf } from '../node/service/outcome.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
 import { inAtomicBatch } from './atomic-batch.ts';
 import type { Client } from './client.ts';
-import { Gathering } from './gathering.ts';
+import { AnswerGathering } from './gathering.ts';
 import { hasCode, RedisError, Refusal, type Reply, refusal, type Single } from './replies.ts';
-import { type PlainCommand, runEach, type Work } from './work.ts';
+import { type CommandWork, type PlainCommand, runEach } from './work.ts';
 import type { WorkingCopies } from './working-copies.ts';
 
-export type RunOutcome =
+export type CommandRunOutcome =
   | { readonly kind: 'answered'; readonly replies: readonly Single[] }
   /** Nothing was done. The run has to end before each of these commands. */
   | { readonly kind: 'cut'; readonly before: readonly number[] }
@@ -37,15 +37,15 @@ class MustCut extends RedisError {
   }
 }
 
-const keysOf = ({ keys }: Work): readonly string[] => keys as readonly string[];
+const keysOf = ({ keys }: CommandWork): readonly string[] => keys as readonly string[];
 
-const onlyKeyOf = (work: Work): string => keysOf(work)[0] as string;
+const onlyKeyOf = (work: CommandWork): string => keysOf(work)[0] as string;
 
 /** How many of these commands, from the first, can form a run. */
-export function runLengthOf(works: readonly Work[]): number {
+export function runLengthOf(works: readonly CommandWork[]): number {
   let keys = 0;
   for (let at = 0; at < works.length; at++) {
-    const work = works[at] as Work;
+    const work = works[at] as CommandWork;
     keys += keysOf(work).length;
     if (!work.onCopies || keys > STEP_KEYS_MAX) return Math.max(1, at);
   }
@@ -53,11 +53,14 @@ export function runLengthOf(works: readonly Work[]): number {
 }
 
 /** Never throws or rejects. */
-export function runTogether(client: Client, works: readonly Work[]): RunOutcome | Promise<RunOutcome> {
+export function runTogether(
+  client: Client,
+  works: readonly CommandWork[],
+): CommandRunOutcome | Promise<CommandRunOutcome> {
   const beganAtMs = client.frontEnd.clock.wallMs();
   const replies: Single[] = [];
-  const answered = (): RunOutcome => ({ kind: 'answered', replies });
-  const failed = (thrown: unknown): RunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
+  const answered = (): CommandRunOutcome => ({ kind: 'answered', replies });
+  const failed = (thrown: unknown): CommandRunOutcome => afterFailure(client, works, thrown, replies.length, beganAtMs);
   try {
     const running = run(client, works, replies);
     return running instanceof Promise ? running.then(answered, failed) : answered();
@@ -67,7 +70,7 @@ export function runTogether(client: Client, works: readonly Work[]): RunOutcome 
 }
 
 /** Fills `replies`. If a command is refused, they end before it. */
-function run(client: Client, works: readonly Work[], replies: Single[]): void | Promise<void> {
+function run(client: Client, works: readonly CommandWork[], replies: Single[]): void | Promise<void> {
   if (!works.every(({ plain }) => plain)) return readAndWrite(client, works, replies);
   const space = client.keyspace();
   const answer = (outcomes: readonly Outcome<ReadAnswer>[], places?: readonly number[]): void =>
@@ -88,11 +91,11 @@ function run(client: Client, works: readonly Work[], replies: Single[]): void | 
 /** `failedAt` is how many commands had their reply when the run ended. */
 function afterFailure(
   client: Client,
-  works: readonly Work[],
+  works: readonly CommandWork[],
   thrown: unknown,
   failedAt: number,
   beganAtMs: number,
-): RunOutcome {
+): CommandRunOutcome {
   if (thrown instanceof MustCut) return { kind: 'cut', before: thrown.before };
   if (thrown instanceof NotAtomic && thrown.obstacle !== 'size') return { kind: 'no-steps' };
   if (thrown === CONTENDED || hasCode(thrown, 'RATE_LIMITED')) return { kind: 'cut', before: [...works.keys()] };
@@ -119,7 +122,7 @@ interface PlainRun {
 }
 
 /** A key may come again only if it is read each time, or set each time. Of several puts, the last counts. */
-function plainRunOf(works: readonly Work[]): PlainRun | undefined {
+function plainRunOf(works: readonly CommandWork[]): PlainRun | undefined {
   const operations: StepOperation[] = [];
   const places: number[] = [];
   const placeOfKey = new KeyMap<number>();
@@ -142,7 +145,7 @@ function kindOf(action: StepOperation['action']): string {
   return action === 'get' ? action : action.kind;
 }
 
-async function readAndWrite(client: Client, works: readonly Work[], replies: Single[]): Promise<void> {
+async function readAndWrite(client: Client, works: readonly CommandWork[], replies: Single[]): Promise<void> {
   const space = client.keyspace();
   const written = new Set<string>();
   for (const work of works)
@@ -157,11 +160,11 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
   const step = async (unlocked: readonly string[]): Promise<void> => {
     // A single key gets no turn among its rivals, as a transaction does.
     let attemptsLeft = unlocked.length > 0 || keys.length === 1 ? ATTEMPTS_MAX : Number.POSITIVE_INFINITY;
-    let gathering = new Gathering(client);
+    let gathering = new AnswerGathering(client);
     const onCopies = (copies: WorkingCopies) => {
       if (attemptsLeft-- === 0) throw CONTENDED;
       gathering.end();
-      gathering = new Gathering(client);
+      gathering = new AnswerGathering(client);
       replies.length = 0;
       return written.size > 0
         ? runChanging(client, works, copies, gathering, replies)
@@ -182,8 +185,8 @@ async function readAndWrite(client: Client, works: readonly Work[], replies: Sin
 }
 
 /** The keys that need not be read, because nothing but a plain `SET` or an `MSET` uses them. */
-function onlySetIn(works: readonly Work[]): ReadonlySet<string> {
-  const isSet = ({ plain, reads, deletes, replaces }: Work): boolean =>
+function onlySetIn(works: readonly CommandWork[]): ReadonlySet<string> {
+  const isSet = ({ plain, reads, deletes, replaces }: CommandWork): boolean =>
     replaces ?? (plain !== undefined && !reads && !deletes);
   const keys = new Set(works.some(({ hasScript }) => hasScript) ? [] : works.filter(isSet).flatMap(keysOf));
   for (const work of works) if (!isSet(work)) for (const key of keysOf(work)) keys.delete(key);
@@ -196,9 +199,9 @@ function onlySetIn(works: readonly Work[]): ReadonlySet<string> {
  */
 async function runChanging(
   client: Client,
-  works: readonly Work[],
+  works: readonly CommandWork[],
   copies: WorkingCopies,
-  gathering: Gathering,
+  gathering: AnswerGathering,
   replies: Single[],
 ): Promise<Reply> {
   const hasValue = (key: string): boolean => copies.of(key).type !== undefined;

@@ -5,7 +5,7 @@ import { TURN_MS, TURN_WRITTEN_BYTES } from '../admission/time-slices.ts';
 import type { Outlet } from './channels/pushes.ts';
 import type { Client } from './client.ts';
 import { dispatch } from './dispatch.ts';
-import type { Part } from './output.ts';
+import type { OutputPart } from './output.ts';
 import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './parser.ts';
 import { type Backlog, Pipeline } from './pipeline.ts';
 import { RedisError, Refusal } from './replies.ts';
@@ -30,7 +30,7 @@ const LEFT_DURING_PAUSE = new Refusal(
 );
 
 /** What the server does for its connections. */
-export interface Turns {
+export interface ConnectionHost {
   /** Calls `work` of the connection, now or when the node has time. */
   schedule(connection: Connection): void;
   /** Calls `flush` of the connection at the end of this turn of the event loop. */
@@ -45,11 +45,11 @@ export class Connection implements LimitedConnection, Outlet {
   heldBytes = 0;
   readonly #socket: Socket;
   readonly #client: Client;
-  readonly #turns: Turns;
+  readonly #turns: ConnectionHost;
   readonly #parser: CommandParser;
   readonly #pipeline: Pipeline;
   /** The part of the answers that is being written, and how much of it the socket has taken. */
-  #part: Part = '';
+  #part: OutputPart = '';
   #partAt = 0;
   /** Whether it waits for its turn, or for the check of a token. */
   #isScheduled = false;
@@ -64,7 +64,7 @@ export class Connection implements LimitedConnection, Outlet {
   #quietMs = 0;
   #stalledMs = 0;
 
-  constructor(socket: Socket, client: Client, turns: Turns) {
+  constructor(socket: Socket, client: Client, turns: ConnectionHost) {
     this.address = socket.remoteAddress ?? '';
     this.#socket = socket;
     this.#client = client;
@@ -130,7 +130,7 @@ export class Connection implements LimitedConnection, Outlet {
     this.#flushSoon();
   }
 
-  push(parts: readonly Part[]): boolean {
+  push(parts: readonly OutputPart[]): boolean {
     if (this.#isEnding) return false;
     if (this.#unsentBytes > this.#client.frontEnd.limits.unreadMessageBytesMax) {
       this.#dropReader();

@@ -6,7 +6,7 @@ import { commandOf } from './commands/table.ts';
 import { onRefused, queued } from './commands/transactions.ts';
 import type { Pipeline } from './pipeline.ts';
 import { RedisError } from './replies.ts';
-import { ALONE, answering, type Work } from './work.ts';
+import { ALONE, answering, type CommandWork } from './work.ts';
 
 /**
  * What to do for a command that has arrived: its work, or the refusal that an HTTP request would get too. It neither throws nor rejects.
@@ -19,7 +19,7 @@ export function dispatch(
   command: readonly string[] | RedisError,
   isOverloaded: boolean,
   earlier?: Pick<Pipeline, 'isIdle' | 'untilIdle'>,
-): Work | Promise<Work> {
+): CommandWork | Promise<CommandWork> {
   try {
     if (command instanceof RedisError) throw command;
     const named = commandOf(client, command);
@@ -44,12 +44,12 @@ export function dispatch(
   }
 }
 
-function refused(client: Client, command: readonly string[] | RedisError, thrown: unknown): Work {
+function refused(client: Client, command: readonly string[] | RedisError, thrown: unknown): CommandWork {
   onRefused(client, command instanceof RedisError ? '' : (command[0] as string));
   return admitted(client, answering(client.failed(thrown)), false);
 }
 
-function admitted(client: Client, work: Work, isOverloaded: boolean): Work {
+function admitted(client: Client, work: CommandWork, isOverloaded: boolean): CommandWork {
   const keys = work.keys === ALONE ? 0 : work.keys.length;
   if (isOverloaded && keys > 0) {
     client.frontEnd.refusedForLoad += 1;

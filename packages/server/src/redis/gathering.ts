@@ -1,10 +1,10 @@
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import type { Client } from './client.ts';
-import { Output } from './output.ts';
+import { ReplyOutput } from './output.ts';
 import { encodeList, isList, type RedisError, type Reply, refusal, type Single } from './replies.ts';
 
 /** Counts what one answer holds while it is put together: for the limit on answers, and for that on the memory of all connections. */
-export class Gathering {
+export class AnswerGathering {
   readonly #client: Client;
   #bytes = 0;
   #refusal: RedisError | undefined;
@@ -41,7 +41,7 @@ export class Gathering {
 /** Encodes a list, which then takes no more memory than its bytes. @throws RedisError if it is too long */
 export function* encoded(client: Client, reply: Reply): Coroutine<Single> {
   if (!isList(reply)) return reply;
-  const [output, gathering] = [new Output(), new Gathering(client)];
+  const [output, gathering] = [new ReplyOutput(), new AnswerGathering(client)];
   try {
     yield* encodeList(reply, client.protocol, output, gathering.count);
     return output;

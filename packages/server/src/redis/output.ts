@@ -11,19 +11,19 @@ export function binaryOfBytes(bytes: Uint8Array): string {
 }
 
 /** Binary text, or bytes. */
-export type Part = string | Uint8Array;
+export type OutputPart = string | Uint8Array;
 
 /**
  * Encoded answers. They are kept in parts, because one long string would have to be copied whole before its first byte is sent, and would
  * stay in memory until its last one is.
  */
-export class Output {
+export class ReplyOutput {
   bytes = 0;
-  readonly #parts: Part[] = [];
+  readonly #parts: OutputPart[] = [];
   /** Short texts are joined. */
   #text = '';
 
-  add(part: Part): void {
+  add(part: OutputPart): void {
     this.bytes += part.length;
     if (part.length < LARGE_BYTES) {
       this.#text += typeof part === 'string' ? part : binaryOfBytes(part);
@@ -35,13 +35,13 @@ export class Output {
     this.#parts.push(part);
   }
 
-  addAll(other: Output): void {
+  addAll(other: ReplyOutput): void {
     for (const part of other.#parts) this.add(part);
     this.add(other.#text);
   }
 
   /** Takes the first part. There must be one. */
-  take(): Part {
+  take(): OutputPart {
     const part = this.#parts.shift() ?? this.#takeText();
     this.bytes -= part.length;
     return part;

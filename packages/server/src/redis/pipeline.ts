@@ -1,24 +1,24 @@
 import { appended } from '@meridian/core/base/appended';
 import type { Client } from './client.ts';
-import { CommandOrder, type Waiting } from './command-order.ts';
-import { Output } from './output.ts';
+import { CommandOrder, type WaitingCommand } from './command-order.ts';
+import { ReplyOutput } from './output.ts';
 import { bytesOf, encodeReply, type Single } from './replies.ts';
-import { attempt, type Done, isAlone, type Work } from './work.ts';
+import { attempt, type CommandWork, type EncodedAnswer, isAlone } from './work.ts';
 
 /** The place of a command among the answers. */
-interface Place extends Waiting {
+interface Place extends WaitingCommand {
   reply: Single | undefined;
   /** What the command holds in memory until it is answered. */
   readonly bytes: number;
 }
 
 /** The commands of a connection that wait for its earlier ones. */
-export type Backlog = Pick<CommandOrder<Waiting>, 'watch' | 'refuseOverdue'>;
+export type Backlog = Pick<CommandOrder<WaitingCommand>, 'watch' | 'refuseOverdue'>;
 
 /** The commands of one connection that have been read. They are answered in the order in which they came. */
 export class Pipeline {
   /** Answers that can be sent. */
-  readonly ready = new Output();
+  readonly ready = new ReplyOutput();
   readonly #client: Client;
   readonly #onProgress: () => void;
   readonly #order: CommandOrder<Place>;
@@ -70,7 +70,7 @@ export class Pipeline {
   }
 
   /** `argumentBytes`: what the arguments of its command take in memory. If more commands `mayFollow` at once, call `begin` after the last. */
-  add(work: Work, argumentBytes: number, mayFollow = false): void {
+  add(work: CommandWork, argumentBytes: number, mayFollow = false): void {
     const client = this.#client;
     const bytes = argumentBytes + (work.bytes ?? 0);
     const mustBeAlone = isAlone(work);
@@ -97,7 +97,7 @@ export class Pipeline {
     this.#advance();
   }
 
-  #placeFor(work: Work, bytes: number): Place {
+  #placeFor(work: CommandWork, bytes: number): Place {
     const place = { work, beginsRun: false, waitedMs: 0, reply: undefined, bytes };
     this.#places = appended(this.#places, place);
     this.#bytes += bytes;
@@ -122,7 +122,7 @@ export class Pipeline {
     this.#onProgress();
   };
 
-  #alone(start: () => Done): Done {
+  #alone(start: () => EncodedAnswer): EncodedAnswer {
     this.#isAlone = true;
     if (this.isIdle) {
       const answer = start();

@@ -2,10 +2,10 @@ import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { NotAtomic } from '../node/service/several-keys.ts';
 import { LARGE_BYTES } from './limits.ts';
-import { Output } from './output.ts';
+import { ReplyOutput } from './output.ts';
 
 /** A short word of the server, such as `OK`. */
-export class Status {
+export class StatusReply {
   readonly text: string;
   readonly encoded: string;
 
@@ -20,22 +20,22 @@ export class RedisError extends Error {
   override readonly name = 'RedisError';
 }
 
-export const OK = new Status('OK');
+export const OK = new StatusReply('OK');
 /** RESP2 has another null for lists. */
 export const NO_LIST = Symbol('no list');
 
 /**
  * A string is *binary text*, with one character for each byte, as are the arguments of commands. Bytes stand for a string too,
- * and an `Output` for a list that is encoded already. Numbers are whole.
+ * and a `ReplyOutput` for a list that is encoded already. Numbers are whole.
  */
 export type Reply =
   | string
   | Uint8Array
-  | Output
+  | ReplyOutput
   | number
   | bigint
   | null
-  | Status
+  | StatusReply
   | RedisError
   | typeof NO_LIST
   | readonly Reply[]
@@ -43,7 +43,7 @@ export type Reply =
   | ReadonlySet<string>;
 
 /** Most reads need not wait, and are noticeably faster without a promise. */
-export type Answer = Reply | Promise<Reply>;
+export type CommandAnswer = Reply | Promise<Reply>;
 
 export type Protocol = 2 | 3;
 
@@ -52,7 +52,7 @@ type List = readonly Reply[] | ReadonlyMap<string, Reply> | ReadonlySet<string>;
 export function isList(reply: Reply): reply is List {
   return (
     typeof reply === 'object' &&
-    !(reply instanceof Status) &&
+    !(reply instanceof StatusReply) &&
     (Array.isArray(reply) || reply instanceof Map || reply instanceof Set)
   );
 }
@@ -63,18 +63,18 @@ export type Single = Exclude<Reply, List>;
 /** What a reply counts for the limit on answers. */
 export function bytesOf(reply: Single): number {
   if (typeof reply === 'string' || reply instanceof Uint8Array) return reply.length;
-  return reply instanceof Output ? reply.bytes : 0;
+  return reply instanceof ReplyOutput ? reply.bytes : 0;
 }
 
-export function encodeReply(reply: Single, protocol: Protocol, output: Output): void {
+export function encodeReply(reply: Single, protocol: Protocol, output: ReplyOutput): void {
   if (typeof reply === 'string' && reply.length < LARGE_BYTES) output.add(`$${reply.length}\r\n${reply}\r\n`);
-  else if (reply instanceof Status) output.add(reply.encoded);
+  else if (reply instanceof StatusReply) output.add(reply.encoded);
   else if (typeof reply === 'number' || typeof reply === 'bigint') output.add(`:${reply}\r\n`);
   else if (reply === null) output.add(protocol === 3 ? '_\r\n' : '$-1\r\n');
   else if (reply === NO_LIST) output.add(protocol === 3 ? '_\r\n' : '*-1\r\n');
   // An error may quote the client, and a line break would end it.
   else if (reply instanceof RedisError) output.add(`-${reply.message.replace(/[^\x20-\x7e]/g, '?')}\r\n`);
-  else if (reply instanceof Output) output.addAll(reply);
+  else if (reply instanceof ReplyOutput) output.addAll(reply);
   else for (const part of [`$${reply.length}\r\n`, reply, '\r\n']) output.add(part);
 }
 
@@ -82,7 +82,7 @@ export function encodeReply(reply: Single, protocol: Protocol, output: Output): 
 export function* encodeList(
   list: List,
   protocol: Protocol,
-  output: Output,
+  output: ReplyOutput,
   count: (bytes: number) => void,
   pace = new Pace(),
 ): Coroutine<void> {

@@ -7,7 +7,7 @@ import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import { systemRandom } from '../adapters/system/system-random.ts';
 import { ClosedAccess, openAccess } from '../node/access/closed-access.ts';
-import { RequestLimits } from '../node/rate-limits/request-limits.ts';
+import { RequestLimiter } from '../node/rate-limits/request-limits.ts';
 import type { Service } from '../node/service/service.ts';
 import { type NodeSetup, SimulatedNode } from '../node/simulated-node.testing.ts';
 import type { ScriptEngine } from '../ports/scripts.ts';
@@ -43,7 +43,7 @@ export async function openResp({ limits, rules, rateLimits, isCutOff, regions, l
   const log = { debug: write, info: write, warn: write, error: write };
   const parts = { log, clock: systemClock, sha256, clusterClock: systemClock, readTokens: () => Promise.resolve() };
   const access = rules ? new ClosedAccess(service, rules, parts) : openAccess(service);
-  const requestLimits = rateLimits && new RequestLimits(rateLimits, systemClock, log);
+  const requestLimits = rateLimits && new RequestLimiter(rateLimits, systemClock, log);
   const server = new RespServer({
     access,
     requestLimits,

@@ -3,13 +3,13 @@ import type { ReadAnswer, WriteAnswer } from '../node/service/key-values.ts';
 import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
 import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
 import type { Client } from './client.ts';
-import { encoded, Gathering } from './gathering.ts';
+import { AnswerGathering, encoded } from './gathering.ts';
 import { KeyOrder } from './key-order.ts';
 import type { Keyspace } from './keyspace.ts';
-import { Output } from './output.ts';
+import { ReplyOutput } from './output.ts';
 import {
-  type Answer,
   bytesOf,
+  type CommandAnswer,
   isList,
   partlyDone,
   RedisError,
@@ -28,10 +28,10 @@ export const ALONE = Symbol('alone');
 export type CopyWork = (copy: WorkingCopy) => Reply | Coroutine<Reply>;
 
 /** What a command does, once its arguments are checked. */
-export interface Work {
+export interface CommandWork {
   /** Without any, it does not wait for earlier commands. */
   readonly keys: readonly string[] | typeof ALONE;
-  readonly run: () => Answer;
+  readonly run: () => CommandAnswer;
   /** The same on keys in memory. Without it, the command cannot be part of a script, or of a transaction that is one step. */
   readonly onCopies?: OnCopies | undefined;
   /** Where its keys are, if it only reads them. */
@@ -61,16 +61,16 @@ export interface PlainCommand {
 
 const NO_KEYS: readonly string[] = [];
 
-export function answering(reply: Reply): Work {
+export function answering(reply: Reply): CommandWork {
   return { keys: NO_KEYS, run: () => reply, onCopies: () => reply };
 }
 
-export function alone(run: () => Answer): Work {
+export function alone(run: () => CommandAnswer): CommandWork {
   return { keys: ALONE, run };
 }
 
 /** Looks at one key. */
-export function reading(space: Keyspace, key: string, onCopy: CopyWork): Work {
+export function reading(space: Keyspace, key: string, onCopy: CopyWork): CommandWork {
   return {
     keys: [key],
     run: () => space.look(key, onCopy),
@@ -84,20 +84,20 @@ export function changing(
   space: Keyspace,
   key: string,
   onCopy: CopyWork,
-  withoutRead?: () => Answer,
+  withoutRead?: () => CommandAnswer,
   plain?: PlainCommand,
-): Work {
-  const run = withoutRead ?? ((): Answer => space.update(key, onCopy));
+): CommandWork {
+  const run = withoutRead ?? ((): CommandAnswer => space.update(key, onCopy));
   return { keys: [key], run, onCopies: (copies) => onCopy(copies.of(key)), plain };
 }
 
 /** Changes several keys in one step. */
-export function changingAll(client: Client, keys: readonly string[], onCopies: OnCopies): Work {
+export function changingAll(client: Client, keys: readonly string[], onCopies: OnCopies): CommandWork {
   return { keys, run: () => inAtomicBatch(client, keys, onCopies), onCopies, needsOneStore: true };
 }
 
 /** Runs work on keys in memory. @throws EndOfAttempt; RedisError if the work cannot run there */
-export function runOn(work: Work, copies: WorkingCopies): ReturnType<OnCopies> {
+export function runOn(work: CommandWork, copies: WorkingCopies): ReturnType<OnCopies> {
   if (work.onCopies) return work.onCopies(copies);
   throw unsupported('command in script', 'This command does not name its keys, so it cannot be part of a script.');
 }
@@ -110,18 +110,18 @@ export interface ForEachKey {
   readonly verb: keyof typeof COUNTED_AS;
   readonly keys: readonly string[];
   /** Called when a key has its turn. It must not throw, and its work must not wait on working copies. */
-  readonly workOf: (key: string, at: number) => Work;
+  readonly workOf: (key: string, at: number) => CommandWork;
   readonly combine: (replies: readonly Reply[]) => Reply;
   /** Does it all in one step. A command that only reads needs none. */
   readonly atOnce?: (() => Promise<Reply>) | undefined;
 }
 
 /** Runs such a command in one step if the node can do that, and otherwise key by key. */
-export function together(client: Client, command: ForEachKey): Work {
+export function together(client: Client, command: ForEachKey): CommandWork {
   const { keys, combine, workOf } = command;
   function* onCopies(copies: WorkingCopies): Coroutine<Reply> {
     const replies: Reply[] = [];
-    const gathering = new Gathering(client);
+    const gathering = new AnswerGathering(client);
     try {
       for (const [at, key] of keys.entries()) {
         const reply = yield* encoded(
@@ -166,7 +166,7 @@ export async function keyByKey(
   obstacle: unknown,
 ): Promise<Reply> {
   const space = client.keyspace();
-  function* parts(): Iterable<Work> {
+  function* parts(): Iterable<CommandWork> {
     for (const [at, key] of keys.entries()) yield workOf(key, at);
   }
   await client.budget.queue.run(eachWithPauses(keys, (key) => space.checkAhead(verb, key)));
@@ -183,15 +183,15 @@ export async function keyByKey(
 const ORDERED_KEYS_MAX = 1_000;
 
 /** Whether no other work of its client may run beside it. */
-export function isAlone({ keys, mayPublish }: Work): boolean {
+export function isAlone({ keys, mayPublish }: CommandWork): boolean {
   return keys === ALONE || mayPublish === true || keys.length > ORDERED_KEYS_MAX;
 }
 
 /** An answer whose lists are encoded. */
-export type Done = Single | Promise<Single>;
+export type EncodedAnswer = Single | Promise<Single>;
 
 /** Runs work, encodes its answer if that is a list, and turns its failure into a reply. */
-export function attempt(client: Client, work: Work): Done {
+export function attempt(client: Client, work: CommandWork): EncodedAnswer {
   try {
     const answer = work.run();
     if (!(answer instanceof Promise)) return finished(client, answer);
@@ -201,7 +201,7 @@ export function attempt(client: Client, work: Work): Done {
   }
 }
 
-function finished(client: Client, reply: Reply): Done {
+function finished(client: Client, reply: Reply): EncodedAnswer {
   if (!isList(reply)) return reply;
   try {
     const output = client.budget.queue.run(encoded(client, reply));
@@ -218,27 +218,27 @@ const AT_ONCE = 64;
  * Runs the parts of a command or a transaction side by side, but those of each key in order.
  * Once their answers are too long, the others do not begin.
  */
-export async function runAll(client: Client, works: Iterable<Work>): Promise<readonly Single[]> {
+export async function runAll(client: Client, works: Iterable<CommandWork>): Promise<readonly Single[]> {
   const { budget } = client;
-  const gathering = new Gathering(client);
+  const gathering = new AnswerGathering(client);
   const counted = (reply: Single): Single => {
     // Nobody counts the memory of a closed connection.
     if (budget.isGone) return null;
     try {
       gathering.count(bytesOf(reply));
-      return reply instanceof Output ? reply.compact() : reply;
+      return reply instanceof ReplyOutput ? reply.compact() : reply;
     } catch (thrown) {
       return client.failed(thrown);
     }
   };
-  const start = (work: Work): Done => {
+  const start = (work: CommandWork): EncodedAnswer => {
     if (gathering.refusal) return gathering.refusal;
     const answer = attempt(client, work);
     return answer instanceof Promise ? answer.then(counted) : counted(answer);
   };
   const order = new KeyOrder();
   const replies: Single[] = [];
-  const running: Done[] = [];
+  const running: EncodedAnswer[] = [];
   const finish = async (): Promise<void> => {
     for (const answer of running.splice(0)) replies.push(await answer);
   };
@@ -246,7 +246,7 @@ export async function runAll(client: Client, works: Iterable<Work>): Promise<rea
     for (const work of works) {
       const isApart = isAlone(work) || work.hasScript;
       if (isApart || running.length === AT_ONCE || budget.isSpent) await finish();
-      const begin = (): Done => budget.queue.call(() => start(work));
+      const begin = (): EncodedAnswer => budget.queue.call(() => start(work));
       running.push(isApart ? await begin() : order.run(work.keys as readonly string[], budget.queue, begin));
     }
     await finish();
@@ -264,11 +264,11 @@ export async function runAll(client: Client, works: Iterable<Work>): Promise<rea
  */
 export async function runEach(
   client: Client,
-  works: readonly Work[],
+  works: readonly CommandWork[],
   copies: WorkingCopies,
-  gathering: Gathering,
+  gathering: AnswerGathering,
   replies: Single[] = [],
-  afterEach?: (work: Work) => void,
+  afterEach?: (work: CommandWork) => void,
 ): Promise<Reply> {
   const failed = (thrown: unknown): RedisError => {
     if (thrown instanceof EndOfAttempt) throw thrown;
@@ -283,7 +283,7 @@ export async function runEach(
     }
     if (reply instanceof Refusal) throw reply;
     gathering.count(bytesOf(reply));
-    afterEach?.(works[replies.length] as Work);
+    afterEach?.(works[replies.length] as CommandWork);
     replies.push(reply);
     yield;
   }
@@ -292,7 +292,7 @@ export async function runEach(
     while (replies.length < works.length) {
       let made: ReturnType<typeof runOn>;
       try {
-        made = runOn(works[replies.length] as Work, copies);
+        made = runOn(works[replies.length] as CommandWork, copies);
       } catch (thrown) {
         made = failed(thrown);
       }

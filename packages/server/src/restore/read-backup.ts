@@ -3,7 +3,7 @@ import { retirementOf } from '@meridian/core/cluster/definitions/layout-definiti
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
-import type { Listing, Segment } from '../node/backup/listing.ts';
+import type { BackupListing, Segment } from '../node/backup/listing.ts';
 import type { Backup } from '../ports/backup-target.ts';
 import {
   departedAmong,
@@ -16,13 +16,13 @@ import {
 } from './merge/chosen-copies.ts';
 import { takeFromCuts } from './merge/cut-points.ts';
 import type { Doubt, DoubtReason } from './merge/doubts.ts';
-import { addCopies, addEarlierCopies, type Reading, settle, withMerged } from './merge/merge-copies.ts';
+import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge/merge-copies.ts';
 import type { BackupNamespace, MergedRows, Wants } from './merge/merged-rows.ts';
 import { leadsFrom, timesAfter } from './plan/leads.ts';
 import { storesOf } from './points/coverage.ts';
 import { clusterAt, listClusters } from './points/listed-clusters.ts';
 import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './points/restore-point.ts';
-import { type Refusal, RestoreRefused } from './restore-errors.ts';
+import { type RestoreRefusal, RestoreRefused } from './restore-errors.ts';
 import type { Caveat, Observer, Warning } from './surroundings.ts';
 
 /*
@@ -125,17 +125,17 @@ export async function ensureMoment(place: BackupSource, observer: Observer): Pro
 }
 
 /** Adds the stores of the layout that were last copied long ago, if the others lack keys without them. */
-async function addOldCopies(reading: Reading, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
+async function addOldCopies(reading: BackupReading, rows: MergedRows, all: readonly StorePoint[]): Promise<void> {
   const stores = storesOf(await rows.layout());
   const old = all.filter(({ store }) => stores.includes(store) && !rows.point.some((read) => read.store === store));
   if (old.length === 0) return;
   for (const { id } of await rows.namespaces()) if (!(await rows.hasEveryKey(id))) return addCopies(reading, rows, old);
 }
 
-async function finish(reading: Reading, rows: MergedRows, listing: Listing): Promise<readonly Warning[]> {
+async function finish(reading: BackupReading, rows: MergedRows, listing: BackupListing): Promise<readonly Warning[]> {
   const ofLosses = await settle(reading, rows);
   const readCut = (cut: readonly StorePoint[], names: readonly string[], skipsLost?: boolean): Promise<MergedRows> => {
-    const ofCut: Reading = {
+    const ofCut: BackupReading = {
       ...reading,
       skipsLost,
       wants: (name, key) => names.includes(name) && reading.wants(name, key),
@@ -161,7 +161,7 @@ const momentOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEA
 
 async function chosenSegments(
   source: BackupSource,
-  { segments }: Listing,
+  { segments }: BackupListing,
   observer: Observer,
 ): Promise<readonly Segment[]> {
   const { backup, nowMs, withoutStores = [] } = source;
@@ -205,7 +205,7 @@ function warningsAbout(
 
 async function judged(
   source: BackupSource,
-  listing: Listing,
+  listing: BackupListing,
   rows: MergedRows,
   observer: Observer,
 ): Promise<ReadBackup> {
@@ -220,7 +220,7 @@ async function judged(
   const settings = await Promise.all(firsts.map((first) => settingsOf(backup.target, first, listing)));
   const region = settings.find((one) => one.region !== undefined)?.region;
   const isHeld = ({ definition }: BackupNamespace): boolean => isCovered(region, definition.placement);
-  const unsure = (refusal: Refusal, doubts: readonly Doubt[] = []): RestoreRefused =>
+  const unsure = (refusal: RestoreRefusal, doubts: readonly Doubt[] = []): RestoreRefused =>
     new RestoreRefused(
       refusal,
       leadsFrom(rows, doubts, listing.segments, refusal.kind === 'not-copied' ? lacking : []),

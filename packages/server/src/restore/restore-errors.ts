@@ -2,7 +2,7 @@ import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Doubt } from './merge/doubts.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
-export type Refusal =
+export type RestoreRefusal =
   /** No store has a complete copy from `atMs` or before. `firstMs` is the time of the earliest one, if there is any. */
   | { readonly kind: 'no-complete-copy'; readonly atMs: number; readonly firstMs: number | undefined }
   /** The copy of this store is damaged, and the other stores do not have every key of the namespace. */
@@ -64,12 +64,12 @@ export type WayOut =
 /** The restore has ended before it changed anything. `cli/backup/backup-reports.ts` has a sentence for each reason. */
 export class RestoreRefused extends Error {
   override readonly name = 'RestoreRefused';
-  readonly refusal: Refusal;
+  readonly refusal: RestoreRefusal;
   readonly leads: Leads | undefined;
   /** `plan/ways-out.ts` finds them. */
   waysOut: readonly WayOut[] = [];
 
-  constructor(refusal: Refusal, leads?: Leads) {
+  constructor(refusal: RestoreRefusal, leads?: Leads) {
     super(`The restore was refused: ${refusal.kind}`);
     this.refusal = refusal;
     this.leads = leads;

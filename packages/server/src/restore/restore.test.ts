@@ -5,14 +5,14 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
-import { planRestore, type Wanted } from './plan/plan-restore.ts';
+import { planRestore, type WantedRestore } from './plan/plan-restore.ts';
 import { type RestoredNamespace, restore } from './restore.ts';
 import { writeSegment } from './segments.testing.ts';
 import type { Observer, RestoreCluster, Time, Warning } from './surroundings.ts';
 
 const AT_MS = 1_767_225_600_000;
-const WHOLE: Wanted = { kind: 'namespace', namespace: 'default' };
-const SOME: Wanted = { kind: 'keys', namespace: 'default', prefix: 'cart', replace: false };
+const WHOLE: WantedRestore = { kind: 'namespace', namespace: 'default' };
+const SOME: WantedRestore = { kind: 'keys', namespace: 'default', prefix: 'cart', replace: false };
 
 const away = () => new MeridianUnreachableError('http://us-1', 'it is away', { isTimeout: false, wasSent: false });
 
@@ -64,7 +64,7 @@ class Scene {
     this.steps.push(step);
   }
 
-  async run(wanted: Wanted, keys: readonly string[] = ['cart:1', 'cart:2', 'user:1']): Promise<void> {
+  async run(wanted: WantedRestore, keys: readonly string[] = ['cart:1', 'cart:2', 'user:1']): Promise<void> {
     const value = record([sibling(dot('us.abc', 1), 1, { body: Buffer.from('value') })]);
     await writeSegment(this.target, { atMs: AT_MS }, Object.fromEntries(keys.map((key) => [key, value])));
     const { target, cluster, confirm } = this;
@@ -135,7 +135,7 @@ describe('a restore', () => {
 });
 
 describe('a restore changes nothing', () => {
-  it.each<[Wanted, string]>([
+  it.each<[WantedRestore, string]>([
     [{ kind: 'all' }, 'cluster-not-empty'],
     [{ kind: 'all', resumes: true }, 'not-restored'],
     [{ kind: 'namespace', namespace: 'other' }, 'not-in-backup'],

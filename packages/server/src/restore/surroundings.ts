@@ -139,7 +139,7 @@ export type Warning =
   /** The restored cluster could not go on with a backup of its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };
 
-export interface Progress {
+export interface RestoreProgress {
   /** `done` is in the unit of the total, and `rows` counts the rows so far. */
   update(done: number, rows: number): void;
   /** Is called once, whether the work has succeeded or failed. */
@@ -150,5 +150,5 @@ export interface Progress {
 export interface Observer {
   warn(warning: Warning): Promise<void>;
   /** Is called when long work begins. The total is in bytes for `read`, thousandths for `backed up`, and else keys or objects. */
-  progress(work: 'read' | 'restored' | 'compared' | 'backed up' | 'removed', total: number): Progress;
+  progress(work: 'read' | 'restored' | 'compared' | 'backed up' | 'removed', total: number): RestoreProgress;
 }

@@ -13,7 +13,7 @@ import {
   ZERO_BALLOT,
 } from '@meridian/core/consensus/paxos/ballot';
 import { type Floor, floorBallot } from '@meridian/core/consensus/paxos/floor';
-import type { Reply } from '@meridian/core/consensus/paxos/messages';
+import type { PaxosReply } from '@meridian/core/consensus/paxos/messages';
 import {
   type AppliedRequest,
   EMPTY_REGISTER,
@@ -357,7 +357,7 @@ export class RegisterOracle {
     });
   }
 
-  #checkReply(from: Member, key: RecordKey, reply: Reply): void {
+  #checkReply(from: Member, key: RecordKey, reply: PaxosReply): void {
     const bytes = from.disk.durableRecord(key);
     const row = bytes && isRegisterBytes(bytes) ? decodeRegister(bytes) : undefined;
     const floor = floorBallot(floorAt(from, key));

@@ -11,7 +11,7 @@ import { Client } from '@meridian/server/redis/client';
 import { dispatch } from '@meridian/server/redis/dispatch';
 import { KeyOrder } from '@meridian/server/redis/key-order';
 import { RESP_LIMITS } from '@meridian/server/redis/limits';
-import { Output } from '@meridian/server/redis/output';
+import { ReplyOutput } from '@meridian/server/redis/output';
 import { Pipeline } from '@meridian/server/redis/pipeline';
 import { Remembered } from '@meridian/server/redis/remembered';
 import { encodeReply, type Single } from '@meridian/server/redis/replies';
@@ -96,7 +96,7 @@ export function connectToRedis(
 
 /** No value of the simulator has a line break. */
 function linesOf(reply: Single): string[] {
-  const output = new Output();
+  const output = new ReplyOutput();
   encodeReply(reply, 2, output);
   let sent = '';
   while (output.bytes > 0) {

@@ -1,5 +1,5 @@
 import { includes } from '@meridian/client/watch/versions';
-import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
+import { isInScope, type WatchScope } from '@meridian/core/replication/watch/scope';
 import type { KeyEvent } from '@meridian/server/node/service/watch';
 import { watchBroken } from './watcher-copy.ts';
 
@@ -18,7 +18,7 @@ export class AcknowledgedWrites {
   }
 
   /** A watcher that is fresh as of some time has every write that was acknowledged before it. */
-  check(scope: Scope, held: ReadonlyMap<string, KeyEvent>, freshAtMs: number): void {
+  check(scope: WatchScope, held: ReadonlyMap<string, KeyEvent>, freshAtMs: number): void {
     for (const [key, writes] of this.#byKey) {
       const [write, event] = [writes.findLast(({ atMs }) => atMs + 1 < freshAtMs), held.get(key)];
       if (!write || !isInScope(key, scope) || (event ? includes(event, write) : this.#mayHaveEnded.has(key))) continue;

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
-import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
+import { isInScope, type WatchScope } from '@meridian/core/replication/watch/scope';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { RightsCheck, WatchEvent, WatchSink } from '@meridian/server/node/service/watch';
 import { Cursors } from '@meridian/server/node/watch/cursors';
@@ -53,7 +53,7 @@ export class MovingWatcher {
   readonly #placement: WatchedNamespace['placement'];
   /** Whether a region has two replicas of a key. The cursor does not say which of them is its source. */
   readonly #isDoubled: boolean;
-  readonly #scope: Scope;
+  readonly #scope: WatchScope;
   readonly #onBroken: (error: unknown) => void;
   readonly #copy = new WatcherCopy(() => this.#cluster.time.nowMs);
   readonly #story: string[] = [];
@@ -69,7 +69,7 @@ export class MovingWatcher {
     cluster: SimulatedCluster,
     random: SeededRandom,
     { name, placement }: WatchedNamespace,
-    scope: Scope,
+    scope: WatchScope,
     onBroken: (error: unknown) => void,
   ) {
     this.#cluster = cluster;

@@ -6,7 +6,7 @@ import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';
 import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
 import type { SourceOffset } from '@meridian/core/replication/watch/offset';
-import { isInScope, type Scope } from '@meridian/core/replication/watch/scope';
+import { isInScope, type WatchScope } from '@meridian/core/replication/watch/scope';
 import { decompress } from '@meridian/server/adapters/compression/codings';
 import type { SeenValue } from '@meridian/server/node/service/key-values';
 import type { KeyEvent } from '@meridian/server/node/service/watch';
@@ -22,7 +22,7 @@ const CLOCK_AHEAD_MS = 2_000;
 type Held = Pick<WatcherCopy, 'plain' | 'unnamed' | 'hasMovedSinceReset'>;
 
 /** A cursor says that its watcher has every row up to its offsets, or something later. This reads the disks to see whether that is so. */
-export function checkCursor(cluster: SimulatedCluster, checkpoint: Checkpoint, scope: Scope, copy: Held): void {
+export function checkCursor(cluster: SimulatedCluster, checkpoint: Checkpoint, scope: WatchScope, copy: Held): void {
   const sources = [...checkpoint.offsets].flatMap(([id, offset]) => {
     const member = memberWith(cluster, id);
     return member ? [{ member, offset }] : [];
@@ -55,7 +55,7 @@ export function checkCursor(cluster: SimulatedCluster, checkpoint: Checkpoint, s
 export function checkWatermark(
   cluster: SimulatedCluster,
   checkpoint: Checkpoint,
-  scope: Scope,
+  scope: WatchScope,
   copy: WatcherCopy,
 ): void {
   const timeMs = Math.min(...[...checkpoint.offsets.values()].map((offset) => offset.timeMs));

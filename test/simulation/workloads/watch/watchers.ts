@@ -1,11 +1,11 @@
-import type { Scope } from '@meridian/core/replication/watch/scope';
+import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { SimulatedCluster } from '../../cluster/simulated-cluster.ts';
 import { RECOVERY_MS } from '../../cluster/waits.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
 import { MovingWatcher, type WatchedNamespace } from './moving-watcher.ts';
 import { watchBroken } from './watcher-copy.ts';
 
-export const ALL_KEYS: Scope = { text: '', isPrefix: true };
+export const ALL_KEYS: WatchScope = { text: '', isPrefix: true };
 
 /** The watchers of a run. */
 export class Watchers {

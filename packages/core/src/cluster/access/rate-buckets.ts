@@ -1,7 +1,7 @@
 import type { Rate } from './rate-limits.ts';
 
 /** How much of its rate limit each client has used at one node, in milliseconds: each request costs `1000 / perSecond`. */
-export type Usage = readonly (readonly [client: string, ms: number])[];
+export type RateUsage = readonly (readonly [client: string, ms: number])[];
 
 /**
  * How many buckets are checked whenever one is added. Those that are full again (their client is idle) are removed. Checking two for each
@@ -58,7 +58,7 @@ export class RateBuckets {
   }
 
   /** Charges the usage that other nodes have reported. A client that used up its limit at several nodes at once then waits longer. */
-  takeUsed(usage: Usage, nowMs: number): void {
+  takeUsed(usage: RateUsage, nowMs: number): void {
     for (const [client, ms] of usage) {
       const bucket = this.#buckets.get(client) ?? this.#add(client, nowMs);
       bucket.fullAtMs = Math.max(bucket.fullAtMs, nowMs) + ms;
@@ -69,7 +69,7 @@ export class RateBuckets {
    * Returns the usage that has not been reported yet, to be sent to other nodes. Clients beyond the first `clientsMax` are left for the
    * next call. A client that has used less than `msMin` is skipped, and is considered again after its next request.
    */
-  report(msMin: number, clientsMax: number): Usage {
+  report(msMin: number, clientsMax: number): RateUsage {
     const usage: [string, number][] = [];
     for (const bucket of this.#unreported) {
       if (usage.length >= clientsMax) break;

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { CheapestMoves, type Move } from './cheapest-moves.ts';
+import { CheapestMoves, type TokenMove } from './cheapest-moves.ts';
 import { PARTITIONS } from './partition.ts';
 
 type Affinity = readonly Float64Array[];
 type IsOne = (store: number) => boolean;
 
 /** What all releases find: Bellman-Ford from the beginning for each token, over the cheapest token between any two stores. */
-function searchedMoves(affinity: Affinity, owner: Uint16Array, isSource: IsOne, isEnd: IsOne): readonly Move[] {
+function searchedMoves(affinity: Affinity, owner: Uint16Array, isSource: IsOne, isEnd: IsOne): readonly TokenMove[] {
   const stores = affinity.map((_row, store) => store);
   const links = stores.map((from) =>
     stores.map((to) => {
@@ -31,7 +31,7 @@ function searchedMoves(affinity: Affinity, owner: Uint16Array, isSource: IsOne, 
       }
   }
   const nearest = Math.min(...distance.filter((_distance, store) => isEnd(store)));
-  const moves: Move[] = [];
+  const moves: TokenMove[] = [];
   let to = distance.findIndex((each, store) => isEnd(store) && each === nearest && each < Infinity);
   for (; to >= 0 && via[to]! >= 0; to = via[to]!) moves.unshift({ token: links[via[to]!]![to]!.token, to });
   return moves;

@@ -1,7 +1,7 @@
 import { PARTITIONS } from './partition.ts';
 
 /** The transfer of one token of the ring to the store with the index `to`. */
-export interface Move {
+export interface TokenMove {
   readonly token: number;
   readonly to: number;
 }
@@ -48,7 +48,7 @@ export class CheapestMoves {
    * Returns the moves along the cheapest path to a store that passes `isEnd`, or none if there is no such path. Among stores with equally
    * cheap paths, the one with the lowest index is chosen.
    */
-  next(isEnd: (store: number) => boolean): readonly Move[] {
+  next(isEnd: (store: number) => boolean): readonly TokenMove[] {
     this.#updateDistances();
     let end = -1;
     for (let store = 0; store < this.#distance.length; store++) {
@@ -133,10 +133,10 @@ export class CheapestMoves {
    * including nodes of earlier releases, or their rings would differ. The chosen path is the first that Bellman-Ford finds when each of its
    * rounds visits the stores in the order of their indexes.
    */
-  #movesTo(end: number): readonly Move[] {
+  #movesTo(end: number): readonly TokenMove[] {
     const arriving = this.#cheapestWaysTo(end);
     const stores = [...arriving.keys()].sort((one, other) => one - other);
-    const ways = new Map<number, readonly Move[]>(
+    const ways = new Map<number, readonly TokenMove[]>(
       stores.filter((store) => this.#isBeginning(store)).map((store) => [store, []]),
     );
     while (!ways.has(end)) {

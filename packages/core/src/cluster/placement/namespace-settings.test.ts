@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Settings } from './namespace.ts';
+import type { StoredSettings } from './namespace.ts';
 import {
   changeLike,
   checkSettings,
@@ -11,7 +11,7 @@ import {
   toApi,
 } from './namespace-settings.ts';
 
-const CHOSEN: Settings = {
+const CHOSEN: StoredSettings = {
   atomicOnly: false,
   keepDeletedSeconds: 0,
   localReads: ['eu'],

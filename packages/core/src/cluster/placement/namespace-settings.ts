@@ -1,30 +1,38 @@
 // Checks, copies and translates the settings of namespaces. All of it follows from the table `SETTINGS`.
 
 import { MeridianError } from '../../base/errors.ts';
-import { type GivenValue, SETTINGS, type Setting, type SettingName, type Settings } from './namespace.ts';
+import {
+  type GivenValue,
+  type NamespaceSetting,
+  type NamespaceSettingName,
+  SETTINGS,
+  type StoredSettings,
+} from './namespace.ts';
 
 /** The settings to give a namespace. Those that it does not name keep their values. */
-export type NamespaceChange = { readonly [Name in SettingName]?: GivenValue<Name> | undefined };
+export type NamespaceChange = { readonly [Name in NamespaceSettingName]?: GivenValue<Name> | undefined };
 
-type ApiNameOf<Name extends SettingName> = (typeof SETTINGS)[Name]['apiName'];
-type ApiValue<Name extends SettingName> = (typeof SETTINGS)[Name] extends { apiField: infer Field extends string }
+type ApiNameOf<Name extends NamespaceSettingName> = (typeof SETTINGS)[Name]['apiName'];
+type ApiValue<Name extends NamespaceSettingName> = (typeof SETTINGS)[Name] extends {
+  apiField: infer Field extends string;
+}
   ? Readonly<Record<Field, GivenValue<Name>>>
   : GivenValue<Name>;
 
 /** A front end that needs something for each setting keeps a `Record` of these names, so that it cannot forget one. */
-export type ApiName = ApiNameOf<SettingName>;
+export type ApiName = ApiNameOf<NamespaceSettingName>;
 /** The settings with their names and forms in the API. */
-export type ApiSettings = { readonly [Name in SettingName as ApiNameOf<Name>]?: ApiValue<Name> };
+export type ApiSettings = { readonly [Name in NamespaceSettingName as ApiNameOf<Name>]?: ApiValue<Name> };
 
-export type NamedSetting = Setting & { readonly name: SettingName };
+export type NamedSetting = NamespaceSetting & { readonly name: NamespaceSettingName };
 
 /** In the order in which the API shows them. */
-export const ALL_SETTINGS: readonly NamedSetting[] = Object.entries<Setting>(SETTINGS).map(
-  ([name, setting]): NamedSetting => ({ ...setting, name: name as SettingName }),
+export const ALL_SETTINGS: readonly NamedSetting[] = Object.entries<NamespaceSetting>(SETTINGS).map(
+  ([name, setting]): NamedSetting => ({ ...setting, name: name as NamespaceSettingName }),
 );
 
 /** All settings, with these first. Definitions are stored as JSON, and so their bytes depend on the order of their fields. */
-export function beginningWith(...names: readonly SettingName[]): readonly NamedSetting[] {
+export function beginningWith(...names: readonly NamespaceSettingName[]): readonly NamedSetting[] {
   const first = names.flatMap((wanted) => ALL_SETTINGS.filter(({ name }) => name === wanted));
   return [...new Set([...first, ...ALL_SETTINGS])];
 }
@@ -39,24 +47,24 @@ function eachOf(settings: readonly NamedSetting[], value: (setting: NamedSetting
 export const DEFAULT_SETTINGS = eachOf(
   ALL_SETTINGS.filter(({ presence }) => presence === 'always'),
   ({ byDefault }) => byDefault,
-) as Settings;
+) as StoredSettings;
 
 /** What each setting is if an answer of the API does not name it. */
 export const API_DEFAULTS = toApi(eachOf(ALL_SETTINGS, ({ byDefault }) => byDefault)) as Required<ApiSettings>;
 
 /** Takes the settings from an object that has other fields too. */
-export function settingsOf(from: Settings): Settings {
-  return eachOf(STORED_ORDER, ({ name }) => from[name]) as Settings;
+export function settingsOf(from: StoredSettings): StoredSettings {
+  return eachOf(STORED_ORDER, ({ name }) => from[name]) as StoredSettings;
 }
 
 /** The change that creates a namespace like this one. */
-export function changeLike(model: Settings): NamespaceChange {
+export function changeLike(model: StoredSettings): NamespaceChange {
   // Without it, a new namespace is partitioned by tag.
   return { ...settingsOf(model), partitionBy: model.partitionBy ?? 'key' };
 }
 
 /** Those of `settings` that the change names, as a definition stores them. One that the change unsets is there as `undefined`. */
-export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<Settings> {
+export function storedValues(change: NamespaceChange, settings = ALL_SETTINGS): Partial<StoredSettings> {
   const named = settings.filter(({ name }) => change[name] !== undefined);
   return eachOf(named, ({ name, unsetBy }) => (change[name] === unsetBy ? undefined : change[name]));
 }
@@ -95,7 +103,7 @@ export function fromApi(sent: { readonly [Name in ApiName]?: Partial<ApiSettings
 }
 
 /** The settings of a namespace as the API shows them. */
-export function shownSettings(settings: Settings): ApiSettings {
+export function shownSettings(settings: StoredSettings): ApiSettings {
   const shown = ({ name, presence, byDefault }: NamedSetting): unknown =>
     presence === 'in-answers' ? (settings[name] ?? byDefault) : settings[name];
   return toApi(eachOf(ALL_SETTINGS, shown));

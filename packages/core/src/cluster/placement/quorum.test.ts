@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { RegionName, StoreId, StoreName } from '../../base/ids.ts';
-import type { Answer, Held, Member } from '../../consensus/paxos/messages.ts';
+import type { Held, Member, ReplicaAnswer } from '../../consensus/paxos/messages.ts';
 import { onAnswers, startRead as startRegisterRead } from '../../consensus/paxos/proposer.ts';
 import { ballot, holding, P, proposal } from '../../consensus/paxos/register.testing.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
@@ -75,7 +75,9 @@ describe.each(REPLICATION_BATCH)('while two layouts decide, and $what', ({ befor
         { id: P, quorum, compression: NO_COMPRESSION },
         { round: 9, wallMs: 0, members },
       );
-      const heard = members.map((member): Answer => ({ member, reply: stores.has(member.name) ? reply : undefined }));
+      const heard = members.map(
+        (member): ReplicaAnswer => ({ member, reply: stores.has(member.name) ? reply : undefined }),
+      );
       expect([...stores, onAnswers(operation, heard).kind]).toEqual([...stores, suffices ? 'done' : 'retry']);
     }
   });

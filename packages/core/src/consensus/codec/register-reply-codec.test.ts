@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../../base/bytes.ts';
-import type { Accept, Member, Prepare, Query, Question, Reply } from '../paxos/messages.ts';
+import type { Accept, Member, PaxosReply, Prepare, Query, Question } from '../paxos/messages.ts';
 import { ballot, MEMBERS, Q, value } from '../paxos/register.testing.ts';
 import { opened } from './register-codec.testing.ts';
 import { decodeReplies, encodeReplies } from './register-reply-codec.ts';
@@ -12,8 +12,8 @@ const accept: Accept = { ...prepare, kind: 'accept', value: null, next: ballot(8
 const lower = ballot(5, Q);
 const holding = { accepted: { ballot: lower, value: value(3) }, isHearsay: false, committed: lower, wallMs: 1_000 };
 const empty = { accepted: undefined, isHearsay: false, committed: null, wallMs: 1_000 };
-const stale: Reply = { kind: 'stale-member', member: MEMBERS[1] as Member };
-const cases: readonly (readonly [string, Question, Reply | undefined])[] = [
+const stale: PaxosReply = { kind: 'stale-member', member: MEMBERS[1] as Member };
+const cases: readonly (readonly [string, Question, PaxosReply | undefined])[] = [
   ['a promise', prepare, { kind: 'promised', ballot: ballot(7), ...holding }],
   ['a promise of one that holds nothing', prepare, { kind: 'promised', ballot: ballot(7), ...empty }],
   ['what is held', query, { kind: 'held', promised: ballot(9), ...holding }],
@@ -41,7 +41,7 @@ const cases: readonly (readonly [string, Question, Reply | undefined])[] = [
 ];
 const asked = cases.map(([, question]) => question);
 const told = cases.map(([, , reply]) => reply);
-const back = (replies: readonly (Reply | undefined)[], questions: readonly Question[]) =>
+const back = (replies: readonly (PaxosReply | undefined)[], questions: readonly Question[]) =>
   decodeReplies(encodeReplies(questions, replies), questions).map((reply) => opened(reply));
 
 describe('replies of a replica', () => {

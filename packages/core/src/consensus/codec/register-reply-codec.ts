@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { type Ballot, sameBallot, ZERO_BALLOT } from '../paxos/ballot.ts';
-import type { Holding, Question, Reply } from '../paxos/messages.ts';
+import type { Holding, PaxosReply, Question } from '../paxos/messages.ts';
 import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import { readEncodedValue, writeValue } from './register-value-codec.ts';
 
@@ -35,7 +35,10 @@ const writer = new ByteWriter();
  * Encodes a replica's replies, one for each question. A reply is `undefined` if the replica could not answer that question.
  * @throws RangeError if `decodeReplies` would refuse the result
  */
-export function encodeReplies(questions: readonly Question[], replies: readonly (Reply | undefined)[]): Uint8Array {
+export function encodeReplies(
+  questions: readonly Question[],
+  replies: readonly (PaxosReply | undefined)[],
+): Uint8Array {
   let proposer = '';
   let wallMs = -1;
   const ballot = (of: Ballot): void => {
@@ -78,7 +81,7 @@ export function encodeReplies(questions: readonly Question[], replies: readonly 
 }
 
 /** Decodes the replies to `questions`. @throws MalformedBytes, also if a reply does not fit its question */
-export function decodeReplies(bytes: Uint8Array, questions: readonly Question[]): readonly (Reply | undefined)[] {
+export function decodeReplies(bytes: Uint8Array, questions: readonly Question[]): readonly (PaxosReply | undefined)[] {
   const reader = new ReplyReader(bytes);
   const replies = questions.map((question) => reader.reply(question));
   reader.end();
@@ -106,7 +109,7 @@ class ReplyReader {
     if (!this.#reader.isAtEnd) throw new MalformedBytes('there are bytes after the last reply');
   }
 
-  reply(question: Question): Reply | undefined {
+  reply(question: Question): PaxosReply | undefined {
     const flags = this.#reader.uint8();
     const kind = flags & KIND_MASK;
     if (kind !== HOLDING && flags !== kind) throw new MalformedBytes('a reply has an unknown kind');
@@ -125,7 +128,7 @@ class ReplyReader {
     throw new MalformedBytes('a reply does not fit its question');
   }
 
-  #holding(flags: number, { kind }: Question): Reply {
+  #holding(flags: number, { kind }: Question): PaxosReply {
     const isSame = (flags & SAME_COMMITTED) !== 0;
     if (isSame && (!(flags & HAS_ACCEPTED) || flags & HAS_COMMITTED))
       throw new MalformedBytes('a reply has a committed ballot without an accepted one, or twice');

@@ -10,10 +10,10 @@ import { type Floor, floorBallot, NO_FLOOR, stateAbove } from './floor.ts';
 import type {
   Accept,
   AcceptReply,
-  Base,
-  Commit,
   Member,
   Members,
+  OfferBase,
+  PaxosCommit,
   Prepare,
   PrepareReply,
   Query,
@@ -84,7 +84,7 @@ export function acceptOffer(
   floor = NO_FLOOR,
 ): AcceptorStep<AcceptReply> {
   const state = stateAbove(floor, before);
-  const [{ ballot }, base, held] = [offer, offer.base as Base, state.accepted?.ballot];
+  const [{ ballot }, base, held] = [offer, offer.base as OfferBase, state.accepted?.ballot];
   // A read may have brought the proposal here before the offer arrived.
   if (sameBallot(held, ballot)) return accept(before, offer, knownId, floor);
   // Without a value here, the key may have been deleted and removed since the base was read. Only the floor can rule that out.
@@ -112,7 +112,7 @@ export function query(
 }
 
 /** Flags the accepted proposal as chosen, if it has the ballot that the message names. */
-export function commit(before: RegisterState | undefined, { ballot }: Commit): AcceptorStep<undefined> {
+export function commit(before: RegisterState | undefined, { ballot }: PaxosCommit): AcceptorStep<undefined> {
   const state = before ?? EMPTY_REGISTER;
   const after = flaggedAsChosen(state, ballot);
   return { state: after, reply: undefined, changed: after !== state };

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import { type Ballot, ZERO_BALLOT } from './ballot.ts';
-import type { Member, Reply } from './messages.ts';
+import type { Member, PaxosReply } from './messages.ts';
 import type { Attempt, Transition } from './operation.ts';
 import { onAnswers, startChanges, startRead } from './proposer.ts';
 import { ballot, holding, P, proposal, Q, request, value } from './register.testing.ts';
@@ -45,7 +45,7 @@ const acceptances = fc
   .map((promised) => ({ kind: 'accepted' as const, ballot: CACHED, promised }));
 
 /** Some refuse what is asked under `asked`, fail, or answer something else. */
-function mostly(yes: fc.Arbitrary<Reply>, asked: Ballot): fc.Arbitrary<readonly (Reply | undefined)[]> {
+function mostly(yes: fc.Arbitrary<PaxosReply>, asked: Ballot): fc.Arbitrary<readonly (PaxosReply | undefined)[]> {
   const one = fc.oneof(
     { weight: 15, arbitrary: yes },
     { weight: 1, arbitrary: fc.constant(undefined) },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
-import { compareBallots, proposerIdFor, proposerStoreOf, Rounds, sameBallot, ZERO_BALLOT } from './ballot.ts';
+import { compareBallots, proposerIdFor, proposerStoreOf, RoundNumbers, sameBallot, ZERO_BALLOT } from './ballot.ts';
 import { ballot, P, Q } from './register.testing.ts';
 
 describe('ballots', () => {
@@ -26,7 +26,7 @@ describe('ballots', () => {
 
 describe('rounds', () => {
   it('are given out two at a time, each once, above what was asked for', () => {
-    const rounds = new Rounds();
+    const rounds = new RoundNumbers();
     const given = [0, 0, 10, 3, 12].map((floor) => rounds.above(floor));
     expect(given).toEqual([1, 3, 11, 13, 15]);
   });

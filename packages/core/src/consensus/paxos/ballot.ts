@@ -66,7 +66,7 @@ export function ballotText({ round, proposer }: Ballot): string {
  * Each Paxos attempt gets two consecutive numbers. The first is for its ballot, and the second for the ballot that replicas promise in
  * advance, so that the next change can skip the prepare phase.
  */
-export class Rounds {
+export class RoundNumbers {
   #last = 0;
 
   /** A round above `floor` and above all rounds given out before. The caller may also use the round after it. */

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { type CacheEntry, cannotBeRemoved, isUsable } from './cache-entry.ts';
+import { type BallotCacheEntry, cannotBeRemoved, isUsable } from './cache-entry.ts';
 import { applied, B, ballot, MEMBERS, P, Q, value } from './register.testing.ts';
 import type { RegisterValue } from './register.ts';
 
-const entryOf = (changes: Partial<RegisterValue> = {}): CacheEntry => ({
+const entryOf = (changes: Partial<RegisterValue> = {}): BallotCacheEntry => ({
   ballot: ballot(2),
   proposal: { ballot: ballot(1), value: value(1, changes) },
   members: MEMBERS,
@@ -11,7 +11,7 @@ const entryOf = (changes: Partial<RegisterValue> = {}): CacheEntry => ({
 const withOldKeys = (length: number) =>
   entryOf({ requests: Array.from({ length }, (_none, at) => applied(`${at}`, at)) });
 
-it.each<[string, boolean, CacheEntry]>([
+it.each<[string, boolean, BallotCacheEntry]>([
   ['a few outdated idempotency keys', true, withOldKeys(64)],
   ['many of them', false, withOldKeys(65)],
   ['a TTL', false, entryOf({ expiresAtMs: 2e12 })],

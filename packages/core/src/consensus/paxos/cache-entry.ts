@@ -14,7 +14,7 @@ import { isQuorum, type Tally } from './tally.ts';
  * operation may return. If the old entry stayed after an accept with an unknown outcome, its ballot could be used again for a different
  * value.
  */
-export interface CacheEntry {
+export interface BallotCacheEntry {
   readonly ballot: Ballot;
   readonly proposal: Proposal | undefined;
   readonly members: Members;
@@ -34,7 +34,7 @@ const OUTDATED_REQUESTS_MAX = 64;
  * Expiry is decided by the replicas' clocks, which the proposer learns from the replies to a prepare.
  */
 export function isUsable(
-  { ballot, proposal, members }: CacheEntry,
+  { ballot, proposal, members }: BallotCacheEntry,
   proposer: ProposerId,
   now: Members,
   round: number,
@@ -58,18 +58,22 @@ export function isUsable(
  * has removed the row would refuse it. The proposer would then have to report an unknown outcome: it could not tell a refused change from
  * one that was applied, deleted and removed meanwhile.
  */
-export function cannotBeRemoved({ ballot, proposal }: CacheEntry, promisedRound: number): boolean {
+export function cannotBeRemoved({ ballot, proposal }: BallotCacheEntry, promisedRound: number): boolean {
   return promisedRound === ballot.round && proposal !== undefined && !isAbsent(proposal.value);
 }
 
 /** The cache entry for the next change, if a majority promised the ballot `next` when it accepted `proposal`. */
-export function entryAfter(accepts: Tally<AcceptReply>, proposal: Proposal, next: Ballot): CacheEntry | undefined {
+export function entryAfter(
+  accepts: Tally<AcceptReply>,
+  proposal: Proposal,
+  next: Ballot,
+): BallotCacheEntry | undefined {
   const isPromised = isQuorum(accepts, (reply) => reply.kind === 'accepted' && sameBallot(reply.promised, next));
   return isPromised ? { ballot: next, proposal, members: accepts.members } : undefined;
 }
 
 /** A ballot that a majority has promised and that nobody has used, with the proposal to build on. It may be used once. */
-export interface Reservation extends CacheEntry {
+export interface Reservation extends BallotCacheEntry {
   /** Whether `proposal` is known to be chosen. Only then may an unused reservation go into the cache. */
   readonly isSettled: boolean;
   /** The replies, whose clocks decide whether the value has expired. A ballot from the cache has none, and a value that never expires. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreName } from '../../base/ids.ts';
 import { blank } from '../transactions/markers.ts';
-import { awaitedReaders, homeOf, isSameScope, type Scope } from './lease-scope.ts';
+import { awaitedReaders, homeOf, isSameScope, type LeaseScope } from './lease-scope.ts';
 import { baseHomeOf } from './proposal-rounds.ts';
 import { A, B, C, proposal, value } from './register.testing.ts';
 import type { RegisterValue } from './register.ts';
@@ -49,7 +49,7 @@ describe('a proposal', () => {
   });
 });
 
-it.each<[Scope, Scope, boolean]>([
+it.each<[LeaseScope, LeaseScope, boolean]>([
   ['all', 'all', true],
   [stores('a', 'b'), stores('b', 'a'), true],
   [stores('a'), stores('a', 'b'), false],

@@ -7,14 +7,14 @@ import type { RegisterValue } from './register.ts';
  * What a reader may answer alone under a lease: all rows, or the values that have one of these stores as their home. The reader lists the
  * stores of its region. Grantors go by that list, so it does not matter what they know of regions or of the namespace's settings.
  */
-export type Scope = 'all' | readonly StoreName[];
+export type LeaseScope = 'all' | readonly StoreName[];
 
 /** The store that has written a value. `null` for a value that has no home. */
 export type Home = StoreName | null;
 
 export interface Reader {
   readonly id: StoreId;
-  readonly scope: Scope;
+  readonly scope: LeaseScope;
 }
 
 /**
@@ -26,11 +26,11 @@ export function homeOf(stored: RegisterValue | null | undefined): Home {
   return value?.body ? storeNameOf(value.writer) : null;
 }
 
-export function covers(scope: Scope, home: Home): boolean {
+export function covers(scope: LeaseScope, home: Home): boolean {
   return scope === 'all' || (home !== null && scope.includes(home));
 }
 
-export function isSameScope(one: Scope, other: Scope): boolean {
+export function isSameScope(one: LeaseScope, other: LeaseScope): boolean {
   if (one === 'all' || other === 'all') return one === other;
   return one.length === other.length && one.every((store) => other.includes(store));
 }

@@ -38,16 +38,16 @@ export interface Accept {
    */
   readonly next: Ballot | null;
   readonly members: Members;
-  /** An earlier ballot that the proposer knows to be chosen. Sending it here saves a separate `Commit`. */
+  /** An earlier ballot that the proposer knows to be chosen. Sending it here saves a separate `PaxosCommit`. */
   readonly chosen: Ballot | null;
   /** Makes this an *offer*, for which the replica has given no promise yet (`offer.ts`). It must be delivered at most once. */
-  readonly base?: Base | undefined;
+  readonly base?: OfferBase | undefined;
   /** The home of the value that this one replaces, if that is known to be chosen. Without it, the reply names all readers. */
   readonly baseHome?: Home | undefined;
 }
 
 /** What the value of an offer was computed from. A replica refuses the offer if its own promise would have led to another value. */
-export interface Base {
+export interface OfferBase {
   /** The ballot of the proposal that the value builds on, or `null` if the key seemed to have none. */
   readonly ballot: Ballot | null;
   /** Without such a proposal, the highest version of a removed register that the proposer has allowed for. */
@@ -62,7 +62,7 @@ export interface Query {
 }
 
 /** Tells a replica that the proposal with this ballot was chosen. It gets no reply. */
-export interface Commit {
+export interface PaxosCommit {
   readonly kind: 'commit';
   readonly ballot: Ballot;
 }
@@ -134,13 +134,13 @@ export interface StaleMember {
 }
 
 /** The answer of one replica to a question. */
-export interface Answer {
+export interface ReplicaAnswer {
   readonly member: Member;
   /** `undefined` if the question could not be sent, or no reply will come. The replica may still have acted on the question. */
-  readonly reply: Reply | undefined;
+  readonly reply: PaxosReply | undefined;
 }
 
 export type PrepareReply = Promised | Refused | StaleMember;
 export type AcceptReply = Accepted | Refused | StaleMember;
 export type QueryReply = Held | StaleMember;
-export type Reply = PrepareReply | AcceptReply | QueryReply;
+export type PaxosReply = PrepareReply | AcceptReply | QueryReply;

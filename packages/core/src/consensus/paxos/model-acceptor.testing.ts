@@ -3,7 +3,7 @@ import { decodeRegister, encodeRegister } from '../codec/register-codec.ts';
 import { accept, type KnownId, prepare, query, recover, replay } from './acceptor.ts';
 import { type Ballot, ballotText, compareBallots, sameBallot, ZERO_BALLOT } from './ballot.ts';
 import { type Floor, floorFor, highestFloor, isBelowFloor, NO_FLOOR, promisingFloor, stateAbove } from './floor.ts';
-import type { Member, Members, Question, Reply } from './messages.ts';
+import type { Member, Members, PaxosReply, Question } from './messages.ts';
 import type { RegisterState } from './register.ts';
 import { agreesToRemove, removableProposal } from './removal.ts';
 
@@ -96,7 +96,7 @@ export class ModelAcceptor {
     return (name) => (name === this.name ? this.#id : this.#known.get(name));
   }
 
-  answer(question: Question, wallMs: number): Reply | undefined {
+  answer(question: Question, wallMs: number): PaxosReply | undefined {
     if (this.isRecovering) return undefined;
     const knownId = this.#knownId(question.kind);
     const { state } = this;

@@ -1,5 +1,5 @@
 import { type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
-import type { Commit, Question, Reply } from './messages.ts';
+import type { PaxosCommit, PaxosReply, Question } from './messages.ts';
 import type { RegisterState } from './register.ts';
 
 export type Envelope<Slot extends Sender> =
@@ -15,9 +15,9 @@ export type Envelope<Slot extends Sender> =
       readonly slot: Slot;
       readonly from: StoreId;
       readonly number: number;
-      readonly reply: Reply;
+      readonly reply: PaxosReply;
     }
-  | { readonly kind: 'commit'; readonly to: StoreName; readonly commit: Commit }
+  | { readonly kind: 'commit'; readonly to: StoreName; readonly commit: PaxosCommit }
   | { readonly kind: 'replay'; readonly to: StoreName; readonly state: RegisterState };
 
 interface Sender {

@@ -3,7 +3,7 @@ import { blank } from '../transactions/markers.ts';
 import { acceptOffer } from './acceptor.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import { floorIn, NO_FLOOR } from './floor.ts';
-import type { Base, Promised, Refused } from './messages.ts';
+import type { OfferBase, Promised, Refused } from './messages.ts';
 import { offerAfter } from './offer.ts';
 import { EMPTY_REGISTER, type RegisterState } from './register.ts';
 
@@ -14,7 +14,7 @@ const holding = (round: number, promised = round): RegisterState => ({
   accepted: { ballot: ballot(round), value: blank(round) },
 });
 
-function offerTo(state: RegisterState | undefined, terms: Partial<Base>, floor = NO_FLOOR, wallMs = 0) {
+function offerTo(state: RegisterState | undefined, terms: Partial<OfferBase>, floor = NO_FLOOR, wallMs = 0) {
   const base = { ballot: null, floorVersion: 0, pastMs: 0, ...terms };
   const offer = {
     kind: 'accept',

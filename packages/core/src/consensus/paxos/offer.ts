@@ -4,7 +4,7 @@
 
 import { type Ballot, sameBallot } from './ballot.ts';
 import { type Floor, floorIn } from './floor.ts';
-import type { AcceptReply, Base, Members, Promised } from './messages.ts';
+import type { AcceptReply, Members, OfferBase, Promised } from './messages.ts';
 import { isOpen, repliesOf, type Tally } from './tally.ts';
 
 /** An offer takes the time this long before that of the near replicas to be past, so that other right clocks agree. */
@@ -20,7 +20,7 @@ export interface Near {
 /** The terms on which a ballot can be used that only the near replicas have promised. */
 export interface Offer {
   readonly near: Members;
-  readonly base: Base;
+  readonly base: OfferBase;
 }
 
 /** Whether the near replicas hold the same proposal, and one knows that it is chosen. Otherwise a change is under way. */

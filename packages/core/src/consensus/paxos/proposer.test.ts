@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
-import type { CacheEntry } from './cache-entry.ts';
+import type { BallotCacheEntry } from './cache-entry.ts';
 import { NO_FLOOR } from './floor.ts';
-import type { Accept, Reply } from './messages.ts';
+import type { Accept, PaxosReply } from './messages.ts';
 import type { Attempt, Operation, OperationResult, ProposerConfig, Transition } from './operation.ts';
 import {
   outcomeIfStopped,
@@ -40,25 +40,25 @@ const [a, b, c] = MEMBERS.map(({ name }) => name) as [
   (typeof MEMBERS)[0]['name'],
 ];
 
-const held = (accepted?: Proposal, changes: object = {}): Reply => {
+const held = (accepted?: Proposal, changes: object = {}): PaxosReply => {
   return { kind: 'held', promised: ballot(accepted ? accepted.ballot.round + 1 : 0), ...holding(accepted), ...changes };
 };
-const promised = (round: number, accepted?: Proposal, changes: object = {}): Reply => {
+const promised = (round: number, accepted?: Proposal, changes: object = {}): PaxosReply => {
   return { kind: 'promised', ballot: ballot(round), ...holding(accepted), ...changes };
 };
-const accepted = (round: number, next = round + 1): Reply => ({
+const accepted = (round: number, next = round + 1): PaxosReply => ({
   kind: 'accepted',
   ballot: ballot(round),
   promised: ballot(next),
 });
-const refused = (round: number, by: number): Reply => ({
+const refused = (round: number, by: number): PaxosReply => ({
   kind: 'refused',
   ballot: ballot(round),
   promised: ballot(by, Q),
 });
 
 /** Feeds replies one by one; the last step is what counts. */
-function feed(step: Transition, ...replies: readonly (readonly [StoreId, Reply])[]): Transition {
+function feed(step: Transition, ...replies: readonly (readonly [StoreId, PaxosReply])[]): Transition {
   return replies.reduce((before, [from, reply]) => onReply(before.operation, from, reply), step);
 }
 function sentOf(step: Transition) {
@@ -69,8 +69,8 @@ function resultOf(step: Transition): OperationResult {
   return step.result;
 }
 const read = () => startRead(PROPOSER, attempt(1));
-const change = (cached?: CacheEntry, round = 1) => startChanges(PROPOSER, [request()], attempt(round), cached);
-const entry = (of: Proposal | undefined = proposal(4)): CacheEntry => ({
+const change = (cached?: BallotCacheEntry, round = 1) => startChanges(PROPOSER, [request()], attempt(round), cached);
+const entry = (of: Proposal | undefined = proposal(4)): BallotCacheEntry => ({
   ballot: ballot(5),
   proposal: of,
   members: MEMBERS,
@@ -129,7 +129,7 @@ describe('a read', () => {
 
   it('does not wait for a store that has a new id when it is asked to accept', () => {
     const settling = onFailure(feed(read(), [A, held(proposal(5))], [B, held(proposal(4))]).operation, c);
-    const replaced: Reply = { kind: 'stale-member', member: { name: c, id: 'c.2' as StoreId } };
+    const replaced: PaxosReply = { kind: 'stale-member', member: { name: c, id: 'c.2' as StoreId } };
     expect(feed(settling, [C, replaced], [B, refused(5, 8)])).toMatchObject({ kind: 'retry', aboveRound: 8 });
   });
 
@@ -226,7 +226,7 @@ describe('a change', () => {
   });
 
   it('does not wait for a replica that refuses the ballot that it has promised, but counts a promise that it gives', () => {
-    const same: Reply = { kind: 'refused', ballot: ballot(1), promised: ballot(1) };
+    const same: PaxosReply = { kind: 'refused', ballot: ballot(1), promised: ballot(1) };
     const open = feed(change(), [A, promised(1)], [B, same]);
     expect(onFailure(open.operation, c)).toMatchObject({ kind: 'retry', reason: 'failed' });
     expect(sentOf(feed(open, [B, promised(1)]))?.kind).toBe('accept');
@@ -239,7 +239,7 @@ describe('a change', () => {
   });
 
   it('needs the current ids of the replicas if one is refused', () => {
-    const stale: Reply = { kind: 'stale-member', member: { name: c, id: 'c.2' as StoreId } };
+    const stale: PaxosReply = { kind: 'stale-member', member: { name: c, id: 'c.2' as StoreId } };
     expect(feed(change(), [A, stale], [B, stale])).toMatchObject({ kind: 'retry', reason: 'stale-member' });
   });
 
@@ -329,7 +329,10 @@ describe('a change in doubt', () => {
   });
 });
 
-function exists([one, two]: readonly [Proposal | undefined, Proposal | undefined], cached?: CacheEntry): Transition {
+function exists(
+  [one, two]: readonly [Proposal | undefined, Proposal | undefined],
+  cached?: BallotCacheEntry,
+): Transition {
   const create = startChanges(PROPOSER, [request({ condition: { kind: 'absent' } })], attempt(7), cached);
   return feed(create, [A, promised(7, one)], [B, promised(7, two)]);
 }
@@ -415,7 +418,7 @@ describe('an operation that needs no accept phase', () => {
 
 describe('a change that only the near replica has promised', () => {
   const near = { members: MEMBERS.slice(0, 1), floor: NO_FLOOR };
-  const after = (promise: Reply) =>
+  const after = (promise: PaxosReply) =>
     feed(startChanges(PROPOSER, [request()], { ...attempt(6), near }, undefined), [A, promise]);
 
   it('is offered to the others first, with the value that it builds on', () => {

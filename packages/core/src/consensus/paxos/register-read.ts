@@ -1,7 +1,7 @@
 import type { StoreName } from '../../base/ids.ts';
 import { type Ballot, compareBallots, sameBallot } from './ballot.ts';
 import { type Floor, floorIn, highestFloor } from './floor.ts';
-import type { Held, Holding, Promised, QueryReply, Reply } from './messages.ts';
+import type { Held, Holding, PaxosReply, Promised, QueryReply } from './messages.ts';
 import { isFenced } from './readers.ts';
 import type { Proposal } from './register.ts';
 import { isQuorum, repliesOf, replyAt, type Tally } from './tally.ts';
@@ -35,14 +35,14 @@ export function chosenBy(queries: Tally<QueryReply>): Chosen | undefined {
  * Whether the replies, which come from distinct stores, prove two things: the proposal is chosen, and no higher ballot was chosen
  * before the stores were asked.
  */
-export function isKnownChosen({ ballot }: Proposal, replies: Tally<Reply>): boolean {
-  const hasSame = (reply: Reply): boolean =>
+export function isKnownChosen({ ballot }: Proposal, replies: Tally<PaxosReply>): boolean {
+  const hasSame = (reply: PaxosReply): boolean =>
     isHolding(reply) &&
     !reply.isHearsay &&
     sameBallot(reply.accepted?.ballot, ballot) &&
     isFenced(reply, ballot, replies);
   if (isQuorum(replies, hasSame)) return true;
-  const hasNoneAbove = (reply: Reply): boolean => isHolding(reply) && hasAcceptedNoneAbove(ballot, reply);
+  const hasNoneAbove = (reply: PaxosReply): boolean => isHolding(reply) && hasAcceptedNoneAbove(ballot, reply);
   const isCommitted = repliesOf(replies).some((reply) => isHolding(reply) && sameBallot(reply.committed, ballot));
   return isCommitted && isQuorum(replies, hasNoneAbove);
 }
@@ -55,22 +55,22 @@ function hasAcceptedNoneAbove(ballot: Ballot, { accepted, committed }: Holding):
   return accepted ? compareBallots(accepted.ballot, ballot) <= 0 : floorIn(committed).round < ballot.round;
 }
 
-export function isHolding(reply: Reply): reply is Held | Promised {
+export function isHolding(reply: PaxosReply): reply is Held | Promised {
   return reply.kind === 'held' || reply.kind === 'promised';
 }
 
-function hasNothing(reply: Reply): boolean {
+function hasNothing(reply: PaxosReply): boolean {
   return isHolding(reply) && reply.accepted === undefined;
 }
 
 /** Whether a replica shows that it has accepted this ballot or a later one. */
-export function hasReached(reply: Reply | null | undefined, ballot: Ballot): boolean {
+export function hasReached(reply: PaxosReply | null | undefined, ballot: Ballot): boolean {
   const accepted = reply && isHolding(reply) ? reply.accepted : undefined;
   return accepted !== undefined && compareBallots(accepted.ballot, ballot) >= 0;
 }
 
 /** The replicas that may lack `ballot`. That includes those that show nothing, because their disk is full or their database is away. */
-export function storesBehind(replies: Tally<Reply>, ballot: Ballot): readonly StoreName[] {
+export function storesBehind(replies: Tally<PaxosReply>, ballot: Ballot): readonly StoreName[] {
   return replies.members.filter((_member, at) => !hasReached(replyAt(replies, at), ballot)).map(({ name }) => name);
 }
 

@@ -2,10 +2,10 @@ import type { StoreId, StoreName } from '../../base/ids.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
 import { randomSource } from '../../replication/stream-run.testing.ts';
 import { commit } from './acceptor.ts';
-import { ballotText, type ProposerId, proposerIdFor, Rounds } from './ballot.ts';
-import type { CacheEntry } from './cache-entry.ts';
+import { ballotText, type ProposerId, proposerIdFor, RoundNumbers } from './ballot.ts';
+import type { BallotCacheEntry } from './cache-entry.ts';
 import { type HistoryEntry, isLinearizable, type PlainAnswer, type PlainCall } from './linearizable.testing.ts';
-import type { Commit, Member } from './messages.ts';
+import type { Member, PaxosCommit } from './messages.ts';
 import { type GarbageCollector, incarnationsOf, ModelAcceptor, type Rule } from './model-acceptor.testing.ts';
 import { type Envelope, ModelNetwork } from './model-network.testing.ts';
 import type { Attempt, Transition } from './operation.ts';
@@ -61,9 +61,9 @@ interface Slot {
   readonly skewMs: number;
   readonly known: Map<StoreName, StoreId>;
   id: ProposerId;
-  rounds: Rounds;
+  rounds: RoundNumbers;
   incarnations: number;
-  cache: CacheEntry | undefined;
+  cache: BallotCacheEntry | undefined;
   running: Running | undefined;
 }
 
@@ -131,7 +131,16 @@ class Run {
     const known = new Map(this.#acceptors.map(({ name, id }) => [name, id]));
     const skewMs = this.#random() < 0.3 ? Math.floor((this.#random() - 0.5) * 2 * SKEW_MS) : 0;
     const id = proposerIdFor(store, `${at}-1`);
-    return { store, skewMs, known, id, rounds: new Rounds(), incarnations: 1, cache: undefined, running: undefined };
+    return {
+      store,
+      skewMs,
+      known,
+      id,
+      rounds: new RoundNumbers(),
+      incarnations: 1,
+      cache: undefined,
+      running: undefined,
+    };
   }
 
   #pick<Item>(list: readonly Item[]): Item {
@@ -292,7 +301,7 @@ class Run {
     for (const [at, { entry }] of running.asked.entries())
       this.#answer(entry, answerOf(result, at), `${slot.id} ${running.number}`);
     if (step.chosen) {
-      const message: Commit = { kind: 'commit', ballot: step.chosen };
+      const message: PaxosCommit = { kind: 'commit', ballot: step.chosen };
       for (const { name } of this.#acceptors) this.#network.send({ kind: 'commit', to: name, commit: message });
     }
   }
@@ -368,7 +377,7 @@ class Run {
     const slot = this.#pick(this.#slots);
     this.#stop(slot);
     slot.cache = undefined;
-    slot.rounds = new Rounds();
+    slot.rounds = new RoundNumbers();
     slot.incarnations += 1;
     if (!this.#without.has('ballots-fresh'))
       slot.id = proposerIdFor(slot.store, `${slot.store[1]}-${slot.incarnations}`);

@@ -4,7 +4,7 @@ import type { Edit } from '../../record/edits/edit.ts';
 import { DELETE, type Mutation, type ValueToStore } from '../../record/mutation.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
 import type { ChangeRequest } from './change.ts';
-import type { Holding, Members, Reply } from './messages.ts';
+import type { Holding, Members, PaxosReply } from './messages.ts';
 import type { Operation, Transition } from './operation.ts';
 import { onAnswers } from './proposer.ts';
 import type { AppliedRequest, Proposal, RegisterState, RegisterValue } from './register.ts';
@@ -74,7 +74,7 @@ export function request(fields: RequestFields = {}): ChangeRequest {
 }
 
 /** One reply, of the store with this id. */
-export function onReply(operation: Operation, from: StoreId, reply: Reply): Transition {
+export function onReply(operation: Operation, from: StoreId, reply: PaxosReply): Transition {
   return onAnswers(operation, [{ member: { name: storeNameOf(from), id: from }, reply }]);
 }
 

@@ -5,13 +5,13 @@ import type { StoreName } from '../../base/ids.ts';
 import { blank, cleanedUp, type StatusOf } from '../transactions/markers.ts';
 import { versionBefore } from './applied-requests.ts';
 import type { Ballot, ProposerId } from './ballot.ts';
-import type { CacheEntry, Reservation } from './cache-entry.ts';
+import type { BallotCacheEntry, Reservation } from './cache-entry.ts';
 import { expireValue } from './change.ts';
 import { NO_FLOOR } from './floor.ts';
 import type { RegisterValue } from './register.ts';
 import { isExpiredBy } from './register-read.ts';
 
-export function reservationFrom({ ballot, proposal, members, floor }: CacheEntry): Reservation {
+export function reservationFrom({ ballot, proposal, members, floor }: BallotCacheEntry): Reservation {
   return { ballot, proposal, members, floor, isSettled: true, promises: [], offer: undefined };
 }
 

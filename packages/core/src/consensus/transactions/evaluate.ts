@@ -30,7 +30,7 @@ export const READ_VALUES_KEPT_BYTES_MAX = 1024;
 /** The values by key, none of which has an intent. A key without a row has a blank value, and an expired key has a tombstone. */
 export type Values = ReadonlyMap<string, RegisterValue>;
 
-export interface Setting extends Pick<ChangeSetting, 'proposer' | 'ownId' | 'wallMs' | 'compression'> {
+export interface EvaluationSetting extends Pick<ChangeSetting, 'proposer' | 'ownId' | 'wallMs' | 'compression'> {
   readonly versionBase: number;
 }
 
@@ -41,7 +41,7 @@ export interface Evaluated {
 }
 
 /** Applies the transactions in order. Each is atomic, and sees the writes of the transactions before it. */
-export function evaluate(transactions: readonly Transaction[], before: Values, setting: Setting): Evaluated {
+export function evaluate(transactions: readonly Transaction[], before: Values, setting: EvaluationSetting): Evaluated {
   const written = new Map<string, RegisterValue>();
   const valueOfKey = (key: string): RegisterValue => {
     const value = written.get(key) ?? before.get(key);
@@ -76,7 +76,7 @@ function applySteps(
   transaction: Transaction,
   valueOfKey: (key: string) => RegisterValue,
   written: Map<string, RegisterValue>,
-  setting: Setting,
+  setting: EvaluationSetting,
 ): TransactionOutcome {
   const { steps, session, overflowingIds } = transaction;
   const { proposer, ownId, wallMs, compression } = setting;
@@ -158,7 +158,7 @@ function idempotencyRecordAfter(
   before: RegisterValue,
   { id }: IdempotencyRecordPlace,
   results: readonly StepResult[],
-  { proposer, wallMs }: Setting,
+  { proposer, wallMs }: EvaluationSetting,
 ): RegisterValue {
   invariant(
     !before.requests.some(({ answer }) => answer),

@@ -5,7 +5,7 @@ import { binaryOfBytes } from '../../base/texts.ts';
 import type { Dot } from '../causality/dot.ts';
 import { jsonOfEntry, quotedOfBinary } from '../values/collection-text.ts';
 import { type Decompress, decompressed, type TypedBytes } from '../values/compressed-value.ts';
-import type { Members } from '../values/object-base.ts';
+import type { ObjectMembers } from '../values/object-base.ts';
 import type { Collection } from '../values/object-types.ts';
 import { FieldMap } from './field-map.ts';
 
@@ -24,6 +24,6 @@ export function fieldMapOf(
   return completed(FieldMap.merged(texts));
 }
 
-export function membersOfFieldMap(type: Collection, map: FieldMap): Members {
+export function membersOfFieldMap(type: Collection, map: FieldMap): ObjectMembers {
   return new Map(map.names().map((name) => [quotedOfBinary(name), jsonOfEntry(type, map.get(name) as string)]));
 }

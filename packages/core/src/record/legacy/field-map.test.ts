@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { pausesOf } from '../../base/coroutine.testing.ts';
 import { completed } from '../../base/coroutine.ts';
 import type { Sequence, StoreId } from '../../base/ids.ts';
-import { FieldMap, type Write } from './field-map.ts';
+import { FieldMap, type LegacyFieldWrite } from './field-map.ts';
 
-const WRITE: Write = { store: 'us-1.abc' as StoreId, sequence: 1 as Sequence, timeMs: 1 };
+const WRITE: LegacyFieldWrite = { store: 'us-1.abc' as StoreId, sequence: 1 as Sequence, timeMs: 1 };
 const rows = (count: number, rowAt: (at: number) => unknown) => Array.from({ length: count }, (_none, at) => rowAt(at));
-const merging = (values: unknown, write?: Write) =>
+const merging = (values: unknown, write?: LegacyFieldWrite) =>
   FieldMap.merged([{ text: JSON.stringify({ values, counts: [], seen: [['eu-1.abc', 9]] }), write }]);
 
 describe('large fields', () => {
@@ -36,7 +36,7 @@ describe('large fields', () => {
 });
 
 describe('the stored form of fields', () => {
-  const entriesOf = (...versions: readonly (readonly [stored: object, write?: Write])[]) => {
+  const entriesOf = (...versions: readonly (readonly [stored: object, write?: LegacyFieldWrite])[]) => {
     const texts = versions.map(([stored, write]) => ({ text: JSON.stringify({ counts: [], ...stored }), write }));
     const fields = completed(FieldMap.merged(texts));
     return Object.fromEntries(fields.names().map((name) => [name, fields.get(name)]));

@@ -60,7 +60,7 @@ export class FieldMap {
   }
 }
 
-export interface Write extends Dot {
+export interface LegacyFieldWrite extends Dot {
   readonly timeMs: number;
 }
 
@@ -68,7 +68,7 @@ export interface FieldVersion {
   /** The JSON of the stored form. */
   readonly text: string;
   /** The write that stored this version. `undefined` if the key cannot have concurrent versions. */
-  readonly write: Write | undefined;
+  readonly write: LegacyFieldWrite | undefined;
 }
 
 interface Entry {
@@ -79,7 +79,7 @@ interface Entry {
    * The write that made this entry. It is missing in a new entry, because a write gets its dot only after the map is serialized. Readers
    * fill it in from `FieldVersion.write`.
    */
-  readonly write?: Write | undefined;
+  readonly write?: LegacyFieldWrite | undefined;
 }
 
 type StoredEntry = readonly [name: string, value: string, placeInSeen?: number, sequence?: number, timeMs?: number];
@@ -156,7 +156,7 @@ class FoundEntries {
 /** A store id longer than this shows that a version is damaged. Real ids are far shorter. */
 const STORE_LENGTH_MAX = 256;
 
-function isDamaged(write: Write | undefined): boolean {
+function isDamaged(write: LegacyFieldWrite | undefined): boolean {
   if (!write) return false;
   const { store, sequence, timeMs } = write;
   return (

@@ -15,7 +15,7 @@ import {
 } from '../values/compressed-value.ts';
 import { nameOfQuoted, readName, readObject, readQuotedName, readValue, skipValue } from '../values/json-members.ts';
 import { MemberTable } from '../values/member-table.ts';
-import { JsonBase, type MemberChanges, type Members, MembersBase } from '../values/object-base.ts';
+import { JsonBase, type MemberChanges, MembersBase, type ObjectMembers } from '../values/object-base.ts';
 import { releasedCollectionOf } from '../values/object-types.ts';
 import type { QuotedName } from '../values/paths.ts';
 import { Memo } from './memo.ts';
@@ -78,7 +78,7 @@ class IndexedBase extends MembersBase {
   readonly json: Uint8Array;
   /** Where the value of each member begins. */
   readonly #places = new MemberTable<number>();
-  #members: Members | undefined;
+  #members: ObjectMembers | undefined;
 
   /** @throws like `membersOfCollection` */
   constructor(json: Uint8Array) {
@@ -90,7 +90,7 @@ class IndexedBase extends MembersBase {
     });
   }
 
-  override get members(): Members {
+  override get members(): ObjectMembers {
     this.#members ??= membersOfCollection(this.json);
     return this.#members;
   }
@@ -99,7 +99,7 @@ class IndexedBase extends MembersBase {
     return this.#places.size;
   }
 
-  override find(names: Iterable<QuotedName>): Members {
+  override find(names: Iterable<QuotedName>): ObjectMembers {
     if (this.#members) return this.#members;
     const found = new Map<QuotedName, Uint8Array>();
     for (const name of names) {
@@ -116,7 +116,7 @@ class IndexedBase extends MembersBase {
 }
 
 /** @throws JsonError, or RangeError for too many entries */
-export function membersOfCollection(json: Uint8Array): Members {
+export function membersOfCollection(json: Uint8Array): ObjectMembers {
   const members = new Map<QuotedName, Uint8Array>();
   readEntries(json, (scanner) => members.set(readQuotedName(scanner), readValue(scanner)));
   return members;

@@ -4,7 +4,7 @@ import { replaceMembers } from './merge-json.ts';
 import type { QuotedName } from './paths.ts';
 
 /** The members of an object, each as JSON, in their order. */
-export type Members = ReadonlyMap<QuotedName, Uint8Array>;
+export type ObjectMembers = ReadonlyMap<QuotedName, Uint8Array>;
 
 /** New values for members of an object. `undefined` removes a member. New members are appended in this order. */
 export type MemberChanges = ReadonlyMap<QuotedName, Uint8Array | undefined>;
@@ -12,7 +12,7 @@ export type MemberChanges = ReadonlyMap<QuotedName, Uint8Array | undefined>;
 /** An object as it was written, before changes are applied to it. */
 export interface ObjectBase {
   /** Looks up members. The result has at least those of `names` that the object has. */
-  find(names: Iterable<QuotedName>): Members;
+  find(names: Iterable<QuotedName>): ObjectMembers;
   /** The object as JSON, with some members changed. */
   with(changes: MemberChanges): Uint8Array;
 }
@@ -26,7 +26,7 @@ export class JsonBase implements ObjectBase {
     this.#json = json;
   }
 
-  find(names: Iterable<QuotedName>): Members {
+  find(names: Iterable<QuotedName>): ObjectMembers {
     return membersNamed(this.#json, names);
   }
 
@@ -44,13 +44,13 @@ export class JsonBase implements ObjectBase {
 export class MembersBase implements ObjectBase {
   static readonly EMPTY = new MembersBase(new Map());
 
-  readonly #members: Members;
+  readonly #members: ObjectMembers;
 
-  constructor(members: Members) {
+  constructor(members: ObjectMembers) {
     this.#members = members;
   }
 
-  get members(): Members {
+  get members(): ObjectMembers {
     return this.#members;
   }
 
@@ -58,7 +58,7 @@ export class MembersBase implements ObjectBase {
     return this.#members.size;
   }
 
-  find(_names: Iterable<QuotedName>): Members {
+  find(_names: Iterable<QuotedName>): ObjectMembers {
     return this.members;
   }
 

@@ -47,7 +47,7 @@ function sharedDigest({ digests }: Chunk, { stores }: Pair): bigint {
 }
 
 /** Keys above `after`, up to `upTo`. */
-export interface KeyRange {
+export interface DigestRange {
   readonly after: RecordKey;
   readonly upTo: RecordKey;
 }
@@ -59,13 +59,13 @@ export interface KeyRange {
  * that both have, and the sums are compared. Both lists must cover all keys from `after` up to `upTo`.
  */
 export function differingRanges(
-  { after, upTo }: KeyRange,
+  { after, upTo }: DigestRange,
   chunks: readonly Chunk[],
   theirs: readonly RangeDigest[],
   pair: Pair,
-): readonly KeyRange[] {
+): readonly DigestRange[] {
   const places = new Map(theirs.map(({ end }, at) => [end, at]));
-  const differing: KeyRange[] = [];
+  const differing: DigestRange[] = [];
   let begun = after;
   let digest = 0n;
   let next = 0;

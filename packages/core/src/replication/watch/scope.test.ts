@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { isInScope, type Scope, ScopeIndex } from './scope.ts';
+import { isInScope, ScopeIndex, type WatchScope } from './scope.ts';
 
 const text = fc.string({ unit: fc.constantFrom('a', 'b', '/', '😀', '😁'), maxLength: 5 });
 const scopes = fc.array(fc.record({ text, isPrefix: fc.boolean() }), { maxLength: 12 });
 
-function indexOf(all: readonly Scope[]): ScopeIndex<Scope> {
-  const index = new ScopeIndex<Scope>();
+function indexOf(all: readonly WatchScope[]): ScopeIndex<WatchScope> {
+  const index = new ScopeIndex<WatchScope>();
   for (const scope of all) index.add(scope, scope);
   return index;
 }

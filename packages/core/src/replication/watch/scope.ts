@@ -1,10 +1,10 @@
 /** The keys that a watcher follows: one key, or all that begin with a prefix. */
-export interface Scope {
+export interface WatchScope {
   readonly text: string;
   readonly isPrefix: boolean;
 }
 
-export function isInScope(key: string, { text, isPrefix }: Scope): boolean {
+export function isInScope(key: string, { text, isPrefix }: WatchScope): boolean {
   return isPrefix ? key.startsWith(text) : key === text;
 }
 
@@ -14,13 +14,13 @@ export class ScopeIndex<Item> {
   /** By the length of the prefix, and then by the prefix. */
   readonly #byPrefix = new Map<number, Map<string, Set<Item>>>();
 
-  add({ text, isPrefix }: Scope, item: Item): void {
+  add({ text, isPrefix }: WatchScope, item: Item): void {
     const byText = isPrefix ? (this.#byPrefix.get(text.length) ?? new Map<string, Set<Item>>()) : this.#byKey;
     if (isPrefix) this.#byPrefix.set(text.length, byText);
     byText.set(text, (byText.get(text) ?? new Set<Item>()).add(item));
   }
 
-  delete({ text, isPrefix }: Scope, item: Item): void {
+  delete({ text, isPrefix }: WatchScope, item: Item): void {
     const byText = isPrefix ? this.#byPrefix.get(text.length) : this.#byKey;
     const items = byText?.get(text);
     items?.delete(item);
@@ -40,7 +40,7 @@ export class ScopeIndex<Item> {
   }
 
   /** At most `countMax` scopes that together have all keys of the index. If there are more, they are shortened to common prefixes. */
-  covering(countMax: number): readonly Scope[] {
+  covering(countMax: number): readonly WatchScope[] {
     const prefixes = [...this.#byPrefix.values()].flatMap((byText) => [...byText.keys()]);
     const keys = [...this.#byKey.keys()];
     if (prefixes.length + keys.length <= countMax)

@@ -7,7 +7,7 @@ import { SimulatedCache, SimulatedCacheServer } from '../../../../../test/simula
 import { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { runs } from '../../../../../test/support/runs.ts';
-import type { Commit, RecentRecord, Shared, Store, StoredRow } from '../../ports/store.ts';
+import type { RecentRecord, Shared, Store, StoreCommit, StoredRow } from '../../ports/store.ts';
 import { HeldStore, keyOf } from './cached-store.testing.ts';
 import { BEHIND_MS_MAX, CachedStore } from './cached-store.ts';
 
@@ -29,8 +29,8 @@ class NodeView
   sequence: Sequence;
   positions: ReadonlyMap<StoreId, StreamPosition>;
   #held: (() => void)[] | undefined;
-  #untold: Commit[] = [];
-  #tell: (commit: Commit) => void = () => {};
+  #untold: StoreCommit[] = [];
+  #tell: (commit: StoreCommit) => void = () => {};
   caughtUpAsOfMs = 0;
 
   constructor(shared: HeldStore, time: VirtualTime) {
@@ -57,7 +57,7 @@ class NodeView
     return row;
   }
 
-  onCommit(listener: (commit: Commit) => void): void {
+  onCommit(listener: (commit: StoreCommit) => void): void {
     this.#tell = listener;
   }
 
@@ -106,7 +106,7 @@ class History {
   /** The texts that a commit has left in the store. The others were replaced or removed within their own commit. */
   readonly #stored = new Set<string>();
 
-  onCommit({ rows }: Commit): void {
+  onCommit({ rows }: StoreCommit): void {
     for (const { record } of rows) this.#stored.add(new TextDecoder().decode(record));
   }
 

@@ -5,7 +5,6 @@ import type { CacheEntry, CacheLook, CacheMetrics } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type ChangesPage,
-  type Commit,
   type DeadPage,
   type DeadPlace,
   type Decide,
@@ -15,6 +14,7 @@ import {
   type ScanLimits,
   type Shared,
   type Store,
+  type StoreCommit,
   type StoredRow,
   StoreFailedError,
   type StoreMetrics,
@@ -385,7 +385,7 @@ export class CachedStore implements Store {
     return this.#store.metrics();
   }
 
-  onCommit(listener: (commit: Commit) => void): void {
+  onCommit(listener: (commit: StoreCommit) => void): void {
     this.#store.onCommit(listener);
   }
 }

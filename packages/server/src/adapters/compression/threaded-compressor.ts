@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads';
 import type { Frame } from '@meridian/core/record/values/compressed-value';
 import type { Coding, Compressor, Expanded } from '../../ports/compressor.ts';
 import { compress, decompress, expand, hasZstd } from './codings.ts';
-import type { Job, Results } from './compression-thread.ts';
+import type { CompressionJob, Results } from './compression-thread.ts';
 
 /** Up to this many plain bytes, the work takes less time than to pass it to a thread. gzip compresses ten times slower. */
 const AT_ONCE_BYTES_MAX = 32 * 1024;
@@ -66,7 +66,7 @@ class Thread {
   readonly #waiting: Waiting[] = [];
 
   /** The thread takes over the memory of the job's bytes. */
-  run(job: Job, weight: number): Promise<Results> {
+  run(job: CompressionJob, weight: number): Promise<Results> {
     this.#worker ??= this.#start();
     const sent = job.kind === 'decompress' ? job.frames.map(({ frame }) => frame) : [job.bytes];
     this.#worker.postMessage(

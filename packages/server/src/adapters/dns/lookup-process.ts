@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { getDefaultResultOrder } from 'node:dns';
-import type { Addresses, Lookup, Query } from './resolver.ts';
+import type { Addresses, Lookup, LookupQuery } from './resolver.ts';
 
 /** Node gives half of its threads to lookups, so 64 names can hang at once. */
 const THREADS = 128;
@@ -26,7 +26,7 @@ interface Answer {
  */
 export function lookupInChildProcess(otherwise: Lookup, lifetimeMs = LIFETIME_MS): Lookup {
   let child: LookupProcess | undefined;
-  const ask = async (query: Query): Promise<Answer | undefined> => {
+  const ask = async (query: LookupQuery): Promise<Answer | undefined> => {
     if (!child?.takesLookups) child = new LookupProcess(lifetimeMs);
     return child.ask(query);
   };
@@ -59,7 +59,7 @@ class LookupProcess {
   }
 
   /** Gives `undefined` if the process has failed. */
-  ask(query: Query): Promise<Answer | undefined> {
+  ask(query: LookupQuery): Promise<Answer | undefined> {
     return new Promise((resolve) => {
       const id = this.#nextId++;
       this.#waiting.set(id, resolve);

@@ -8,14 +8,14 @@ export const HANGING_MS = 500;
 const NAMES_MAX = 1_024;
 
 /** The arguments of `getaddrinfo`, as Node's `dns.lookup` names them. */
-export interface Query {
+export interface LookupQuery {
   readonly host: string;
   readonly family?: number | 'IPv4' | 'IPv6' | undefined;
   readonly hints?: number | undefined;
 }
 
 export type Addresses = readonly LookupAddress[];
-export type Lookup = (query: Query) => Promise<Addresses>;
+export type Lookup = (query: LookupQuery) => Promise<Addresses>;
 
 export interface ResolverParts {
   readonly clock: Pick<Clock, 'timer'>;
@@ -54,7 +54,7 @@ export class Resolver {
    * says that the name does not exist, because another machine may have got them.
    * @throws the error of `dns.lookup`
    */
-  lookUp(query: Query): Promise<Addresses> {
+  lookUp(query: LookupQuery): Promise<Addresses> {
     const id = `${query.host} ${query.family ?? 0} ${query.hints ?? 0}`;
     const name = this.#names.get(id) ?? { hangs: false };
     this.#names.set(id, name);
@@ -63,7 +63,7 @@ export class Resolver {
   }
 
   /** May answer early with the last good addresses. The lookup stays `running` until it has really ended. */
-  #refresh(name: Name, query: Query): Promise<Addresses> {
+  #refresh(name: Name, query: LookupQuery): Promise<Addresses> {
     return new Promise((resolve, reject) => {
       let hangs = false;
       const cancel = this.#parts.clock.timer(HANGING_MS, () => {
@@ -85,7 +85,7 @@ export class Resolver {
   }
 
   /** If no answer comes, the lookup may only be waiting behind others. So the other process is asked too. */
-  #askHereFirst(query: Query): Promise<Addresses> {
+  #askHereFirst(query: LookupQuery): Promise<Addresses> {
     const { clock, inThisProcess, inOtherProcess } = this.#parts;
     return new Promise((resolve, reject) => {
       let hangs = false;

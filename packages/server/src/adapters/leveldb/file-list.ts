@@ -1,17 +1,17 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ByteReader } from './damage/byte-reader.ts';
+import { LevelByteReader } from './damage/byte-reader.ts';
 import { DamageFound } from './damage/damaged-file.ts';
 import { hasRecordBehind, wholeChanges } from './damage/log-records.ts';
-import { isUnreadable, keyOf, type Span, tableName } from './damage/table-file.ts';
+import { isUnreadable, keyOf, type TableSpan, tableName } from './damage/table-file.ts';
 import type { TableSizes } from './damage/table-monitor.ts';
 
 /** What LevelDB's manifest says. The file `CURRENT` names the manifest. */
 export interface FileList {
   readonly tables: TableSizes;
   /** The key range of each SSTable that the manifest has ever named, including those that were compacted since. */
-  readonly spans: ReadonlyMap<number, Span>;
+  readonly spans: ReadonlyMap<number, TableSpan>;
   /** The level at which each SSTable was named last. */
   readonly levels: ReadonlyMap<number, number>;
   /** The number of the oldest of LevelDB's own logs whose rows are not in SSTables yet. */
@@ -56,11 +56,11 @@ function mayBeCut(path: string, bytes: Buffer, end: number, list: FileList | und
 
 function listOf(changes: readonly Buffer[]): FileList | undefined {
   const tables = new Map<number, number>();
-  const spans = new Map<number, Span>();
+  const spans = new Map<number, TableSpan>();
   const levels = new Map<number, number>();
   let logNumber: number | undefined;
   for (const change of changes) {
-    for (const reader = new ByteReader(change); !reader.isAtEnd; ) {
+    for (const reader = new LevelByteReader(change); !reader.isAtEnd; ) {
       const field = reader.varint();
       if (field === FIELD.comparator) {
         reader.bytes();
@@ -83,7 +83,7 @@ function listOf(changes: readonly Buffer[]): FileList | undefined {
 }
 
 /** The key ranges of the live SSTables. Those of replaced ones would only take memory. */
-export function liveSpans({ tables, spans }: FileList): ReadonlyMap<number, Span> {
+export function liveSpans({ tables, spans }: FileList): ReadonlyMap<number, TableSpan> {
   return new Map([...spans].filter(([number]) => tables.has(number)));
 }
 

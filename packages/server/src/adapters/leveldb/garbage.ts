@@ -3,12 +3,12 @@ import type { CommitChanges } from '../commit-batch.ts';
 import { KIND, rangeOf } from './stored-form.ts';
 
 /** Keys of LevelDB, both ends included. */
-export interface KeyRange {
+export interface LevelKeyRange {
   first: string;
   last: string;
 }
 
-interface Littered extends KeyRange {
+interface Littered extends LevelKeyRange {
   bytes: number;
 }
 
@@ -71,8 +71,8 @@ export class Garbage {
   }
 
   /** Returns the ranges that are worth a compaction, and forgets them. `bytesIn` tells how much a range takes on disk. */
-  async takeDue(bytesIn: (range: KeyRange) => Promise<number>): Promise<readonly KeyRange[]> {
-    const due: KeyRange[] = [];
+  async takeDue(bytesIn: (range: LevelKeyRange) => Promise<number>): Promise<readonly LevelKeyRange[]> {
+    const due: LevelKeyRange[] = [];
     for (const [name, range] of [...this.#ranges]) {
       if (range.bytes < BYTES_MIN || range.bytes < SHARE_MIN * (await bytesIn(range))) continue;
       this.#ranges.delete(name);

@@ -17,7 +17,7 @@ import {
 } from './damage/damaged-file.ts';
 import { ACCEPT_FILE, acceptLoss, finishReplacing, isLossAccepted, replaceBySalvage } from './damage/fix-folder.ts';
 import { TableMonitor } from './damage/table-monitor.ts';
-import { Database, type DatabaseLimits, type Found, UnknownFormat } from './database.ts';
+import { Database, type DatabaseLimits, type StoredMetadata, UnknownFormat } from './database.ts';
 import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './disk-space.ts';
 import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
 import { cutDamagedLogs, liveSpans, readFileList } from './file-list.ts';
@@ -271,7 +271,7 @@ function bornAs(birth: string | undefined, origin: Origin | undefined): string |
 }
 
 /** Opens the LMDB store that an earlier release has left in the folder, if any. Once the migration is final, that store is ignored. */
-async function releasedAt(path: string, found: Found | undefined): Promise<ReleasedStore | undefined> {
+async function releasedAt(path: string, found: StoredMetadata | undefined): Promise<ReleasedStore | undefined> {
   if (found?.isFinal) return undefined;
   try {
     return await ReleasedStore.open(path);
@@ -290,7 +290,7 @@ async function releasedAt(path: string, found: Found | undefined): Promise<Relea
  * The folder may instead hold a complete store that is out of date, because an earlier release has run after a rollback. That store is
  * moved aside, not deleted, because in a cluster with one region it may be the only copy of some writes.
  */
-async function clear(found: Found | undefined, { path, folder, onPutAside }: OpenOptions): Promise<void> {
+async function clear(found: StoredMetadata | undefined, { path, folder, onPutAside }: OpenOptions): Promise<void> {
   if (!found) return removeRows(folder);
   // The name may be taken, because there may have been two rollbacks at the same sequence.
   const aside = unusedName(join(path, ASIDE + found.state.sequence));
@@ -363,7 +363,7 @@ async function makeDatabase(rows: string, limits: DatabaseLimits): Promise<void>
 }
 
 /** @throws StoreOpenError UNREADABLE, UNKNOWN_FORMAT */
-async function readState(database: Database, path: string): Promise<Found | undefined> {
+async function readState(database: Database, path: string): Promise<StoredMetadata | undefined> {
   try {
     return await database.state();
   } catch (error) {
@@ -420,7 +420,7 @@ async function begin(
 /** Recovers an existing store: replays the commits that only the write-ahead log has into LevelDB. */
 async function bringUp(
   database: Database,
-  { head, state, origin }: Found,
+  { head, state, origin }: StoredMetadata,
   space: DiskSpace,
   { path, folder }: OpenOptions,
 ): Promise<Opened> {

@@ -1,11 +1,11 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
-import type { CommittedRow, Row, StoreState } from '../commit-batch.ts';
+import type { CommittedRow, KeylessRow, StoreState } from '../commit-batch.ts';
 import { PendingRows } from './pending-rows.ts';
 
 const START: StoreState = { id: 's.1' as StoreId, sequence: 9 as Sequence, positions: new Map(), notes: new Map() };
 
-const rowAt = (sequence: number): Row => ({ sequence: sequence as Sequence, record: new Uint8Array() });
+const rowAt = (sequence: number): KeylessRow => ({ sequence: sequence as Sequence, record: new Uint8Array() });
 
 describe('the rows of a log segment', () => {
   it('counts removals as it does rows: they take memory, and must be sorted and handed over too', () => {

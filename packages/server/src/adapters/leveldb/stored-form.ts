@@ -1,9 +1,9 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
-import type { Row } from '../commit-batch.ts';
+import type { KeylessRow } from '../commit-batch.ts';
 import { DamagedRead } from './damage/damaged-file.ts';
-import { ALL_KEYS, overlap, type Span } from './damage/table-file.ts';
+import { ALL_KEYS, overlap, type TableSpan } from './damage/table-file.ts';
 import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
 
 /** The layout of a store in LevelDB: its keys and the encoding of their values. Existing stores depend on all of it. */
@@ -23,7 +23,7 @@ export const FINAL_KEY = 'f';
 export const COUNT_KEY = 'c';
 
 /** The key ranges of the store's metadata: everything except the records and the two indexes. */
-export const STATE_SPANS: readonly Span[] = [
+export const STATE_SPANS: readonly TableSpan[] = [
   { first: COUNT_KEY, last: COUNT_KEY },
   { first: FINAL_KEY, last: HEAD_KEY },
   { first: KIND.note, last: `${KIND.position}\xff` },
@@ -104,7 +104,12 @@ const CHECKSUM_BYTES = 4;
 export const ROW_OVERHEAD_BYTES = SEQUENCE_BYTES + CHECKSUM_BYTES;
 
 /** Encodes a row at the start of `target`, and returns that part. */
-export function encodeRow(key: RecordKey, { sequence, record }: Row, withChecksum: boolean, target: Buffer): Buffer {
+export function encodeRow(
+  key: RecordKey,
+  { sequence, record }: KeylessRow,
+  withChecksum: boolean,
+  target: Buffer,
+): Buffer {
   const end = writeSequence(sequence, target, 0) + record.length;
   target.set(record, SEQUENCE_BYTES);
   if (!withChecksum) return target.subarray(0, end);

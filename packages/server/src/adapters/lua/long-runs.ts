@@ -1,5 +1,5 @@
 import type { ScriptEnd, ScriptHost } from '../../ports/scripts.ts';
-import type { Run } from './runs.ts';
+import type { ScriptRun } from './runs.ts';
 import { Thread } from './thread.ts';
 
 /** Each thread takes about 15 MB, and up to 64 MiB more for its script. */
@@ -24,7 +24,7 @@ export class LongRuns {
   readonly #waiting = new Set<Waiting>();
   #isClosed = false;
 
-  async run(run: Run, host: ScriptHost): Promise<ScriptEnd> {
+  async run(run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
     if (!(await this.#turn(host))) return BUSY;
     try {
       return this.#isClosed ? BUSY : await this.#runOn(this.#thread(), run, host);
@@ -73,7 +73,7 @@ export class LongRuns {
     return thread;
   }
 
-  async #runOn(thread: Thread, run: Run, host: ScriptHost): Promise<ScriptEnd> {
+  async #runOn(thread: Thread, run: ScriptRun, host: ScriptHost): Promise<ScriptEnd> {
     let late: NodeJS.Timeout | undefined;
     try {
       await thread.ready;

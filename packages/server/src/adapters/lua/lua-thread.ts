@@ -1,7 +1,7 @@
 import { isMainThread, type MessagePort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { guessFor } from './guesses.ts';
 import { ALL_INSTRUCTIONS, Interpreter, type Surroundings } from './interpreter.ts';
-import { type Call, type Outcome, type Run, scriptOf } from './runs.ts';
+import { type ScriptCall, type ScriptOutcome, type ScriptRun, scriptOf } from './runs.ts';
 import { bytesOf, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCTIONS } from './short-limits.ts';
 
 /** The entry point of a worker thread that runs scripts. docs/decisions/lua.md explains why there are short runs and long runs. */
@@ -14,7 +14,7 @@ export interface ThreadData {
   readonly replied: Int32Array;
 }
 
-export type Request = readonly [kind: 'short' | 'long', ...runs: Run[]];
+export type ThreadRequest = readonly [kind: 'short' | 'long', ...runs: ScriptRun[]];
 
 /** After this time, the rest of a batch is handed back to the main thread, which then lets the runs of other clients go first. */
 const BATCH_MS_MAX = 20;
@@ -33,8 +33,8 @@ class Runner {
   }
 
   /** Runs scripts until the batch is done or its time is used up. Returns the outcomes of the runs that were made, at least one. */
-  runBatch(runs: readonly Run[]): readonly Outcome[] {
-    const [outcomes, untilMs] = [[] as Outcome[], performance.now() + BATCH_MS_MAX];
+  runBatch(runs: readonly ScriptRun[]): readonly ScriptOutcome[] {
+    const [outcomes, untilMs] = [[] as ScriptOutcome[], performance.now() + BATCH_MS_MAX];
     for (const [at, run] of runs.entries()) {
       outcomes.push(this.#runShort(run, at));
       if (performance.now() > untilMs) break;
@@ -43,8 +43,8 @@ class Runner {
   }
 
   /** Runs a script speculatively, without ever waiting: each new command gets a guessed reply, or the run is abandoned. */
-  #runShort(run: Run, at: number): Outcome {
-    const calls: Call[] = [];
+  #runShort(run: ScriptRun, at: number): ScriptOutcome {
+    const calls: ScriptCall[] = [];
     let bytes = 0;
     const call = (words: readonly string[], protocol: 2 | 3): string => {
       bytes += bytesOf(words);
@@ -62,10 +62,10 @@ class Runner {
   }
 
   /** Runs a script, and blocks the thread until the reply to each command arrives. An empty reply abandons the run. */
-  readonly runLong = (run: Run): Outcome => {
+  readonly runLong = (run: ScriptRun): ScriptOutcome => {
     const { port, replied } = this.#data;
     const call = (words: readonly string[], protocol: 2 | 3): string => {
-      port.postMessage([[[[words, protocol, '']]]] satisfies Outcome[]);
+      port.postMessage([[[[words, protocol, '']]]] satisfies ScriptOutcome[]);
       // Wait in a loop, because a late notification for the previous reply can wake the thread before this reply is there.
       while (Atomics.load(replied, 0) === 0) Atomics.wait(replied, 0, 0);
       Atomics.store(replied, 0, 0);
@@ -76,7 +76,7 @@ class Runner {
   };
 
   /** Runs the script from its start, and replays the replies that are already known. Only the commands after those go to `around.call`. */
-  #run(run: Run, around: Surroundings): Outcome[1] {
+  #run(run: ScriptRun, around: Surroundings): ScriptOutcome[1] {
     const [replies] = run;
     let sent = 0;
     const call: Surroundings['call'] = (words, protocol) => replies[sent++] ?? around.call(words, protocol);
@@ -93,7 +93,7 @@ class Runner {
 if (!isMainThread) {
   const data = workerData as ThreadData;
   const runner = new Runner(data);
-  data.port.on('message', ([kind, ...runs]: Request) =>
+  data.port.on('message', ([kind, ...runs]: ThreadRequest) =>
     data.port.postMessage(kind === 'short' ? runner.runBatch(runs) : runs.map(runner.runLong)),
   );
   // An empty list of outcomes tells the main thread that this thread is ready.

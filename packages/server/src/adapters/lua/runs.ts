@@ -3,7 +3,7 @@ import type { Script, ScriptEnd } from '../../ports/scripts.ts';
 /** The messages between the main thread and the Lua threads. They are arrays, because objects take twice as long to copy. */
 
 /** A request to run a script from its start. `replies` has the real replies to the commands that earlier runs of the script issued. */
-export type Run = readonly [
+export type ScriptRun = readonly [
   replies: readonly string[],
   sha: string,
   source: string,
@@ -15,23 +15,33 @@ export type Run = readonly [
   isOnlyCompiled: boolean,
 ];
 
-export function runOf(script: Script, replies: readonly string[]): Run {
+export function runOf(script: Script, replies: readonly string[]): ScriptRun {
   const { sha, source, keys, args, protocol, seed, replyBytesMax, isOnlyCompiled } = script;
   return [replies, sha, source, keys, args, protocol, seed, replyBytesMax, isOnlyCompiled];
 }
 
-export function scriptOf([, sha, source, keys, args, protocol, seed, replyBytesMax, isOnlyCompiled]: Run): Script {
+export function scriptOf([
+  ,
+  sha,
+  source,
+  keys,
+  args,
+  protocol,
+  seed,
+  replyBytesMax,
+  isOnlyCompiled,
+]: ScriptRun): Script {
   return { sha, source, keys, args, protocol, seed, replyBytesMax, isOnlyCompiled };
 }
 
 /** A command that the script issued, but that has not run yet. Unless `guess` is empty, the script continued with it as the reply. */
-export type Call = readonly [words: readonly string[], protocol: 2 | 3, guess: string];
+export type ScriptCall = readonly [words: readonly string[], protocol: 2 | 3, guess: string];
 
 /**
  * The result of a speculative run. A call, or `end`, is valid only if all guesses before it turn out to be right. `end` is missing if the
  * run was abandoned.
  */
-export type Outcome = readonly [calls: readonly Call[], end?: ScriptEnd | undefined];
+export type ScriptOutcome = readonly [calls: readonly ScriptCall[], end?: ScriptEnd | undefined];
 
 /** The outcome which says that the script needs a dedicated thread. */
-export const TOO_LONG: Outcome = [[]];
+export const TOO_LONG: ScriptOutcome = [[]];

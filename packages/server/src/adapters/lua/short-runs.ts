@@ -1,5 +1,5 @@
 import { setImmediate as endOfTurn } from 'node:timers/promises';
-import { type Outcome, type Run, TOO_LONG } from './runs.ts';
+import { type ScriptOutcome, type ScriptRun, TOO_LONG } from './runs.ts';
 import { Thread } from './thread.ts';
 
 /**
@@ -16,9 +16,9 @@ const BAN_MS = 10_000;
 const BATCH_MAX = 128;
 
 interface Waiting {
-  readonly run: Run;
+  readonly run: ScriptRun;
   readonly owner: object;
-  readonly resolve: (outcome: Outcome) => void;
+  readonly resolve: (outcome: ScriptOutcome) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -31,7 +31,7 @@ export class ShortRuns {
   /** For each owner whose run got stuck, the time at which the ban ends. */
   readonly #bannedUntilMs = new WeakMap<object, number>();
 
-  run(run: Run, owner: object): Promise<Outcome> {
+  run(run: ScriptRun, owner: object): Promise<ScriptOutcome> {
     if (!this.#isWorking) void this.#work();
     return new Promise((resolve, reject) => this.#waiting.push({ run, owner, resolve, reject }));
   }

@@ -1,6 +1,6 @@
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
-import type { Request, ThreadData } from './lua-thread.ts';
-import type { Outcome } from './runs.ts';
+import type { ThreadData, ThreadRequest } from './lua-thread.ts';
+import type { ScriptOutcome } from './runs.ts';
 
 /** The file that threads run. `bin/bundle-server.mjs` builds it beside the other files of the bundle. */
 const PROGRAM = new URL(`./lua-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
@@ -13,14 +13,14 @@ export class Thread {
   readonly #port: MessagePort;
   readonly #running = new Int32Array(new SharedArrayBuffer(4));
   readonly #replied = new Int32Array(new SharedArrayBuffer(4));
-  #asked = Promise.withResolvers<readonly Outcome[] | undefined>();
+  #asked = Promise.withResolvers<readonly ScriptOutcome[] | undefined>();
   #isEnded = false;
 
   constructor() {
     const { port1, port2 } = new MessageChannel();
     const workerData: ThreadData = { port: port2, running: this.#running, replied: this.#replied };
     this.ready = this.#asked.promise;
-    this.#port = port1.on('message', (outcomes: readonly Outcome[]) => this.#asked.resolve(outcomes));
+    this.#port = port1.on('message', (outcomes: readonly ScriptOutcome[]) => this.#asked.resolve(outcomes));
     this.#worker = new Worker(PROGRAM, { workerData, transferList: [port2] }).on('error', (error) => {
       this.#asked.reject(error);
       void this.end();
@@ -40,7 +40,7 @@ export class Thread {
    * Sends the thread a batch of short runs, a long run, or the reply to a command of a long run, and waits for its next message. Resolves
    * with `undefined` if the thread is terminated first.
    */
-  ask(request: Request | string): Promise<readonly Outcome[] | undefined> {
+  ask(request: ThreadRequest | string): Promise<readonly ScriptOutcome[] | undefined> {
     if (this.#isEnded) return Promise.resolve(undefined);
     this.#asked = Promise.withResolvers();
     this.#port.postMessage(request);

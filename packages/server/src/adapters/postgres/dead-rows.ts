@@ -6,7 +6,7 @@ import { BackgroundSteps } from '../background-steps.ts';
 import { bigintArray, byteaArray } from './binary-array.ts';
 import { type DeadStatements, HIDDEN } from './dead-statements.ts';
 import { type BoundStatement, bind } from './pipeline.ts';
-import { pageValues, type Reads } from './reads.ts';
+import { type PostgresReads, pageValues } from './reads.ts';
 import { type Cells, keyBytes } from './rows.ts';
 
 const START: DeadOrder = { deadFromMs: 0, sequence: 0 as Sequence };
@@ -57,14 +57,14 @@ export function noteDeadRows(
  * (see `0003_dead_rows` in migrations.ts).
  */
 export class DeadRows {
-  readonly #reads: Reads;
+  readonly #reads: PostgresReads;
   readonly #statements: DeadStatements;
   readonly #walk = new BackgroundSteps(() => this.#step());
   /** Up to this time, each entry has the time at which its present row dies. */
   #correctedToMs = 0;
   #correcting: Promise<void> | undefined;
 
-  constructor(reads: Reads, statements: DeadStatements) {
+  constructor(reads: PostgresReads, statements: DeadStatements) {
     this.#reads = reads;
     this.#statements = statements;
   }

@@ -5,7 +5,7 @@ import type { SharedState } from '../shared-store/shared-database.ts';
 import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
 import { migrate } from './migrations.ts';
-import { type Answer, bind } from './pipeline.ts';
+import { bind, type StatementAnswer } from './pipeline.ts';
 import type { Retries } from './retries.ts';
 import { Session } from './session.ts';
 import { type PostgresSettings, placeOf } from './settings.ts';
@@ -81,7 +81,7 @@ async function findOrCreate(
     const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
     if (owner !== storeName) throw otherStore(settings, owner ?? ('' as StoreName), storeName);
     const row = new StateRow();
-    const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as Answer;
+    const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as StatementAnswer;
     let answer = await read();
     if (answer.rows.length === 0) {
       await session.run(bind(statements.createTransaction, id));

@@ -4,7 +4,7 @@ import type { Statement } from './statement.ts';
 
 export type Parameter = Buffer | string | number;
 
-export interface Answer {
+export interface StatementAnswer {
   /** The first word of the command tag: COMMIT, ROLLBACK, ... */
   readonly command: string;
   readonly rows: readonly Cells[];
@@ -37,15 +37,15 @@ export function prepareNothingOn(client: ClientBase): void {
  * Between two `Sync` messages no server timeout applies: if the client stops sending there, its locks stay. So long
  * statements must come first, and what follows them must fit into one network packet.
  */
-export class Pipeline extends Query {
+export class StatementPipeline extends Query {
   readonly #statements: readonly BoundStatement[];
-  readonly #answers: Answer[] = [];
+  readonly #answers: StatementAnswer[] = [];
   #prepared: Set<string> | undefined;
   #rows: Cells[] = [];
   /** The first row that could not be read. The rest is still read, because the next query must not receive it. */
   #fault: unknown;
   /** Set by the caller. */
-  callback: ((error: unknown, answers?: readonly Answer[]) => void) | undefined;
+  callback: ((error: unknown, answers?: readonly StatementAnswer[]) => void) | undefined;
 
   constructor(...statements: readonly BoundStatement[]) {
     super('');

@@ -8,13 +8,13 @@ import { storeError } from './failures.ts';
 import { findOrCreateStore, type OpeningOptions } from './find-or-create-store.ts';
 import { newCounters, type PostgresCounters } from './metrics.ts';
 import { migrate } from './migrations.ts';
-import { Reads } from './reads.ts';
+import { PostgresReads } from './reads.ts';
 import { Retries } from './retries.ts';
 import { POSTGRES_KEY_BYTES_MAX } from './rows.ts';
 import { OPEN_MS, RETRY_MS, TRANSACTIONS_KEPT } from './settings.ts';
 import { statementsFor } from './statements.ts';
 import { measureStore } from './store-size.ts';
-import { Transactions } from './transactions.ts';
+import { PostgresTransactions } from './transactions.ts';
 
 export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety'> {
   readonly clock: Clock;
@@ -50,8 +50,8 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const retries = new Retries({ clock, random, withinMs: retryMs });
   const counters = newCounters();
   const parts = { settings, statements, random, clock, retries, counters, transactionsKept, crashSafety };
-  const transactions = new Transactions(parts);
-  const reads = new Reads(parts);
+  const transactions = new PostgresTransactions(parts);
+  const reads = new PostgresReads(parts);
   const deadRows = new DeadRows(reads, statements.dead);
   let closing: Promise<void> | undefined;
 

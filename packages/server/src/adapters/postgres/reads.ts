@@ -16,7 +16,7 @@ import { clientClass } from './channel-binding.ts';
 import { clientConfig } from './client-config.ts';
 import { failureOf, storeError } from './failures.ts';
 import type { PostgresCounters } from './metrics.ts';
-import { type Answer, type BoundStatement, bind, type Parameter, Pipeline } from './pipeline.ts';
+import { type BoundStatement, bind, type Parameter, type StatementAnswer, StatementPipeline } from './pipeline.ts';
 import type { Retries } from './retries.ts';
 import { type Cells, keyBytes, rowOf } from './rows.ts';
 import { refuseStandby, setUpSession } from './session-settings.ts';
@@ -43,7 +43,7 @@ export interface ReadsOptions {
 /**
  * Reads committed data through a connection pool. Each read is one statement, so it sees one state and can be repeated.
  */
-export class Reads {
+export class PostgresReads {
   readonly #options: ReadsOptions;
   readonly #pool: Pool;
   readonly #clients = new Set<PoolClient>();
@@ -158,20 +158,20 @@ export class Reads {
     }
   }
 
-  async #ask(statement: BoundStatement): Promise<Answer> {
+  async #ask(statement: BoundStatement): Promise<StatementAnswer> {
     const client = await this.#pool.connect();
     const local = this.#localSettings.get(client);
     let hasFailed = true;
     try {
-      const answers = await new Promise<readonly Answer[]>((resolve, reject) => {
+      const answers = await new Promise<readonly StatementAnswer[]>((resolve, reject) => {
         // The statements of a pipeline are one transaction, so the settings hold for the read.
-        const pipeline = local ? new Pipeline(local, statement) : new Pipeline(statement);
+        const pipeline = local ? new StatementPipeline(local, statement) : new StatementPipeline(statement);
         pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
         client.query(pipeline);
       });
-      if (local) refuseStandby(answers[0] as Answer);
+      if (local) refuseStandby(answers[0] as StatementAnswer);
       hasFailed = false;
-      return answers.at(-1) as Answer;
+      return answers.at(-1) as StatementAnswer;
     } finally {
       client.release(hasFailed);
     }

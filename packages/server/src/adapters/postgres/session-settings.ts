@@ -3,7 +3,7 @@
 
 import type { ClientBase, QueryResult } from 'pg';
 import { failureOf, standbyFailure } from './failures.ts';
-import { type Answer, type BoundStatement, bind, prepareNothingOn } from './pipeline.ts';
+import { type BoundStatement, bind, prepareNothingOn, type StatementAnswer } from './pipeline.ts';
 import { IDLE_IN_TRANSACTION_MS, LOCK_TIMEOUT_MS, type PostgresSettings, UNSENT_BYTES_MS } from './settings.ts';
 
 type Setting = readonly [name: string, value: string | number];
@@ -40,7 +40,7 @@ export async function setUpSession(
 }
 
 /** Checks the answer to the statement of `setUpSession`, because a pooler can change its server at any time. @throws PostgresFailure */
-export function refuseStandby({ rows }: Pick<Answer, 'rows'>): void {
+export function refuseStandby({ rows }: Pick<StatementAnswer, 'rows'>): void {
   if (rows[0]?.[0] === 't' || rows[0]?.[0] === true) throw standbyFailure();
 }
 

@@ -4,7 +4,7 @@ import { clientClass } from './channel-binding.ts';
 import { clientConfig } from './client-config.ts';
 import { ensureReadCommitted } from './engines.ts';
 import { failureOf } from './failures.ts';
-import { type Answer, type BoundStatement, bind, Pipeline } from './pipeline.ts';
+import { type BoundStatement, bind, type StatementAnswer, StatementPipeline } from './pipeline.ts';
 import { setUpSession, unlessUnknown } from './session-settings.ts';
 import { GOODBYE_MS, type PostgresSettings } from './settings.ts';
 import type { Statement } from './statement.ts';
@@ -20,7 +20,7 @@ export class Session {
   #isWarned = false;
   #begin: readonly BoundStatement[] = [bind(BEGIN)];
   #storesElsewhere = false;
-  #safeguards: Answer | undefined;
+  #safeguards: StatementAnswer | undefined;
 
   private constructor(client: Client) {
     this.#client = client;
@@ -69,7 +69,7 @@ export class Session {
   }
 
   /** The answer to `SAFEGUARDS` when the session was opened. `undefined` if the engine lacks what it asks for. */
-  get safeguards(): Answer | undefined {
+  get safeguards(): StatementAnswer | undefined {
     return this.#safeguards;
   }
 
@@ -78,17 +78,17 @@ export class Session {
     return this.#storesElsewhere;
   }
 
-  #runIfKnown(statement: Statement): Promise<Answer | undefined> {
+  #runIfKnown(statement: Statement): Promise<StatementAnswer | undefined> {
     return this.run(bind(statement)).then(([answer]) => answer, unlessUnknown);
   }
 
   /**
-   * Runs all statements, or those before the first that fails. Long statements must come first: see `Pipeline`.
+   * Runs all statements, or those before the first that fails. Long statements must come first: see `StatementPipeline`.
    * @throws PostgresFailure
    */
-  run(...statements: readonly BoundStatement[]): Promise<readonly Answer[]> {
+  run(...statements: readonly BoundStatement[]): Promise<readonly StatementAnswer[]> {
     return new Promise((resolve, reject) => {
-      const pipeline = new Pipeline(...statements);
+      const pipeline = new StatementPipeline(...statements);
       pipeline.callback = (error, answers) => {
         if (error) reject(failureOf(error));
         else resolve(answers ?? []);

@@ -1,5 +1,5 @@
 import type { StoreMetrics } from '../../ports/store.ts';
-import type { Reads } from './reads.ts';
+import type { PostgresReads } from './reads.ts';
 
 /** Up to this number, records are counted. Above it, the server's estimate is used. */
 const COUNTED_MAX = 10_000;
@@ -7,12 +7,12 @@ const COUNTED_MAX = 10_000;
 /**
  * `bytesUsed` is 0 on an engine that cannot tell. `bytesFree` is unknown: a server does not tell how much room its disks have.
  */
-export async function measureStore(reads: Reads, schema: string): Promise<StoreMetrics> {
+export async function measureStore(reads: PostgresReads, schema: string): Promise<StoreMetrics> {
   const [records, bytesUsed] = await Promise.all([countRecords(reads, schema), bytesOf(reads, schema)]);
   return { engine: 'postgres', records, bytesUsed, bytesFree: undefined };
 }
 
-async function countRecords(reads: Reads, schema: string): Promise<number> {
+async function countRecords(reads: PostgresReads, schema: string): Promise<number> {
   const counted = await number(
     reads,
     'count',
@@ -29,11 +29,11 @@ async function countRecords(reads: Reads, schema: string): Promise<number> {
   return Math.max(counted, estimated);
 }
 
-function bytesOf(reads: Reads, schema: string): Promise<number> {
+function bytesOf(reads: PostgresReads, schema: string): Promise<number> {
   return number(reads, 'size', `SELECT pg_total_relation_size('"${schema}".records'::regclass)`).catch(() => 0);
 }
 
-async function number(reads: Reads, name: string, text: string): Promise<number> {
+async function number(reads: PostgresReads, name: string, text: string): Promise<number> {
   const rows = await reads.run({ name, text });
   return Number(rows[0]?.[0] ?? 0);
 }

@@ -12,7 +12,7 @@ import type {
 import { byteaArray } from './binary-array.ts';
 import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, PostgresFailure, storeError } from './failures.ts';
-import { type Answer, bind } from './pipeline.ts';
+import { bind, type StatementAnswer } from './pipeline.ts';
 import type { ReadsOptions } from './reads.ts';
 import { keyBytes, rowOf } from './rows.ts';
 import { Session } from './session.ts';
@@ -61,7 +61,7 @@ class DecisionFailure extends Error {
  * reads its state and the rows, the second writes all changes and commits. The lock also excludes the other nodes of
  * the store, so only one transaction writes at a time.
  */
-export class Transactions {
+export class PostgresTransactions {
   readonly #options: TransactionsOptions;
   /** Begins the name of each transaction. */
   readonly #processId: string;
@@ -184,9 +184,10 @@ export class Transactions {
         session.run(...readRows, readState),
       ]),
     );
-    if (begun && session.safeguards && !session.storesElsewhere) this.#options.crashSafety.check(begun[1] as Answer);
+    if (begun && session.safeguards && !session.storesElsewhere)
+      this.#options.crashSafety.check(begun[1] as StatementAnswer);
     const [last, read] = answers?.toReversed() ?? [];
-    const found = this.#stateRow.parse(last as Answer, known, seen);
+    const found = this.#stateRow.parse(last as StatementAnswer, known, seen);
     const rows = new Map<RecordKey, StoredRow>();
     for (const cells of read?.rows ?? []) {
       const row = rowOf(cells);
@@ -261,7 +262,7 @@ export class Transactions {
       // session's own commit waits for them: it comes after all earlier ones.
       if (!isCommitted) await session.run(bind(ROLLBACK));
       else if ((await session.commit()) === 'warned') throw NOT_ON_STANDBYS;
-      const { state } = this.#stateRow.parse(last as Answer, known, after);
+      const { state } = this.#stateRow.parse(last as StatementAnswer, known, after);
       if (name !== undefined || state.version < version) return isCommitted;
     } catch (error) {
       await this.#rollBack(session, error);

@@ -15,7 +15,7 @@ const DELETED_AT_ONCE = 64;
 /** CockroachDB refuses a message of more than 16 MiB. Half of that leaves room for the keys. */
 const PUT_BYTES_MAX = 8 * 1024 * 1024;
 
-export interface Written {
+export interface WrittenTransaction {
   readonly found: FoundRow;
   readonly after: SharedState;
   readonly changes: CommitChanges;
@@ -23,9 +23,13 @@ export interface Written {
 }
 
 /**
- * The statements that write a transaction's changes. Each group is one pipeline (see `Pipeline` on why long ones come first).
+ * The statements that write a transaction's changes. Each group is one pipeline (see `StatementPipeline` on why long ones come first).
  */
-export function writeStatements(statements: Statements, random: Random, written: Written): readonly BoundStatement[][] {
+export function writeStatements(
+  statements: Statements,
+  random: Random,
+  written: WrittenTransaction,
+): readonly BoundStatement[][] {
   const { found, after, changes, transactionsKept } = written;
   const { rows, removed } = changes;
   const { id, version, transaction, sequence, positions, notes } = after;

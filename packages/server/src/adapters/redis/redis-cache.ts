@@ -11,7 +11,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { decodeLook, encodeEntry, encodeLease } from './entry-codec.ts';
 import { RedisConnection, type RedisServers } from './redis-connection.ts';
-import { LOOK, PUT, type Script, WRITTEN } from './scripts.ts';
+import { type CacheScript, LOOK, PUT, WRITTEN } from './scripts.ts';
 
 /** The format of the values. It is part of each key, so that nodes of two versions do not read each other's entries. */
 const FORM = '2';
@@ -127,7 +127,7 @@ export class RedisCache implements Cache {
 
   /** Returns one answer or error for each place. Keys on different servers of a cluster cannot share a command. */
   async #each(
-    script: Script,
+    script: CacheScript,
     places: readonly string[],
     parametersOf: (from: number, to: number) => readonly Argument[],
   ): Promise<readonly unknown[]> {
@@ -137,7 +137,11 @@ export class RedisCache implements Cache {
     return settled.map((one) => (one.status === 'fulfilled' ? one.value : one.reason));
   }
 
-  async #run(script: Script, places: readonly string[], parameters: readonly Argument[]): Promise<readonly unknown[]> {
+  async #run(
+    script: CacheScript,
+    places: readonly string[],
+    parameters: readonly Argument[],
+  ): Promise<readonly unknown[]> {
     const rest = [String(places.length), ...places, ...parameters];
     let answer: unknown;
     try {

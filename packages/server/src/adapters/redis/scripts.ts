@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 
 /** A Lua script. Redis runs it as a whole, without other commands in between. `sha` is its name in Redis. */
-export interface Script {
+export interface CacheScript {
   readonly source: string;
   readonly sha: string;
 }
@@ -86,6 +86,6 @@ end
 return answers
 `);
 
-function script(source: string): Script {
+function script(source: string): CacheScript {
   return { source, sha: createHash('sha1').update(source).digest('hex') };
 }

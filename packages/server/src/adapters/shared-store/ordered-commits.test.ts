@@ -1,10 +1,10 @@
 import type { Sequence } from '@meridian/core/base/ids';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Commit } from '../../ports/store.ts';
+import type { StoreCommit } from '../../ports/store.ts';
 import { OrderedCommits } from './ordered-commits.ts';
 
-const commit = (from: number, upTo: number, isWhole = true): Commit => ({
+const commit = (from: number, upTo: number, isWhole = true): StoreCommit => ({
   from: from as Sequence,
   upTo: upTo as Sequence,
   rows: [],
@@ -12,7 +12,7 @@ const commit = (from: number, upTo: number, isWhole = true): Commit => ({
 });
 
 function commitsFrom(at: number) {
-  const delivered: Commit[] = [];
+  const delivered: StoreCommit[] = [];
   let gaps = 0;
   const commits = new OrderedCommits(
     at as Sequence,
@@ -77,7 +77,7 @@ describe('ordered commits', () => {
           const { commits, delivered } = commitsFrom(0);
           const pick = (below: number): number => (chance.next().value ?? 0) % below;
           const coming = [...all, ...all.filter(() => pick(3) === 0)];
-          while (coming.length > 0) commits.add(coming.splice(pick(coming.length), 1)[0] as Commit);
+          while (coming.length > 0) commits.add(coming.splice(pick(coming.length), 1)[0] as StoreCommit);
           expect(delivered).toEqual(all);
         },
       ),

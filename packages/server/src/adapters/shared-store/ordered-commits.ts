@@ -1,5 +1,5 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import type { Commit } from '../../ports/store.ts';
+import type { StoreCommit } from '../../ports/store.ts';
 
 /** How many commits wait for an earlier one. Further ones are dropped, and read from the index later. */
 const EARLY_MAX = 256;
@@ -9,12 +9,12 @@ const EARLY_MAX = 256;
  * later, so commits after a missing one wait until it arrives, or until it is read from the index.
  */
 export class OrderedCommits {
-  readonly #deliver: (commit: Commit) => void;
+  readonly #deliver: (commit: StoreCommit) => void;
   readonly #onGap: () => void;
-  readonly #early = new Map<Sequence, Commit>();
+  readonly #early = new Map<Sequence, StoreCommit>();
   #deliveredTo: Sequence;
 
-  constructor(deliveredTo: Sequence, deliver: (commit: Commit) => void, onGap: () => void) {
+  constructor(deliveredTo: Sequence, deliver: (commit: StoreCommit) => void, onGap: () => void) {
     this.#deliveredTo = deliveredTo;
     this.#deliver = deliver;
     this.#onGap = onGap;
@@ -29,7 +29,7 @@ export class OrderedCommits {
   }
 
   /** Adds a whole commit of any node. One that was delivered before is ignored. */
-  add(commit: Commit): void {
+  add(commit: StoreCommit): void {
     if (commit.upTo <= this.#deliveredTo) return;
     if (commit.from !== this.#deliveredTo) {
       if (commit.from > this.#deliveredTo && this.#early.size < EARLY_MAX) this.#early.set(commit.from, commit);
@@ -43,7 +43,7 @@ export class OrderedCommits {
   /**
    * Adds a page of the index that was read from `deliveredTo` on. Returns false if commits were delivered meanwhile.
    */
-  addPage(page: Commit): boolean {
+  addPage(page: StoreCommit): boolean {
     if (page.from !== this.#deliveredTo) return false;
     if (page.upTo > page.from) {
       this.#advance(page);
@@ -60,7 +60,7 @@ export class OrderedCommits {
     this.#deliveredTo = NO_SEQUENCE;
   }
 
-  #advance(commit: Commit): void {
+  #advance(commit: StoreCommit): void {
     this.#deliveredTo = commit.upTo;
     this.#deliver(commit);
   }

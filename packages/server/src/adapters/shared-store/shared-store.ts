@@ -11,7 +11,6 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type {
   ChangesPage,
-  Commit,
   DeadPage,
   DeadPlace,
   Decide,
@@ -20,6 +19,7 @@ import type {
   RowPage,
   ScanLimits,
   Store,
+  StoreCommit,
   StoredRow,
   StoreMetrics,
   TransactionRef,
@@ -29,7 +29,7 @@ import { noted, noteReplaced, renewed, withoutPositions } from '../amendments.ts
 import { ReadBatches } from './read-batches.ts';
 import type { SharedDatabase } from './shared-database.ts';
 import { SharedView } from './shared-view.ts';
-import { TransactionQueue } from './transaction-queue.ts';
+import { DatabaseTransactionQueue } from './transaction-queue.ts';
 
 const ID_LENGTH = 16;
 
@@ -49,7 +49,7 @@ export class SharedStore implements Store {
   readonly #database: SharedDatabase;
   readonly #storeName: StoreName;
   readonly #random: Random;
-  readonly #transactions: TransactionQueue;
+  readonly #transactions: DatabaseTransactionQueue;
   readonly #reads: ReadBatches;
   #closing: Promise<void> | undefined;
 
@@ -61,7 +61,7 @@ export class SharedStore implements Store {
     const view = new SharedView(database, clock, onError);
     this.shared = view;
     const seen = (): TransactionRef => view.known.seen;
-    this.#transactions = new TransactionQueue({
+    this.#transactions = new DatabaseTransactionQueue({
       database,
       clock,
       seen,
@@ -166,7 +166,7 @@ export class SharedStore implements Store {
     return this.shared.ask(() => this.#database.metrics());
   }
 
-  onCommit(listener: (commit: Commit) => void): void {
+  onCommit(listener: (commit: StoreCommit) => void): void {
     this.shared.onCommit(listener);
   }
 

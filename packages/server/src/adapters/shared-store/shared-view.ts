@@ -1,10 +1,10 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import {
-  type Commit,
   type CommitNotice,
   type PageLimits,
   type Shared,
+  type StoreCommit,
   type StoredRow,
   StoreFailedError,
   type TransactionRef,
@@ -55,7 +55,7 @@ export class SharedView implements Shared {
   readonly #clock: Clock;
   readonly #onError: (error: unknown) => void;
   readonly #commits: OrderedCommits;
-  readonly #commitListeners: ((commit: Commit) => void)[] = [];
+  readonly #commitListeners: ((commit: StoreCommit) => void)[] = [];
   readonly #changeListeners: ((notice: CommitNotice) => void)[] = [];
   readonly known: KnownState;
   readonly #caughtUp: CaughtUpTime;
@@ -125,7 +125,7 @@ export class SharedView implements Shared {
     this.#latestOfOthers = ask;
   }
 
-  onCommit(listener: (commit: Commit) => void): void {
+  onCommit(listener: (commit: StoreCommit) => void): void {
     this.#commitListeners.push(listener);
   }
 
@@ -244,7 +244,7 @@ export class SharedView implements Shared {
     throw new StoreFailedError(LOST_TRANSACTIONS);
   }
 
-  #deliver(commit: Commit): void {
+  #deliver(commit: StoreCommit): void {
     for (const listener of this.#commitListeners) this.#guard(() => listener(commit));
   }
 

@@ -4,7 +4,7 @@ import type { Clock } from '../../ports/clock.ts';
 import { StoreFailedError, StoreFullError } from '../../ports/store.ts';
 import { noted } from '../amendments.ts';
 import type { SharedState, TransactionDecision } from './shared-database.ts';
-import { TransactionQueue } from './transaction-queue.ts';
+import { DatabaseTransactionQueue } from './transaction-queue.ts';
 
 const MIB = 1024 * 1024;
 /** Far more keys than may wait. */
@@ -118,7 +118,7 @@ function setting() {
   const heard = { id: 'eu-1.0123456789abcdef' as StoreId, version: 0, transaction: 'none' };
   const seen = () => heard;
   const askOthers = () => Promise.resolve();
-  const queue = new TransactionQueue({
+  const queue = new DatabaseTransactionQueue({
     database,
     clock,
     seen,

@@ -61,7 +61,7 @@ class NewerStateKnown extends Error {
  * Puts the updates that arrive during one transaction into the next. No update resolves or rejects before its transaction
  * is durable, not even one that failed or wrote nothing: it may have read what others wrote in the same transaction.
  */
-export class TransactionQueue implements UpdateQueue {
+export class DatabaseTransactionQueue implements UpdateQueue {
   readonly #options: TransactionQueueOptions;
   #queue: Request[] = [];
   /** How much waits, counted as in `WAITING_MAX`. */

@@ -1,20 +1,20 @@
 import { connect, type Socket } from 'node:net';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
-import { type DialerHandshake, dialerHandshake, type HandshakeSelf, type Intent } from './handshake.ts';
+import { type DialerHandshake, type DialPurpose, dialerHandshake, type HandshakeSelf } from './handshake.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
 import { type ConnectionOwner, type ConnectionParts, PeerConnection } from './peer-connection.ts';
 
 /** A node to connect to. */
-export interface Stop {
+export interface DialTarget {
   readonly address: TcpPeer;
   readonly usesTls: boolean;
 }
 
-export interface Attempt extends Stop {
+export interface DialAttempt extends DialTarget {
   /** The node that is to carry the connection. */
-  readonly relay?: Stop | undefined;
-  readonly intent: Intent;
+  readonly relay?: DialTarget | undefined;
+  readonly intent: DialPurpose;
   onProved(connection: PeerConnection, version: number): void;
   onFailed(reason: string): void;
 }
@@ -57,7 +57,7 @@ export class Connector {
   }
 
   /** Calls one of the attempt's functions once, unless it is stopped first. */
-  connect(attempt: Attempt): void {
+  connect(attempt: DialAttempt): void {
     const { relay, address, intent } = attempt;
     if (!relay) {
       this.#connect(attempt, attempt, intent);
@@ -72,7 +72,7 @@ export class Connector {
     for (const connection of this.#unproved) connection.close('this node is stopping');
   }
 
-  #connect(attempt: Attempt, { address, usesTls }: Stop, intent: Intent, through?: Socket): void {
+  #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialPurpose, through?: Socket): void {
     if (this.#isStopped) return;
     const usual = this.#parts.owner;
     let isHandedOver = false;

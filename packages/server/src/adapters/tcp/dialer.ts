@@ -2,7 +2,7 @@ import { jitteredBackoffMs } from '@meridian/core/base/backoff';
 import type { NodeName } from '@meridian/core/base/ids';
 import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Refusal } from '../../ports/transport.ts';
+import type { ConnectionRefusal } from '../../ports/transport.ts';
 import type { Address } from './address.ts';
 import { PEER_REFUSED } from './handshake.ts';
 import type { TcpLimits } from './limits.ts';
@@ -57,7 +57,7 @@ export class Dialer {
 const OF_SETTINGS: ReadonlySet<Rejection> = new Set(['version', 'cluster', 'secret', 'second-node']);
 
 /** What the node is told of a handshake that a peer, or this node, has ended. */
-export function refusalOf(rejection: Rejection, reason: string): Refusal {
+export function refusalOf(rejection: Rejection, reason: string): ConnectionRefusal {
   // A proxy without a server behind it makes TLS fail too, so that counts only if the peer says it.
   const isOfSettings = OF_SETTINGS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REFUSED));
   return { reason, isStranger: rejection === 'unknown-node', isOfSettings };

@@ -61,7 +61,7 @@ export interface DialerHandshake extends Handshake {
 }
 
 /** Why a dialer connects. */
-export interface Intent {
+export interface DialPurpose {
   readonly purpose: Purpose;
   /** Asked just before the proof, after which the listener would give up its present connection. */
   readonly mayProve?: (() => boolean) | undefined;
@@ -84,7 +84,7 @@ export function isDialer(self: string, other: string): boolean {
  * whole handshake takes place inside. Somebody between the nodes cannot make them go without: if the hello was changed,
  * the proofs do not fit, because they cover it.
  */
-export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: Intent): DialerHandshake {
+export function dialerHandshake(self: HandshakeSelf, to: NodeName, intent?: DialPurpose): DialerHandshake {
   const opening = helloTo(to, self);
   let answer: Uint8Array | undefined;
   let version = 0;

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf, Listener } from '../../../../../test/conformance/transport.ts';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
-import type { Refusal } from '../../ports/transport.ts';
+import type { ConnectionRefusal } from '../../ports/transport.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { encodeHello, encodeRefusal, NONCE_CHARS } from './handshake-frames.ts';
 import type { TcpOptions } from './tcp-transport.ts';
@@ -542,8 +542,8 @@ describe('the tcp transport', () => {
 
     /** Starts a node that probes often, and collects what it is told of refusals. */
     async function startRefused(node: NodeName, change: Partial<TcpOptions> = {}) {
-      const refusals: (Refusal | undefined)[] = [];
-      const onRefused = (_node: NodeName, refusal: Refusal | undefined) => refusals.push(refusal);
+      const refusals: (ConnectionRefusal | undefined)[] = [];
+      const onRefused = (_node: NodeName, refusal: ConnectionRefusal | undefined) => refusals.push(refusal);
       return { ...(await start(node, { limits: { probeMs: 10 }, ...change }, { onRefused })), refusals };
     }
 

@@ -9,8 +9,8 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type {
+  ConnectionRefusal,
   Lane,
-  Refusal,
   SpokenVersions,
   Transport,
   TransportHandler,
@@ -20,7 +20,7 @@ import { deriveKey } from '../system/derive-key.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import { type Address, splitAddress } from './address.ts';
 import { askVersions } from './ask-versions.ts';
-import { Connector, dial, type Stop } from './connector.ts';
+import { Connector, type DialTarget, dial } from './connector.ts';
 import { Dialer, isSameList, isSamePlace, refusalOf, type TcpPeer } from './dialer.ts';
 import {
   dialerHandshake,
@@ -347,14 +347,14 @@ class TcpNode implements TcpTransport {
   }
 
   /** Where a further connection to the node goes. `undefined` if it has left the layout. */
-  #stopAt(node: NodeName): Stop | undefined {
+  #stopAt(node: NodeName): DialTarget | undefined {
     const address = this.#dialers.get(node)?.addresses[0];
     return address && { address, usesTls: this.#live.get(node)?.main.isSecure ?? false };
   }
 
   #connectAnew(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
     this.#connector.connect({
-      ...(this.#stopAt(dialer.node) as Stop),
+      ...(this.#stopAt(dialer.node) as DialTarget),
       relay: via && this.#stopAt(via),
       intent: { purpose: this.#nextMain(via), mayProve: isNeeded },
       onFailed: onEnd,
@@ -376,7 +376,7 @@ class TcpNode implements TcpTransport {
   #connectTrial(peer: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void {
     const purpose = { kind: 'trial', session: this.#session, number: 0, other: via ?? '' } as const;
     this.#connector.connect({
-      ...(this.#stopAt(peer) as Stop),
+      ...(this.#stopAt(peer) as DialTarget),
       relay: via && this.#stopAt(via),
       intent: { purpose },
       onFailed: () => onEnd(),
@@ -568,7 +568,7 @@ class TcpNode implements TcpTransport {
     this.#handler?.onDown(peer, reason);
   }
 
-  #noteRefusal(dialer: Dialer, refusal: Refusal | undefined): void {
+  #noteRefusal(dialer: Dialer, refusal: ConnectionRefusal | undefined): void {
     if (refusal?.reason === dialer.refusal) return;
     dialer.refusal = refusal?.reason;
     this.#handler?.onRefused?.(dialer.node, refusal);

@@ -13,7 +13,7 @@ export interface FileContents {
 }
 
 /** When a certificate expires, for monitoring. */
-export interface Expiry {
+export interface CertificateExpiry {
   readonly file: CertificateFile;
   readonly subject: string;
   /** Tells an old certificate from a new one with the same subject. */
@@ -27,7 +27,7 @@ export interface Certificates {
   readonly options: SecureContextOptions;
   /** For connections that this node makes. */
   readonly context: SecureContext;
-  readonly expiries: readonly Expiry[];
+  readonly expiries: readonly CertificateExpiry[];
 }
 
 /** One of the files cannot be used. The message says why, without the file's path. */
@@ -149,7 +149,7 @@ function isIssuer(issuer: X509Certificate, certificate: X509Certificate): boolea
   return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
-function expiriesOf(file: CertificateFile, certificates: readonly X509Certificate[]): readonly Expiry[] {
+function expiriesOf(file: CertificateFile, certificates: readonly X509Certificate[]): readonly CertificateExpiry[] {
   return certificates.map(({ subject, serialNumber: serial, validTo }) => ({
     file,
     serial,

@@ -4,14 +4,14 @@ import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import { Doubts } from '../../restore/merge/doubts.ts';
 import type { StoreCopy } from '../../restore/merge/store-copy.ts';
-import { type Refusal, RestoreRefused } from '../../restore/restore-errors.ts';
+import { type RestoreRefusal, RestoreRefused } from '../../restore/restore-errors.ts';
 import type { Warning } from '../../restore/surroundings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { explained, printingObserver } from './backup-reports.ts';
 
-const refusing = (refusal: Refusal) => () => explained('main', {})(new RestoreRefused(refusal));
+const refusing = (refusal: RestoreRefusal) => () => explained('main', {})(new RestoreRefused(refusal));
 
-it.each<[Refusal, number, string]>([
+it.each<[RestoreRefusal, number, string]>([
   [{ kind: 'not-copied', stores: [], namespace: 'shop' }, 1, 'they had moved'],
   [{ kind: 'access-in-doubt' }, 1, 'a revoked token'],
   [{ kind: 'never-held', namespace: 'shop', region: 'us' }, 3, 'in us, so it never held shop'],

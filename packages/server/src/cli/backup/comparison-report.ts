@@ -1,9 +1,9 @@
 import { plural } from '@meridian/client/reports/figures';
 import type { ComparedNamespace, LiveComparison } from '../../restore/compare/compare-live.ts';
-import type { Finding } from '../../restore/compare/judge-differences.ts';
+import type { DifferenceFinding } from '../../restore/compare/judge-differences.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 
-const FINDINGS: readonly (readonly [Finding, string])[] = [
+const FINDINGS: readonly (readonly [DifferenceFinding, string])[] = [
   ['missing', 'missing in the backup'],
   ['extra', 'only in the backup'],
   ['different', 'with another value in the backup'],
@@ -23,7 +23,8 @@ export function comparisonReport(
   readonly lines: readonly string[];
   readonly failure: CommandFailure | undefined;
 } {
-  const sum = (finding: Finding): number => namespaces.reduce((keys, { counts }) => keys + counts[finding], 0);
+  const sum = (finding: DifferenceFinding): number =>
+    namespaces.reduce((keys, { counts }) => keys + counts[finding], 0);
   const lines = [
     `Compared with the running cluster: ${plural(sum('equal'), 'key')} equal, ${plural(sum('changed'), 'key')} changed since.`,
     ...namespaces.flatMap(linesOf),

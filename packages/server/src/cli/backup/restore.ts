@@ -1,7 +1,7 @@
 import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
-import type { RestorePlan, Wanted } from '../../restore/plan/plan-restore.ts';
+import type { RestorePlan, WantedRestore } from '../../restore/plan/plan-restore.ts';
 import { planOrAdvise } from '../../restore/plan/ways-out.ts';
 import { type RestoredNamespace, restore } from '../../restore/restore.ts';
 import type { RestoreCluster } from '../../restore/surroundings.ts';
@@ -127,7 +127,7 @@ function wantedOf({
   as,
   placement,
   replace = false,
-}: RestoreFlags): Wanted {
+}: RestoreFlags): WantedRestore {
   const usage = (text: string): CommandFailure => new CommandFailure(EXIT.usage, text);
   if (all && (namespace !== undefined || prefix !== undefined || as !== undefined))
     throw usage('--all restores everything. To restore only a part, use --namespace, --prefix and --as without it.');
@@ -176,7 +176,7 @@ async function showPlan(plan: RestorePlan, flags: RestoreFlags, { stdout, stderr
   );
 }
 
-function questionOf(wanted: Wanted): string {
+function questionOf(wanted: WantedRestore): string {
   if (wanted.kind === 'keys')
     return `Write these keys to ${wanted.namespace}? ${wanted.replace ? 'Present values are replaced.' : 'Keys that have a value keep it.'}`;
   if (wanted.kind === 'namespace')

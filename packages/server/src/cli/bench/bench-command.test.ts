@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
 import { type Reply, ServedNode } from '../served-node.testing.ts';
-import type { Report } from './report.ts';
+import type { BenchReport } from './report.ts';
 
 const node = ServedNode.forEachTest();
 const signals = new EventEmitter();
@@ -29,7 +29,7 @@ it.each(['a', 'd', 'E', 'f'])('runs workload %s in a namespace of its own, and r
   await node.put('user1', '"mine"');
   const { code, out, err } = await bench('--workload', workload, '--json');
   expect(code, err).toBe(0);
-  const report = JSON.parse(out) as Report;
+  const report = JSON.parse(out) as BenchReport;
   expect(report).toMatchObject({ count: 20, failed: 0, regions: [{ region: 'us-east', count: 20, errors: [] }] });
   const touched = node.requests.filter(({ path }) => path !== '/health').map(({ path }) => OWN.exec(path)?.[1]);
   expect(new Set(touched)).toEqual(new Set([report.namespace.name]));

@@ -15,7 +15,7 @@ import { measure, type Target } from './measure.ts';
 import { OwnNamespace, settingsLike } from './own-namespace.ts';
 import { withProgress } from './progress.ts';
 import { Records } from './records.ts';
-import { type Report, reportOf, type Setup } from './report.ts';
+import { type BenchReport, reportOf, type Setup } from './report.ts';
 import { reportLines } from './report-lines.ts';
 import { WORKLOADS, type WorkloadName } from './workloads.ts';
 
@@ -92,7 +92,7 @@ async function remove({ namespace, flags, dependencies }: Run): Promise<void> {
   await printNote(dependencies.stderr, `Removed the namespace ${namespace.name}.`, flags);
 }
 
-async function measured(run: Run): Promise<Report> {
+async function measured(run: Run): Promise<BenchReport> {
   const { flags, dependencies, clients, namespace, stop } = run;
   const { consistency, timeoutMs } = settingsFor(['consistency', 'timeoutMs'], flags, dependencies);
   const { maxStalenessMs } = readOptionsOf(flags);

@@ -6,7 +6,7 @@ import { problemOf } from '@meridian/client/errors';
 import { failureOf } from '@meridian/client/fetch-failures';
 import type { ClientOptions } from '@meridian/client/options';
 
-export interface Failure {
+export interface BenchFailure {
   /** An error code of the API, `UNREACHABLE` or `NO_ANSWER`. */
   readonly code: string;
   readonly detail: string;
@@ -61,7 +61,7 @@ export class Connections {
   /**
    * Sends a request without retries, and waits for the whole answer. Resolves with the failure, or `undefined` on success. Never rejects.
    */
-  send({ method, path, body }: BenchRequest, user: User): Promise<Failure | undefined> {
+  send({ method, path, body }: BenchRequest, user: User): Promise<BenchFailure | undefined> {
     const headers = { ...this.#headers };
     if (body !== undefined) headers['content-type'] = 'application/json';
     if (user.session !== undefined) headers['meridian-session'] = user.session;
@@ -89,7 +89,7 @@ export class Connections {
   }
 }
 
-function readAnswer(answer: http.IncomingMessage, done: (failure: Failure | undefined) => void): void {
+function readAnswer(answer: http.IncomingMessage, done: (failure: BenchFailure | undefined) => void): void {
   const status = answer.statusCode ?? 0;
   if (status < 300) {
     answer.on('end', () => done(undefined)).resume();

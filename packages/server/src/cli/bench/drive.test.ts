@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { Failure } from './connections.ts';
+import type { BenchFailure } from './connections.ts';
 import { drive, type Load } from './drive.ts';
 import type { OwnLoad } from './own-load.ts';
-import { type Report, reportOf, type Setup } from './report.ts';
-import { Tally } from './tally.ts';
+import { type BenchReport, reportOf, type Setup } from './report.ts';
+import { BenchTally } from './tally.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -13,15 +13,15 @@ const IDLE: OwnLoad = { busyShare: 0.1, stallMsMax: 0 };
 interface Script extends Partial<Load> {
   /** How long the operation with this number takes. */
   readonly msOf: (at: number) => number;
-  readonly failureOf?: (at: number) => Failure | undefined;
+  readonly failureOf?: (at: number) => BenchFailure | undefined;
   readonly stopAtMs?: number;
   readonly ownLoad?: OwnLoad;
 }
 
 /** Drives for a second of simulated time, over one connection unless the script has more. */
-async function reportFor({ msOf, failureOf, stopAtMs, ownLoad = IDLE, ...wanted }: Script): Promise<Report> {
+async function reportFor({ msOf, failureOf, stopAtMs, ownLoad = IDLE, ...wanted }: Script): Promise<BenchReport> {
   const load = { durationMs: 1_000, connections: 1, rate: undefined, overtimeMs: 1_000, ...wanted };
-  const [tally, stopping] = [new Tally(), new AbortController()];
+  const [tally, stopping] = [new BenchTally(), new AbortController()];
   if (stopAtMs !== undefined) setTimeout(() => stopping.abort(), stopAtMs);
   let next = 0;
   const operate = async () => {
@@ -31,7 +31,7 @@ async function reportFor({ msOf, failureOf, stopAtMs, ownLoad = IDLE, ...wanted 
   };
   await Promise.all([drive(operate, load, tally, stopping.signal), vi.runAllTimersAsync()]);
   const setup = { workload: 'c', connections: load.connections } as Setup;
-  const region = { region: 'us-east', endpoints: [], warmUp: new Tally(), tally };
+  const region = { region: 'us-east', endpoints: [], warmUp: new BenchTally(), tally };
   return reportOf(setup, [region], ownLoad, stopping.signal.aborted);
 }
 

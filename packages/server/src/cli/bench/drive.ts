@@ -1,7 +1,7 @@
 import { pause } from '@meridian/client/patience';
 import { UNREACHABLE, type User } from './connections.ts';
-import type { Outcome } from './operations.ts';
-import type { Tally } from './tally.ts';
+import type { BenchOutcome } from './operations.ts';
+import type { BenchTally } from './tally.ts';
 
 /** The load on one endpoint. */
 export interface Load {
@@ -30,9 +30,9 @@ const UNREACHABLE_PAUSE_MS = 100;
  * time. Otherwise a stalled node would also hold back the requests that would reveal the stall ("coordinated omission").
  */
 export async function drive(
-  operate: (user: User) => Promise<Outcome>,
+  operate: (user: User) => Promise<BenchOutcome>,
   load: Load,
-  tally: Tally,
+  tally: BenchTally,
   stop: AbortSignal,
 ): Promise<void> {
   const users = new Users(load.connections);
@@ -65,7 +65,7 @@ interface Run extends Load {
   readonly users: Users;
   /** Starts an operation whose latency is measured from `sinceMs`. */
   readonly start: (sinceMs: number) => void;
-  readonly tally: Tally;
+  readonly tally: BenchTally;
   readonly stop: AbortSignal;
 }
 

@@ -7,7 +7,7 @@ import { type OperationOptions, Operations } from './operations.ts';
 import { type OwnLoad, ownLoadDuring } from './own-load.ts';
 import { withProgress } from './progress.ts';
 import { type MeasuredRegion, sumOf } from './report.ts';
-import { Tally } from './tally.ts';
+import { BenchTally } from './tally.ts';
 
 export interface Target {
   readonly endpoint: string;
@@ -39,8 +39,8 @@ export async function measure(measuring: Measuring): Promise<Measured> {
   const regions = [...Map.groupBy(targets, ({ region }) => region)].map(([region, own]) => ({
     region,
     endpoints: own.map(({ endpoint }) => endpoint),
-    warmUp: new Tally(),
-    tally: new Tally(),
+    warmUp: new BenchTally(),
+    tally: new BenchTally(),
   }));
   let records = operation.loaded;
   const options = { ...operation, nextRecord: () => records++ };
@@ -76,7 +76,7 @@ export async function measure(measuring: Measuring): Promise<Measured> {
   }
 }
 
-function standingOf(tallies: readonly Tally[], durationMs: number): () => { share: number; text: string } {
+function standingOf(tallies: readonly BenchTally[], durationMs: number): () => { share: number; text: string } {
   const startMs = performance.now();
   return () => {
     const elapsedMs = Math.max(1, performance.now() - startMs);

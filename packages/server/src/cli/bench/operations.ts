@@ -1,6 +1,6 @@
 import { keysPath } from '@meridian/client/paths';
 import type { Level } from '@meridian/client/types';
-import type { BenchRequest, Failure, User } from './connections.ts';
+import type { BenchFailure, BenchRequest, User } from './connections.ts';
 import { latest, zipfian } from './distributions.ts';
 import { keyOf, type Records } from './records.ts';
 import { kindFor, type OperationKind, SCAN_RECORDS_MAX, type Workload } from './workloads.ts';
@@ -18,12 +18,12 @@ export interface OperationOptions {
   readonly nextRecord: () => number;
 }
 
-export interface Outcome {
+export interface BenchOutcome {
   readonly kind: OperationKind;
-  readonly failure: Failure | undefined;
+  readonly failure: BenchFailure | undefined;
 }
 
-type Send = (request: BenchRequest, user: User) => Promise<Failure | undefined>;
+type Send = (request: BenchRequest, user: User) => Promise<BenchFailure | undefined>;
 
 /**
  * Runs the operations of a workload against one endpoint. Like a YCSB client, it reads only the preloaded records and its own acknowledged
@@ -51,12 +51,12 @@ export class Operations {
   }
 
   /** Chooses an operation and does it. Never rejects. */
-  async next(user: User): Promise<Outcome> {
+  async next(user: User): Promise<BenchOutcome> {
     const kind = kindFor(this.#options.workload, this.#random());
     return { kind, failure: await this.#do(kind, user) };
   }
 
-  async #do(kind: OperationKind, user: User): Promise<Failure | undefined> {
+  async #do(kind: OperationKind, user: User): Promise<BenchFailure | undefined> {
     if (kind === 'insert') return this.#insert(user);
     const key = keyOf(this.#chosenRecord());
     if (kind === 'scan') return this.#send(this.#scan(key), user);
@@ -72,7 +72,7 @@ export class Operations {
     return at < loaded ? at : (this.#inserted[at - loaded] as number);
   }
 
-  async #insert(user: User): Promise<Failure | undefined> {
+  async #insert(user: User): Promise<BenchFailure | undefined> {
     const record = this.#options.nextRecord();
     const failure = await this.#send(this.#put(keyOf(record)), user);
     if (!failure) this.#inserted.push(record);

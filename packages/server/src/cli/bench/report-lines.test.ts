@@ -3,10 +3,10 @@ import { stub } from '../../node/store/context.testing.ts';
 import { PLAIN } from '../fixtures.testing.ts';
 import { reportOf, type Setup } from './report.ts';
 import { reportLines } from './report-lines.ts';
-import { Tally } from './tally.ts';
+import { BenchTally } from './tally.ts';
 
 it('says what was measured, with the figures of each operation and all that went wrong', () => {
-  const [warmUp, tally] = [new Tally(), Object.assign(new Tally(), { measuredMs: 2_000, notSent: 4 })];
+  const [warmUp, tally] = [new BenchTally(), Object.assign(new BenchTally(), { measuredMs: 2_000, notSent: 4 })];
   for (const kind of ['read', 'update', 'update'] as const)
     warmUp.add({ kind, failure: { code: 'TIMEOUT', detail: '' } }, 1);
   for (const ms of [0.5, 0.5, 0.5, 20]) tally.add({ kind: ms < 1 ? 'read' : 'update', failure: undefined }, ms);

@@ -3,7 +3,7 @@ import { escapeControls } from '@meridian/core/base/control-characters';
 import { placementText } from '../input/placement.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
-import type { Figures, RegionReport, Report, Setup } from './report.ts';
+import type { BenchFigures, BenchReport, RegionReport, Setup } from './report.ts';
 import { WORKLOADS, workloadText } from './workloads.ts';
 
 const BAR_COLUMNS = 36;
@@ -13,7 +13,7 @@ const OPERATION_COLUMNS = [{ title: 'OPERATION' }, ...['PER SECOND', 'P50', 'P90
 const HISTOGRAM_COLUMNS = [right('UP TO'), right('COUNT'), right('SHARE'), { title: '' }];
 
 /** Formats the report as human-readable text. */
-export function reportLines(report: Report, style: Style): readonly string[] {
+export function reportLines(report: BenchReport, style: Style): readonly string[] {
   return [
     ...setupLines(report, style),
     ...report.regions.flatMap((region) => ['', ...regionLines(region, style)]),
@@ -71,7 +71,7 @@ function regionLines(report: RegionReport, style: Style): readonly string[] {
   ];
 }
 
-function rowOf(title: string, { perSecond, latencyMs: { p50, p90, p99, p999, max } }: Figures): readonly string[] {
+function rowOf(title: string, { perSecond, latencyMs: { p50, p90, p99, p999, max } }: BenchFigures): readonly string[] {
   return [title, rateText(perSecond), ...[p50, p90, p99, p999, max].map(latencyText)];
 }
 
@@ -87,7 +87,7 @@ function histogramLines({ histogram, count: total }: RegionReport, style: Style)
   return ['', ...table(HISTOGRAM_COLUMNS, rows, style)];
 }
 
-function totalLine({ perSecond, count, seconds, failed, notSent }: Report, style: Style): string {
+function totalLine({ perSecond, count, seconds, failed, notSent }: BenchReport, style: Style): string {
   const parts = [
     `${countText(count)} succeeded in ${durationText(Math.round(seconds * 1_000))}`,
     failed === 0 ? 'none failed' : style('red', `${countText(failed)} failed`),

@@ -2,7 +2,7 @@ import { countText, durationText, plural } from '@meridian/client/reports/figure
 import type { Level, NamespaceInfo } from '@meridian/client/types';
 import { type Bin, Latencies } from './latencies.ts';
 import type { OwnLoad } from './own-load.ts';
-import type { CountedError, Tally } from './tally.ts';
+import type { BenchTally, CountedError } from './tally.ts';
 import { type OperationKind, WORKLOADS, type WorkloadName } from './workloads.ts';
 
 /** The parameters of the run. */
@@ -21,22 +21,22 @@ export interface Setup {
 }
 
 /** The throughput and latency of the successful operations. */
-export interface Figures {
+export interface BenchFigures {
   readonly count: number;
   readonly perSecond: number;
   readonly latencyMs: Readonly<Record<'p50' | 'p90' | 'p99' | 'p999' | 'max', number | null>>;
 }
 
-export interface RegionReport extends Figures {
+export interface RegionReport extends BenchFigures {
   readonly region: string;
   readonly endpoints: readonly string[];
-  readonly operations: readonly (Figures & { readonly operation: OperationKind })[];
+  readonly operations: readonly (BenchFigures & { readonly operation: OperationKind })[];
   readonly histogram: readonly Bin[];
   readonly errors: readonly CountedError[];
 }
 
 /** What `--json` prints. */
-export interface Report extends Setup, Figures {
+export interface BenchReport extends Setup, BenchFigures {
   readonly seconds: number;
   readonly interrupted: boolean;
   readonly failed: number;
@@ -50,8 +50,8 @@ export interface Report extends Setup, Figures {
 export interface MeasuredRegion {
   readonly region: string;
   readonly endpoints: readonly string[];
-  readonly warmUp: Tally;
-  readonly tally: Tally;
+  readonly warmUp: BenchTally;
+  readonly tally: BenchTally;
 }
 
 /** If the bench process is busy for this share of the time or more, it delays answers so often that it limits the throughput. */
@@ -66,7 +66,7 @@ export function reportOf(
   regions: readonly MeasuredRegion[],
   benchProcess: OwnLoad,
   interrupted: boolean,
-): Report {
+): BenchReport {
   const reports = regions.map((region) => regionReport(setup.workload, region));
   const latencies = Latencies.of(regions.flatMap(({ tally }) => [...tally.latencies.values()]));
   return {
@@ -94,7 +94,7 @@ function regionReport(workload: WorkloadName, { region, endpoints, tally }: Meas
   return { region, endpoints, ...figuresOf(all, tally.measuredMs), operations, histogram: all.histogram(), errors };
 }
 
-function figuresOf(latencies: Latencies, ms: number): Figures {
+function figuresOf(latencies: Latencies, ms: number): BenchFigures {
   const at = (share: number): number | null => latencies.percentile(share);
   return {
     count: latencies.count,

@@ -1,15 +1,15 @@
-import type { Failure } from './connections.ts';
+import type { BenchFailure } from './connections.ts';
 import { Latencies } from './latencies.ts';
-import type { Outcome } from './operations.ts';
+import type { BenchOutcome } from './operations.ts';
 import type { OperationKind } from './workloads.ts';
 
-export interface CountedError extends Failure {
+export interface CountedError extends BenchFailure {
   readonly operation: OperationKind;
   count: number;
 }
 
 /** The counts, latencies and errors that were measured at the endpoints of one region. */
-export class Tally {
+export class BenchTally {
   /** Only successful operations are recorded, because quick refusals would make a cluster in trouble look fast. */
   readonly latencies = new Map<OperationKind, Latencies>();
   readonly #errors = new Map<string, CountedError>();
@@ -27,7 +27,7 @@ export class Tally {
     return [...this.#errors.values()].sort((one, other) => other.count - one.count);
   }
 
-  add({ kind, failure }: Outcome, ms: number): void {
+  add({ kind, failure }: BenchOutcome, ms: number): void {
     if (failure) {
       this.#addError(kind, failure);
       return;
@@ -38,7 +38,7 @@ export class Tally {
     this.succeeded += 1;
   }
 
-  #addError(operation: OperationKind, { code, detail }: Failure): void {
+  #addError(operation: OperationKind, { code, detail }: BenchFailure): void {
     const id = `${operation} ${code}`;
     const counted = this.#errors.get(id) ?? { code, operation, count: 0, detail };
     this.#errors.set(id, counted);

@@ -5,7 +5,7 @@ import { newAuthority, newNodeCertificate } from '../setup/authority.ts';
 /** They are made anew at each start. */
 const VALID_DAYS = 7;
 
-export interface CertificateFiles {
+export interface DemoCertificateFiles {
   /** The certificate of the authority that signed all others. */
   readonly ca: string;
   certificateOf(node: string): string;
@@ -16,8 +16,8 @@ export interface CertificateFiles {
  * Makes a certificate for each node, for connections on this machine. The key of the authority is stored nowhere, so
  * nobody can sign more certificates with it.
  */
-export async function makeCertificates(folder: string, nodes: readonly string[]): Promise<CertificateFiles> {
-  const files: CertificateFiles = {
+export async function makeCertificates(folder: string, nodes: readonly string[]): Promise<DemoCertificateFiles> {
+  const files: DemoCertificateFiles = {
     ca: join(folder, 'ca.pem'),
     certificateOf: (node) => join(folder, `${node}.pem`),
     keyOf: (node) => join(folder, `${node}.key`),

@@ -3,7 +3,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { parseObject } from '../input/json-object.ts';
 import { jsonTextsOf } from '../transfer/formats/json-texts.ts';
 import { decoded, encodingOf, UNREADABLE } from '../transfer/formats/text-encoding.ts';
-import { type Source, sourceOf } from '../transfer/source.ts';
+import { type ImportSource, sourceOf } from '../transfer/source.ts';
 
 /** Keeps a file that was named by mistake from filling the memory. The limit is far above what a node accepts. */
 const INPUT_BYTES_MAX = 32 * 1024 * 1024;
@@ -47,7 +47,7 @@ export async function readTransaction(file: string | undefined, dependencies: De
   return { operations: items.map((item) => operationOf(item, name)), forUpdate: body?.fields.forUpdate === true };
 }
 
-async function textOf({ name, content, bytesRead }: Source): Promise<string> {
+async function textOf({ name, content, bytesRead }: ImportSource): Promise<string> {
   const pieces: Uint8Array[] = [];
   try {
     for await (const piece of content) {

@@ -4,7 +4,7 @@ import type { LayoutChange } from '@meridian/client/types';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
 import { progressBar } from '../output/progress-bar.ts';
 
-export interface LayoutProgress {
+export interface LayoutProgressDisplay {
   update(change: LayoutChange): void;
   stop(): void;
 }
@@ -16,7 +16,7 @@ const STALLED_MS = 3_000;
 export function startLayoutProgress(
   { stderr, signals }: Pick<Dependencies, 'stderr' | 'signals'>,
   now: () => number = () => performance.now(),
-): LayoutProgress {
+): LayoutProgressDisplay {
   const progress = stderr.isTTY ? bar(stderr, signals) : lines(stderr);
   let step = 0;
   let sinceMs = now();
@@ -30,7 +30,7 @@ export function startLayoutProgress(
   };
 }
 
-function bar(output: Output, signals: SignalSource): LayoutProgress {
+function bar(output: Output, signals: SignalSource): LayoutProgressDisplay {
   const startedMs = performance.now();
   const { single, release } = progressBar(output, signals, '{bar} {step}/{total} {text} · {elapsed}');
   let isStarted = false;
@@ -55,7 +55,7 @@ function bar(output: Output, signals: SignalSource): LayoutProgress {
   };
 }
 
-function lines(output: Output): LayoutProgress {
+function lines(output: Output): LayoutProgressDisplay {
   let last = '';
   return {
     update: (change) => {

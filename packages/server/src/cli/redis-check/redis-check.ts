@@ -4,7 +4,7 @@ import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { printAll } from '../output/answers.ts';
 import { printLine, printNote } from '../output/print.ts';
-import { connectToRedis, type RedisConnection } from '../transfer/servers/redis-connection.ts';
+import { connectToRedis, type RedisSourceConnection } from '../transfer/servers/redis-connection.ts';
 import { RedisSource } from '../transfer/servers/redis-source.ts';
 import { surveyOf } from '../transfer/servers/survey.ts';
 import { isOfApplication, type Use, usesIn } from './redis-verdicts.ts';
@@ -69,7 +69,7 @@ async function read(
   }
 }
 
-async function dataIn(redis: RedisConnection, dependencies: Dependencies): Promise<Data> {
+async function dataIn(redis: RedisSourceConnection, dependencies: Dependencies): Promise<Data> {
   const source = await RedisSource.open(redis, { prefix: '', ...settingsFor(['valueBytesMax'], {}, dependencies) });
   const survey = await surveyOf(source, () => undefined, KEYS_MAX).catch((error: unknown) => error as Error);
   if (survey instanceof Error)

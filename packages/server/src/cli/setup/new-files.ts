@@ -46,9 +46,9 @@ export function replaceFiles(folder: string, files: readonly NewFile[]): void {
 }
 
 /** Reads a file within the folder of the cluster. `undefined` if there is none. */
-export type ReadFile = (path: string) => string | undefined;
+export type ReadInFolder = (path: string) => string | undefined;
 
-export function readerOf(folder: string): ReadFile {
+export function readerOf(folder: string): ReadInFolder {
   return (path) =>
     existsSync(join(folder, path)) ? readNamedFile(join(folder, path), 'there is no such file').toString() : undefined;
 }

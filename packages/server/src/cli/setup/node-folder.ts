@@ -5,7 +5,7 @@ import { isLoopback } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { addressOf, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
 import { type Installed, installText, unitName, unitText } from './install-script.ts';
-import { NAMES, type NewFile, type ReadFile } from './new-files.ts';
+import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
 import { certificateFor, type Signer } from './node-certificate.ts';
 
 const [CERTIFICATE, KEY] = ['node.pem', 'node.key'];
@@ -18,7 +18,7 @@ export interface Sources {
   readonly backups: readonly string[];
   /** The files that are the same at all nodes. */
   readonly shared: readonly NewFile[];
-  readonly read: ReadFile;
+  readonly read: ReadInFolder;
 }
 
 /** The files that a node needs on its machine. `before` is the node as the cluster file had it when its folder was last written. */

@@ -4,7 +4,7 @@ import { type ClusterFile, findNode, parseClusterFile } from '../../config/clust
 import { SettingError } from '../../config/setting-error.ts';
 import { textOf } from './cluster-text.ts';
 import { unreachableByUnit } from './install-script.ts';
-import { NAMES, type NewFile, type ReadFile } from './new-files.ts';
+import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
 import { nodeFiles } from './node-folder.ts';
 import { editionOf, recordChanges } from './store-editions.ts';
 
@@ -18,7 +18,7 @@ const NO_FOLDER =
   'there is no such file; run this in a folder that "meridian init --host ..." has written, or name it with --folder';
 
 /** @throws SettingError */
-export function needed(read: ReadFile, path: string): string {
+export function needed(read: ReadInFolder, path: string): string {
   const text = read(path);
   if (text === undefined) throw new SettingError(path, NO_FOLDER);
   return text;
@@ -28,7 +28,7 @@ export function needed(read: ReadFile, path: string): string {
  * Makes the folders of all nodes from the files at the top of a cluster's folder. It writes nothing. `folders` are the names of those that
  * there are. @throws SettingError
  */
-export async function render(read: ReadFile, folders: readonly string[]): Promise<Rendered> {
+export async function render(read: ReadInFolder, folders: readonly string[]): Promise<Rendered> {
   const copies = new Map(folders.flatMap((name) => copyIn(read, name)));
   const [before] = [...copies.values()].sort((one, other) => editionOf(other) - editionOf(one));
   const written = needed(read, NAMES.cluster);
@@ -66,7 +66,7 @@ export async function render(read: ReadFile, folders: readonly string[]): Promis
 const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nodes);
 
 /** The cluster file that a node was last given. A damaged one counts as none. */
-function copyIn(read: ReadFile, node: string): readonly [node: string, ClusterFile][] {
+function copyIn(read: ReadInFolder, node: string): readonly [node: string, ClusterFile][] {
   try {
     return [[node, parseClusterFile(NAMES.cluster, needed(read, `${NAMES.nodes}/${node}/${NAMES.cluster}`))]];
   } catch (error) {
@@ -88,7 +88,7 @@ function filesNamedIn(document: Document): readonly string[] {
 }
 
 /** Commands in the folder go to another node, once theirs has moved or left. */
-function ownSettings(read: ReadFile, now: ClusterFile, earlier: readonly ClusterFile[]): readonly NewFile[] {
+function ownSettings(read: ReadInFolder, now: ClusterFile, earlier: readonly ClusterFile[]): readonly NewFile[] {
   const settings = parseDocument(read(NAMES.settings) ?? '');
   const hasEndpoint = (file: ClusterFile): boolean =>
     nodesOf(file).some(({ http }) => settings.get('endpoint') === `https://${http}`);

@@ -1,8 +1,8 @@
-import type { BadRow, Place, ReadRow, Row } from './row.ts';
+import type { BadRow, ImportRow, InputPosition, ReadRow } from './row.ts';
 
-export type PlacedRow = Place & Row;
+export type PlacedRow = InputPosition & ImportRow;
 
-export interface Chunk {
+export interface ImportChunk {
   readonly rows: readonly PlacedRow[];
   /** The number of source bytes read when the chunk was complete. */
   readonly end: number;
@@ -20,11 +20,11 @@ export async function* chunksOf(
   read: AsyncIterable<ReadRow>,
   bytesRead: () => number,
   onBadRow: (bad: BadRow) => void | Promise<void>,
-): AsyncGenerator<Chunk, void, void> {
+): AsyncGenerator<ImportChunk, void, void> {
   let rows: PlacedRow[] = [];
   let keys = new Set<string>();
   let size = 0;
-  const take = (): Chunk => {
+  const take = (): ImportChunk => {
     const chunk = { rows, end: bytesRead() };
     [rows, keys, size] = [[], new Set(), 0];
     return chunk;

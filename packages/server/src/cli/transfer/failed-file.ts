@@ -3,7 +3,7 @@ import { basename, resolve } from 'node:path';
 import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { openForWriting } from './open-for-writing.ts';
-import type { Source } from './source.ts';
+import type { ImportSource } from './source.ts';
 
 /** A file for rows that could not be written. `import` reads it. */
 export interface FailedFile {
@@ -15,7 +15,7 @@ export interface FailedFile {
 const FILES_MAX = 100;
 
 /** The file of `--errors`. @throws SettingError if it is the imported file, which opening it for writing would empty */
-export async function namedFile(name: string, { file }: Source, { folder }: Dependencies): Promise<FailedFile> {
+export async function namedFile(name: string, { file }: ImportSource, { folder }: Dependencies): Promise<FailedFile> {
   const path = resolve(folder, name);
   const found = statSync(path, { throwIfNoEntry: false });
   if (found && file?.isFile() && found.ino === file.ino && found.dev === file.dev)
@@ -24,7 +24,7 @@ export async function namedFile(name: string, { file }: Source, { folder }: Depe
 }
 
 /** A new file in the working folder, named after the source. `undefined` if the folder takes none. */
-export async function newFile(source: Source, { folder }: Dependencies): Promise<FailedFile | undefined> {
+export async function newFile(source: ImportSource, { folder }: Dependencies): Promise<FailedFile | undefined> {
   const name = `${basename(source.name)}.failed`;
   for (let number = 1; number <= FILES_MAX; number++) {
     const numbered = number === 1 ? name : `${name}-${number}`;

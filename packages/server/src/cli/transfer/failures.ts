@@ -1,7 +1,7 @@
 import { finished } from 'node:stream/promises';
 import { print } from '../output/print.ts';
 import type { FailedFile } from './failed-file.ts';
-import type { Place } from './row.ts';
+import type { InputPosition } from './row.ts';
 
 /** Only the first failures are printed. The file has all of them. */
 const FAILURES_SHOWN_MAX = 5;
@@ -36,7 +36,7 @@ export class Failures {
   }
 
   /** Counts and saves a row, and prints the reason. */
-  async add(place: Place, code: string, detail: string, row: string | undefined): Promise<void> {
+  async add(place: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
     await this.save(place, code, detail, row);
     if (++this.#shown > FAILURES_SHOWN_MAX) return;
     const { line, item } = place;
@@ -46,7 +46,7 @@ export class Failures {
     await this.#say('More rows that fail are only counted. To see them all, add --errors FILE.');
   }
 
-  async save({ line, item }: Place, code: string, detail: string, row: string | undefined): Promise<void> {
+  async save({ line, item }: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
     this.count++;
     const file = await this.#file;
     if (file) await print(file.stream, `${JSON.stringify({ line, item, code, detail, row })}\n`);

@@ -11,14 +11,14 @@ import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { startProgress } from './progress.ts';
 import { Bookmark } from './servers/bookmark.ts';
-import { type Comparison, type Copying, compare, copy, keysHere } from './servers/copy.ts';
+import { type Copying, compare, copy, keysHere, type SourceComparison } from './servers/copy.ts';
 import { EtcdSource } from './servers/etcd-source.ts';
 import { OtherRegion } from './servers/other-regions.ts';
 import { prune } from './servers/prune.ts';
 import { connectToRedis } from './servers/redis-connection.ts';
 import { RedisSource } from './servers/redis-source.ts';
 import type { Rules, ServerSource } from './servers/server-source.ts';
-import { Examples, type Survey, surveyOf } from './servers/survey.ts';
+import { Examples, type SourceSurvey, surveyOf } from './servers/survey.ts';
 
 export interface ServerImportFlags extends ClientFlags, ConfirmFlags {
   readonly prefix?: string;
@@ -110,7 +110,11 @@ function listed(keys: readonly string[], what: string, bookmark: Bookmark): stri
 }
 
 /** @throws CommandFailure if some keys cannot move, and the user has not accepted that */
-async function report(source: ServerSource, flags: ServerImportFlags, dependencies: Dependencies): Promise<Survey> {
+async function report(
+  source: ServerSource,
+  flags: ServerImportFlags,
+  dependencies: Dependencies,
+): Promise<SourceSurvey> {
   const progress = startProgress(dependencies, 'look', undefined, flags);
   const survey = await surveyOf(source, (keys) => progress.update(0, keys)).finally(() => progress.stop());
   const { keys, unmovable, obstacles } = survey;
@@ -131,7 +135,7 @@ async function refuseToReplace(copying: Copying): Promise<void> {
 }
 
 interface Plan {
-  readonly survey: Survey;
+  readonly survey: SourceSurvey;
   /** The keys that `--prune` deletes, of so many that are `present`. */
   readonly extra: readonly string[];
   readonly present: number;
@@ -203,7 +207,7 @@ async function move(
 }
 
 function comparisonLines(
-  { compared, differing, onlyHere }: Comparison,
+  { compared, differing, onlyHere }: SourceComparison,
   regions: readonly OtherRegion[],
   bookmark: Bookmark,
 ): readonly string[] {

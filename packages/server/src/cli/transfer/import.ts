@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import type { MeridianRequestError } from '@meridian/client/errors';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
-import { type Stop, sendChunks } from '../../bulk/send-chunks.ts';
+import { type SendFailure, sendChunks } from '../../bulk/send-chunks.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -10,14 +10,14 @@ import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
-import { type Chunk, chunksOf } from './chunks.ts';
+import { chunksOf, type ImportChunk } from './chunks.ts';
 import { namedFile, newFile } from './failed-file.ts';
 import { INVALID_ROW } from './failed-row.ts';
 import { Failures, type Say } from './failures.ts';
 import { type FormatFlags, readRows } from './formats/read-rows.ts';
 import { flagsText, withFlags } from './import-command.ts';
 import type { ServerImportFlags } from './import-server.ts';
-import { type Progress, startProgress } from './progress.ts';
+import { startProgress, type TransferProgress } from './progress.ts';
 import { rowText } from './row.ts';
 import { NOT_SENT, type Sending, sendChunk } from './send-chunk.ts';
 import { sourceOf } from './source.ts';
@@ -28,7 +28,7 @@ interface ImportFlags extends ServerImportFlags, FormatFlags {
 }
 
 interface Reports {
-  readonly progress: Progress;
+  readonly progress: TransferProgress;
   readonly failures: Failures;
   readonly say: Say;
 }
@@ -88,7 +88,7 @@ function limitedBy(say: Say): Pick<Sending, 'written' | 'replaced' | 'expired' |
 
 async function send(
   client: MeridianClient,
-  chunks: AsyncGenerator<Chunk, void, void>,
+  chunks: AsyncGenerator<ImportChunk, void, void>,
   sending: Sending,
   reports: Reports,
   flags: ImportFlags,
@@ -96,13 +96,13 @@ async function send(
 ): Promise<void> {
   const { progress, failures } = reports;
   const startedMs = performance.now();
-  const sendOne = async ({ rows, end }: Chunk): Promise<void> => {
+  const sendOne = async ({ rows, end }: ImportChunk): Promise<void> => {
     const failed = await sendChunk(client, rows, sending);
     if (failed.some(({ isTemporary }) => isTemporary)) await failures.keep();
     for (const { row, code, detail } of failed) await failures.add(row, code, detail, rowText(row));
     progress.update(end, sending.written);
   };
-  let stop: Stop<Chunk> | undefined;
+  let stop: SendFailure<ImportChunk> | undefined;
   let isComplete = false;
   try {
     stop = await sendChunks(chunks, { send: sendOne, inFlightMax: () => sending.inFlightMax, mustFollow: sharesKey });
@@ -122,15 +122,15 @@ async function send(
 }
 
 /** Chunks with a common key are written in the order of the input, so that the last row of the key wins. */
-function sharesKey(chunk: Chunk, others: readonly Chunk[]): boolean {
+function sharesKey(chunk: ImportChunk, others: readonly ImportChunk[]): boolean {
   const keys = new Set(others.flatMap(({ rows }) => rows.map(({ key }) => key)));
   return chunk.rows.some(({ key }) => keys.has(key));
 }
 
 /** Saves the rows that were not written, so that they can be imported later. */
 async function keepRest(
-  { error, unwritten }: Stop<Chunk>,
-  chunks: AsyncGenerator<Chunk, void, void>,
+  { error, unwritten }: SendFailure<ImportChunk>,
+  chunks: AsyncGenerator<ImportChunk, void, void>,
   { written }: Sending,
   { progress, failures, say }: Reports,
   flags: string,
@@ -139,7 +139,7 @@ async function keepRest(
   if (!file) return say('The import stops here. Import everything again to write the rows that are left.');
   const command = `meridian import ${shellWord(file.name)}${flags}`;
   await say(`The import stops here. The rows that are left go to ${file.name}: import it to continue, with ${command}`);
-  const save = async (chunk: Chunk): Promise<void> => {
+  const save = async (chunk: ImportChunk): Promise<void> => {
     for (const row of chunk.rows) await failures.save(row, NOT_SENT, errorLine(error), rowText(row));
     progress.update(chunk.end, written);
   };

@@ -1,4 +1,4 @@
-export interface Peeked {
+export interface PeekedInput {
   /** The first `size` bytes, or fewer if the stream is shorter. */
   readonly head: Buffer;
   readonly isWhole: boolean;
@@ -14,7 +14,7 @@ export async function peek(
   stream: AsyncIterable<Uint8Array>,
   size: number,
   isEnough: (head: Buffer) => boolean,
-): Promise<Peeked> {
+): Promise<PeekedInput> {
   const iterator = stream[Symbol.asyncIterator]();
   const pieces: Uint8Array[] = [];
   let held = 0;

@@ -3,7 +3,7 @@ import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
 import { printNote } from '../output/print.ts';
 import { progressBar } from '../output/progress-bar.ts';
 
-export interface Progress {
+export interface TransferProgress {
   /** `done` is what is done of the total, `rows` the rows so far. */
   update(done: number, rows: number): void;
   /** Hides the progress while `write` prints lines, then shows it below them. */
@@ -12,7 +12,7 @@ export interface Progress {
 }
 
 /** For a transfer that prints its rows to the terminal. */
-export const NO_PROGRESS: Progress = { update: () => {}, aside: (write) => write(), stop: () => {} };
+export const NO_PROGRESS: TransferProgress = { update: () => {}, aside: (write) => write(), stop: () => {} };
 
 const LINE_EVERY_MS = 5_000;
 
@@ -25,11 +25,11 @@ export function startProgress(
   what: string,
   total: number | undefined,
   flags: { readonly json?: boolean } = {},
-): Progress {
+): TransferProgress {
   return stderr.isTTY ? bar(stderr, signals, what, total) : lines(stderr, what, total, flags);
 }
 
-function bar(output: Output, signals: SignalSource, what: string, total: number | undefined): Progress {
+function bar(output: Output, signals: SignalSource, what: string, total: number | undefined): TransferProgress {
   const startedMs = performance.now();
   const format =
     total === undefined
@@ -75,7 +75,12 @@ function bar(output: Output, signals: SignalSource, what: string, total: number 
   };
 }
 
-function lines(output: Output, what: string, total: number | undefined, flags: { readonly json?: boolean }): Progress {
+function lines(
+  output: Output,
+  what: string,
+  total: number | undefined,
+  flags: { readonly json?: boolean },
+): TransferProgress {
   const startedMs = performance.now();
   let lastMs = startedMs;
   let furthest = 0;

@@ -10,27 +10,27 @@ import { type RowTtl, rowTtl } from './row-ttl.ts';
  * A checked row of an import. `operation` is the batch operation as JSON text, with the value exactly as it was
  * written.
  */
-export interface Row {
+export interface ImportRow {
   readonly key: string;
   readonly operation: string;
 }
 
-export type ParsedRow = Row | { readonly problem: string };
+export type ParsedRow = ImportRow | { readonly problem: string };
 
 /** The position of a row in the input. */
-export interface Place {
+export interface InputPosition {
   /** Counted from 1. */
   readonly line: number;
   /** The index in a JSON array, counted from 1. */
   readonly item?: number;
 }
 
-export interface BadRow extends Place {
+export interface BadRow extends InputPosition {
   readonly problem: string;
   readonly text: string | undefined;
 }
 
-export type ReadRow = (Place & Row) | BadRow;
+export type ReadRow = (InputPosition & ImportRow) | BadRow;
 
 const FIELDS = new Set(['key', 'value', 'ttl', 'expiresAt', 'encoding', 'contentType']);
 /** Fields that `list --json` and `get --json` add. */
@@ -109,7 +109,7 @@ export function rowOf(
   key: string,
   value: { readonly json: string } | { readonly text: string },
   ttlFields: RowTtl,
-): Row {
+): ImportRow {
   const content =
     'json' in value ? `"value":${value.json}` : JSON.stringify(textContent(value.text, TEXT_TYPE)).slice(1, -1);
   const fields = JSON.stringify(ttlFields).slice(1, -1);
@@ -147,7 +147,7 @@ function operationOf(text: string): string {
 }
 
 /** The operation as a row that `import` reads. Its key includes the prefix. */
-export function rowText({ operation }: Row): string {
+export function rowText({ operation }: ImportRow): string {
   return `{${operation.slice(OPERATION.length)}`;
 }
 

@@ -6,7 +6,7 @@ import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 
 /** The input of an import: a file or stdin. */
-export interface Source {
+export interface ImportSource {
   /** Its name in messages. */
   readonly name: string;
   /** Can be read only once. */
@@ -21,7 +21,7 @@ export interface Source {
   readonly file?: Stats;
 }
 
-export async function sourceOf(file: string | undefined, { folder, stdin }: Dependencies): Promise<Source> {
+export async function sourceOf(file: string | undefined, { folder, stdin }: Dependencies): Promise<ImportSource> {
   if (file === undefined || file === '-') return { name: 'stdin', ...read(() => stdin), bytes: undefined };
   const path = resolve(folder, file);
   const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
@@ -42,7 +42,7 @@ export async function sourceOf(file: string | undefined, { folder, stdin }: Depe
  * Opens the stream when the first byte is read. If the import is refused before that, an error in opening the file
  * would go unhandled.
  */
-function read(open: () => Readable): Pick<Source, 'content' | 'bytesRead' | 'close'> {
+function read(open: () => Readable): Pick<ImportSource, 'content' | 'bytesRead' | 'close'> {
   let stream: Readable | undefined;
   let count = 0;
   async function* content(): AsyncGenerator<Uint8Array, void, void> {

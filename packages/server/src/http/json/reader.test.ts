@@ -1,11 +1,11 @@
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
-import { ALL, PartError, type Parts, readJson, type Shape } from './reader.ts';
+import { ALL, type JsonShape, PartError, type Parts, readJson } from './reader.ts';
 
-const read = (text: string, shape: Shape = ALL) => finish(readJson(Buffer.from(text), shape)).result;
+const read = (text: string, shape: JsonShape = ALL) => finish(readJson(Buffer.from(text), shape)).result;
 const ENVELOPE: Parts = {
-  members: new Map<string, Shape>([
+  members: new Map<string, JsonShape>([
     ['value', 'sent'],
     ['ttl', 'plain'],
     ['siblings', { items: { members: new Map([['context', 'plain']]), others: 'sent' }, isFirstOnly: true }],
@@ -79,7 +79,7 @@ describe('readJson', () => {
   });
 
   it('pauses in all parts of a large text', () => {
-    const pausesIn = (text: string, shape: Shape) => finish(readJson(Buffer.from(text), shape)).pauses;
+    const pausesIn = (text: string, shape: JsonShape) => finish(readJson(Buffer.from(text), shape)).pauses;
     const large = 'a'.repeat(2.5 * PAUSE_BYTES);
     expect(pausesIn(`{"value":"${large}"}`, ENVELOPE)).toBe(2);
     expect(pausesIn(`{"ttl":"${large}"}`, ENVELOPE)).toBe(2);

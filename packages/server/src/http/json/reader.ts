@@ -8,14 +8,14 @@ type Scanner = JsonScanner<Buffer>;
  * What to build of a JSON value, so that a request cannot make the server build more than it uses. `sent`: nothing; the result is a
  * `Buffer` over the bytes that were sent. `plain`: texts, numbers, booleans and `null`; an array or object becomes an empty one.
  */
-export type Shape = 'sent' | 'plain' | Parts;
+export type JsonShape = 'sent' | 'plain' | Parts;
 
 /** Shapes of the parts of an array or object. A value of another kind is read as `plain`. */
 export interface Parts {
-  readonly members?: ReadonlyMap<string, Shape>;
+  readonly members?: ReadonlyMap<string, JsonShape>;
   /** The shape of members with other names. Without it they are refused. */
-  readonly others?: Shape;
-  readonly items?: Shape;
+  readonly others?: JsonShape;
+  readonly items?: JsonShape;
   /** How many members or items there may be. */
   readonly max?: number;
   /** How many parts it may have at all depths together. */
@@ -24,11 +24,11 @@ export interface Parts {
   readonly isFirstOnly?: boolean;
 }
 
-const all: { items?: Shape; others?: Shape } = {};
+const all: { items?: JsonShape; others?: JsonShape } = {};
 all.items = all;
 all.others = all;
 /** Builds everything. */
-export const ALL: Shape = all;
+export const ALL: JsonShape = all;
 
 const LONE_VALUE = Buffer.from('{"value":');
 /** What may follow the value on the fast path, as `JSON.stringify` and Python's `json.dumps` write it. */
@@ -65,7 +65,7 @@ const OUTSIDE: Place = { depth: 0, limited: { parts: 0, partsMax: Number.POSITIV
  * because JSON parsers disagree about which one counts.
  * @throws JsonError
  */
-export function* readJson(bytes: Uint8Array, shape: Shape): Generator<void, unknown> {
+export function* readJson(bytes: Uint8Array, shape: JsonShape): Generator<void, unknown> {
   const scanner = scannerOf(bytes);
   const value = yield* readValue(scanner, shape, OUTSIDE);
   scanner.end();
@@ -120,7 +120,7 @@ function scannerOf(bytes: Uint8Array, at = 0): Scanner {
   return new JsonScanner(asBuffer(bytes), at);
 }
 
-function* readValue(scanner: Scanner, shape: Shape, place: Place): Generator<void, unknown> {
+function* readValue(scanner: Scanner, shape: JsonShape, place: Place): Generator<void, unknown> {
   if (hasParts(scanner, shape)) return yield* readParts(scanner, shape, place);
   const from = scanner.at;
   while (!scanner.skip()) yield;
@@ -128,7 +128,7 @@ function* readValue(scanner: Scanner, shape: Shape, place: Place): Generator<voi
 }
 
 /** Whether an array or object comes next whose parts are to be built. */
-function hasParts(scanner: Scanner, shape: Shape): shape is Parts {
+function hasParts(scanner: Scanner, shape: JsonShape): shape is Parts {
   const first = scanner.peek();
   if (typeof shape !== 'object') return false;
   return first === 0x7b ? (shape.members ?? shape.others) !== undefined : first === 0x5b && shape.items !== undefined;
@@ -210,7 +210,7 @@ function* within<Value>(name: string | number, reading: Generator<void, Value>):
 }
 
 /** The value that was just skipped: not an array or object, or one whose parts are not built. */
-function simpleValue({ bytes, at, hasEscapes }: Scanner, from: number, shape: Shape): unknown {
+function simpleValue({ bytes, at, hasEscapes }: Scanner, from: number, shape: JsonShape): unknown {
   if (shape === 'sent') return bytes.subarray(from, at);
   switch (bytes[from]) {
     case 0x22:

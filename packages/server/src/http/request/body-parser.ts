@@ -7,7 +7,7 @@ import { codingOf } from '../codings.ts';
 import { PlainRequest } from '../connection/plain/plain-request.ts';
 import { readBody } from '../connection/read-body.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { ALL, PartError, readJson, readLoneValue, type Shape, withoutByteOrderMark } from '../json/reader.ts';
+import { ALL, type JsonShape, PartError, readJson, readLoneValue, withoutByteOrderMark } from '../json/reader.ts';
 import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
 import { refuseBareEnvelope } from './bare-envelope.ts';
 import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANSACTION } from './body-shapes.ts';
@@ -44,7 +44,7 @@ type BodyDone = (error: Error | null, body?: unknown) => void;
 export function installBodyParsers(app: App, http: HttpContext): void {
   const { valueBytesMax, batchBytesMax } = http.limits;
   const envelope = { shape: ENVELOPE, bytesMax: envelopeBytesMax(valueBytesMax) };
-  const json: Readonly<Record<BodyKind, { readonly shape: Shape; readonly bytesMax: number }>> = {
+  const json: Readonly<Record<BodyKind, { readonly shape: JsonShape; readonly bytesMax: number }>> = {
     value: envelope,
     envelope,
     edit: { shape: EDIT, bytesMax: envelope.bytesMax },
@@ -126,7 +126,7 @@ function decode(
   { arriving }: HttpContext,
   request: FastifyRequest,
   bytes: Buffer,
-  shape: Shape | undefined,
+  shape: JsonShape | undefined,
   done: BodyDone,
 ): void {
   const fail = (error: unknown): void => {
@@ -153,13 +153,13 @@ function decode(
   );
 }
 
-function jsonIn(bytes: Buffer, shape: Shape): unknown {
+function jsonIn(bytes: Buffer, shape: JsonShape): unknown {
   const json = withoutByteOrderMark(bytes);
   if (json.length === 0) throw new JsonError('is empty, and this call needs JSON');
   return inTimeSlices(readJson(json, shape));
 }
 
-function errorOfJson(error: JsonError, shape: Shape | undefined): MeridianError {
+function errorOfJson(error: JsonError, shape: JsonShape | undefined): MeridianError {
   if (!(error instanceof PartError)) return invalidBody(`The body ${error.message}.`);
   const { path, field, known } = error;
   const part = path.length === 0 ? 'The body' : `"${path.join('.').slice(0, 60)}"`;
@@ -169,7 +169,7 @@ function errorOfJson(error: JsonError, shape: Shape | undefined): MeridianError 
 }
 
 /** What somebody may have meant by a field that is unknown, by the shape of the body. */
-const HINTS: ReadonlyMap<Shape | undefined, string> = new Map<Shape, string>([
+const HINTS: ReadonlyMap<JsonShape | undefined, string> = new Map<JsonShape, string>([
   [ENVELOPE, 'If it is part of the value, send the value in an envelope: {"value": ...}.'],
   [EDIT, 'If it is a field of the value, send it in a merge: {"merge": {...}}.'],
   [RECORDS, RECORDS_ADVICE],

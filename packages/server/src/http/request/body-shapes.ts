@@ -1,6 +1,6 @@
 import { TRANSACTION_OPERATIONS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
-import type { Parts, Shape } from '../json/reader.ts';
+import type { JsonShape, Parts } from '../json/reader.ts';
 import { BATCH_OPERATIONS_MAX, RECORD_PARTS_MAX, RECORDS_MAX } from '../limits.ts';
 import { ENVELOPE_FIELDS } from './envelope.ts';
 
@@ -8,13 +8,13 @@ import { ENVELOPE_FIELDS } from './envelope.ts';
 export const STORES_MAX = 1000;
 export const SIBLINGS_MAX = 1000;
 
-const plain = (...names: readonly string[]): readonly (readonly [string, Shape])[] =>
+const plain = (...names: readonly string[]): readonly (readonly [string, JsonShape])[] =>
   names.map((name) => [name, 'plain']);
 
 /** A write uses only the context of the first sibling, so the others are not built, however many there are. */
 const SIBLINGS: Parts = { items: { members: new Map(plain('valueContext')), others: 'sent' }, isFirstOnly: true };
 /** The value stays as it was sent, and so do fields that a write ignores. */
-const ENVELOPE_MEMBERS = new Map<string, Shape>([
+const ENVELOPE_MEMBERS = new Map<string, JsonShape>([
   ...ENVELOPE_FIELDS.map((name) => [name, 'sent'] as const),
   ...plain('key', 'context', 'valueContext', 'ttl', 'encoding', 'contentType', 'expiresAt'),
   ['siblings', SIBLINGS],
@@ -29,7 +29,7 @@ export const CONTEXT: Parts = {
 };
 
 /** The increment and the merge stay as they were sent, so that numbers keep their digits. */
-const EDIT_MEMBERS = new Map<string, Shape>([
+const EDIT_MEMBERS = new Map<string, JsonShape>([
   ...plain('min', 'max', 'ttl', 'create', 'removeWith'),
   ['increment', 'sent'],
   ['merge', 'sent'],
@@ -44,19 +44,19 @@ const CONDITIONAL: Parts = {
   members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op', 'ifMatch', 'ifNoneMatch')]),
 };
 export const TRANSACTION: Parts = {
-  members: new Map<string, Shape>([
+  members: new Map<string, JsonShape>([
     ...plain('forUpdate'),
     ['operations', { items: CONDITIONAL, max: TRANSACTION_OPERATIONS_MAX }],
   ]),
 };
 
 const VECTOR: Parts = { others: 'plain', max: STORES_MAX };
-const VALUE_MEMBERS = new Map<string, Shape>([
+const VALUE_MEMBERS = new Map<string, JsonShape>([
   ...plain('store', 'sequence', 'timeMs', 'body', 'contentType', 'kind', 'expiresAtMs', 'notes'),
   ...plain('hiddenAtMs', 'keepUntilMs'),
   ['session', VECTOR],
 ]);
-const RECORD = new Map<string, Shape>([
+const RECORD = new Map<string, JsonShape>([
   ...plain('namespace', 'key', 'stored'),
   ['vector', VECTOR],
   ['siblings', { items: { members: VALUE_MEMBERS }, max: SIBLINGS_MAX }],
@@ -66,10 +66,14 @@ const RESTORED_VALUES: Parts = {
   items: { members: new Map(plain('body', 'contentType', 'expiresAtMs')) },
   max: SIBLINGS_MAX,
 };
-const RESTORED = new Map<string, Shape>([...plain('key', 'past'), ['includes', VECTOR], ['values', RESTORED_VALUES]]);
+const RESTORED = new Map<string, JsonShape>([
+  ...plain('key', 'past'),
+  ['includes', VECTOR],
+  ['values', RESTORED_VALUES],
+]);
 /** The body of `POST /admin/restore`. */
 export const RESTORE: Parts = {
-  members: new Map<string, Shape>([
+  members: new Map<string, JsonShape>([
     ...plain('into', 'replace', 'repeated'),
     ['records', { items: { members: RESTORED }, max: RECORDS_MAX }],
   ]),

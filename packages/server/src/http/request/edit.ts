@@ -6,7 +6,7 @@ import { checkSteps, stepOf } from './steps.ts';
 const BRACE_OPEN = 0x7b;
 
 /** A change in place that was checked against its schema. */
-export interface SentEdit {
+export interface CheckedEdit {
   /** The JSON that was sent, so that a step keeps its digits. */
   readonly increment?: Buffer;
   readonly min?: number;
@@ -20,7 +20,7 @@ export interface SentEdit {
 }
 
 /** The one change that a request asks for. Many steps are checked in turn with other requests. @throws INVALID_BODY, VALUE_TOO_LARGE */
-export function editOf(sent: SentEdit, valueBytesMax: number): Edit | Promise<Edit> {
+export function editOf(sent: CheckedEdit, valueBytesMax: number): Edit | Promise<Edit> {
   const { increment, min, max, merge, create } = sent;
   if (sent.removeWith !== undefined && merge === undefined) throw invalidBody('"removeWith" belongs to a "merge".');
   if (increment !== undefined) {
@@ -45,7 +45,7 @@ export function editOf(sent: SentEdit, valueBytesMax: number): Edit | Promise<Ed
   return { kind: 'touch', ttlMs };
 }
 
-function* fieldIncrementOf(steps: Buffer, sent: SentEdit, valueBytesMax: number): Generator<void, Edit> {
+function* fieldIncrementOf(steps: Buffer, sent: CheckedEdit, valueBytesMax: number): Generator<void, Edit> {
   if (sent.min !== undefined || sent.max !== undefined)
     throw invalidBody(
       '"min" and "max" bound a key that is a number, not fields. Keep a number with bounds in a key of its own.',
@@ -55,7 +55,7 @@ function* fieldIncrementOf(steps: Buffer, sent: SentEdit, valueBytesMax: number)
   return { kind: 'increment-fields', steps, ttlMs: ttlMsOf(sent) };
 }
 
-function mergeOf(patch: Buffer, sent: SentEdit, valueBytesMax: number): Edit {
+function mergeOf(patch: Buffer, sent: CheckedEdit, valueBytesMax: number): Edit {
   if (patch[0] !== BRACE_OPEN)
     throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);
@@ -63,7 +63,7 @@ function mergeOf(patch: Buffer, sent: SentEdit, valueBytesMax: number): Edit {
   return { kind: 'merge', patch, removeWith: sent.removeWith, create: sent.create || undefined, ttlMs: ttlMsOf(sent) };
 }
 
-function ttlMsOf({ ttl }: SentEdit): number | null | undefined {
+function ttlMsOf({ ttl }: CheckedEdit): number | null | undefined {
   return typeof ttl === 'number' ? ttl * 1000 : ttl;
 }
 

@@ -32,13 +32,13 @@ export function isMediaType(type: string): boolean {
   return TYPE.test(type);
 }
 
-export type Wanted = 'envelope' | 'bytes';
+export type WantedForm = 'envelope' | 'bytes';
 
 /**
  * The form in which an `Accept` header asks for a value of `type`: the envelope, unless it prefers the value's own type or
  * `application/octet-stream`. @throws NOT_ACCEPTABLE if it accepts neither form
  */
-export function wantedForm(accept: string | undefined, type: string): Wanted {
+export function wantedForm(accept: string | undefined, type: string): WantedForm {
   if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA) return 'envelope';
   if (accept === BYTES_MEDIA) return 'bytes';
   const envelope = qualityOf(accept, JSON_MEDIA);

@@ -1,16 +1,16 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
-import { PartError, readJson, type Shape, shortened } from '../json/reader.ts';
+import { type JsonShape, PartError, readJson, shortened } from '../json/reader.ts';
 
 /** Far more than the longest step that the service takes. It keeps a number of a million digits from being parsed. */
 const STEP_LENGTH_MAX = 100;
 const NAME_LENGTH_SHOWN = 120;
 const EXAMPLE = '{"items":{"tea":2}}';
 
-const inner: { others?: Shape } = {};
+const inner: { others?: JsonShape } = {};
 inner.others = inner;
-const STEPS: Shape = { others: inner, partsMax: PATCH_FIELDS_MAX };
+const STEPS: JsonShape = { others: inner, partsMax: PATCH_FIELDS_MAX };
 
 /**
  * The step of an increment, from the JSON that was sent. A whole number that a double holds exactly becomes a number, which nodes of all

@@ -4,7 +4,7 @@ import { type Static, Type } from 'typebox';
 import type { LayoutAnswer } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { timeText } from '../response/envelope.ts';
-import { jsonHandler, type Outcome } from '../response/handler.ts';
+import { type HandlerAnswer, jsonHandler } from '../response/handler.ts';
 import { headerLine } from '../response/send.ts';
 import { Phase, regionsOf, WantedLayout } from './layout-schemas.ts';
 import { jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
@@ -173,7 +173,7 @@ function versionIn(tag: string | undefined): number {
   );
 }
 
-function outcomeOf(layout: LayoutAnswer): Outcome {
+function outcomeOf(layout: LayoutAnswer): HandlerAnswer {
   const { version, phase, regions, retired, differingNodes } = layout;
   const body = {
     version,

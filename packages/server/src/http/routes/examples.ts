@@ -2,7 +2,7 @@
 
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import { MERGE_PATCH_MEDIA } from '../request/media.ts';
-import type { Operation } from './openapi-models.ts';
+import type { OpenApiOperation } from './openapi-models.ts';
 
 interface Example {
   /** By name. The page fills in each of these, so an optional one is here only if the call should have it. */
@@ -131,7 +131,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
 };
 
 /** Adds its example to the description of a call. A schema cannot carry it, because several calls share one. */
-export function addExample(operation: Operation): void {
+export function addExample(operation: OpenApiOperation): void {
   const { parameters, body, otherBodies, first } = EXAMPLES[operation.operationId?.replace(/Head$/, '') ?? ''] ?? {};
   for (const parameter of operation.parameters ?? []) parameter.example = parameters?.[parameter.name];
   for (const [type, media] of Object.entries(operation.requestBody?.content ?? {}))

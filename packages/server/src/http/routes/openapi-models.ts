@@ -17,7 +17,7 @@ interface Schema {
 
 type Content = Readonly<Record<string, { schema: Schema; example?: unknown }>>;
 
-export interface Operation {
+export interface OpenApiOperation {
   readonly operationId?: string;
   description?: string;
   readonly parameters?: readonly { readonly name: string; schema: Schema; example?: unknown }[];
@@ -43,7 +43,7 @@ const FORMATS: Readonly<Record<string, string>> = { integer: 'int64', number: 'd
  * Replaces each schema in the operations that has a `title` with a `$ref`, and returns the extracted schemas by their titles.
  * @throws Error if two different schemas have the same name
  */
-export function extractModels(operations: readonly Operation[]): Record<string, Schema> {
+export function extractModels(operations: readonly OpenApiOperation[]): Record<string, Schema> {
   const models = new Map<string, Model>();
   for (const { parameters = [], requestBody, responses } of operations) {
     for (const parameter of parameters) parameter.schema = described(asBoolean(parameter.schema), models);

@@ -10,7 +10,7 @@ import { allowNoBody } from '../request/body-parser.ts';
 import { routeHandler } from '../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
 import { addExample } from './examples.ts';
-import { extractModels, type Operation } from './openapi-models.ts';
+import { extractModels, type OpenApiOperation } from './openapi-models.ts';
 import { NoQuery, strictObject } from './schemas.ts';
 
 /**
@@ -64,7 +64,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
     transformObject: (document) => {
       if (!('openapiObject' in document)) return document.swaggerObject;
       const paths = Object.values(document.openapiObject.paths ?? {});
-      const operations = paths.flatMap((path) => Object.values(path ?? {}) as Operation[]);
+      const operations = paths.flatMap((path) => Object.values(path ?? {}) as OpenApiOperation[]);
       // The plugin takes every body for required.
       for (const { operationId, requestBody } of operations)
         if (requestBody && withoutBody.has(operationId)) requestBody.required = false;

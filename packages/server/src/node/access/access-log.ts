@@ -2,7 +2,7 @@ import type { AccessMode } from '@meridian/core/cluster/access/access-rules';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Caller } from '../service/request.ts';
-import type { Wanted } from '../service/rights.ts';
+import type { WantedRight } from '../service/rights.ts';
 
 /** The period over which refusals are counted. At its end, the number of refusals that were not logged one by one is logged. */
 const PERIOD_MS = 10_000;
@@ -38,7 +38,11 @@ export class AccessLog {
   }
 
   /** Logs a refused request. The requested key is left out, because some applications have secrets in their keys. */
-  refused(client: string, { requestId, traceId, address }: Caller, wanted?: Pick<Wanted, 'verb' | 'namespace'>): void {
+  refused(
+    client: string,
+    { requestId, traceId, address }: Caller,
+    wanted?: Pick<WantedRight, 'verb' | 'namespace'>,
+  ): void {
     const counted = this.#countedFor(client, address);
     counted.count += 1;
     if (counted.count > LINES_MAX) return;

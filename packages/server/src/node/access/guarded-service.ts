@@ -18,7 +18,7 @@ import { DROP_RIGHTS, LEDGER_RIGHTS, NAMESPACE_RIGHTS } from '../service/namespa
 import { asFailure } from '../service/outcome.ts';
 import { CHANGE_RIGHTS, COMPARISON_RIGHTS, IMPORT_RIGHTS } from '../service/replication.ts';
 import type { Caller } from '../service/request.ts';
-import type { Guard, Right, Rights, Wanted, WantedSomewhere } from '../service/rights.ts';
+import type { Guard, Right, Rights, WantedRight, WantedSomewhere } from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
 import { SEVERAL_KEYS_RIGHTS } from '../service/several-keys.ts';
 import { DEMAND_RIGHTS, SLOW_REQUEST_RIGHTS, STATUS_RIGHTS, UPGRADE_RIGHTS } from '../service/status.ts';
@@ -28,7 +28,7 @@ import { forbidden, unauthenticated } from './access-errors.ts';
 import type { AccessLog } from './access-log.ts';
 
 /** Who sends requests, and what they may do. */
-export interface Client {
+export interface GuardedClient {
   /** The name under which the client appears in the log. */
   readonly name: string;
   readonly roles: readonly string[];
@@ -38,9 +38,9 @@ export interface Client {
 }
 
 /** The names of the sub-services of `Service`: the members whose methods answer clients' calls. */
-export type Part = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'>;
+export type ServicePart = Exclude<keyof Service, 'node' | 'region' | 'client' | 'permit' | 'checkAhead' | 'mayChange'>;
 
-export const RIGHTS: { readonly [Name in Part]: Rights<Service[Name]> } = {
+export const RIGHTS: { readonly [Name in ServicePart]: Rights<Service[Name]> } = {
   keyValues: KEY_VALUE_RIGHTS,
   severalKeys: SEVERAL_KEYS_RIGHTS,
   transactions: TRANSACTION_RIGHTS,
@@ -65,24 +65,24 @@ export const RIGHTS: { readonly [Name in Part]: Rights<Service[Name]> } = {
   access: ACCESS_RIGHTS,
 };
 
-export type Call = (...args: readonly unknown[]) => unknown;
+export type ServiceMethod = (...args: readonly unknown[]) => unknown;
 
 /**
  * Wraps the service so that one client's rights are checked on each call. In a cluster with access control, every request passes through
  * this wrapper before anything is looked up, so a refusal does not reveal whether the key or namespace exists. A refusal is thrown
  * synchronously, even by calls that return a promise.
  */
-export function guardedService(service: Service, client: Client, mode: AccessMode, log: AccessLog): Service {
+export function guardedService(service: Service, client: GuardedClient, mode: AccessMode, log: AccessLog): Service {
   const guard = new ClientGuard(client, mode, log);
   const parts = Object.entries(RIGHTS).map(([part, rights]: [string, Readonly<Record<string, Right>>]) => {
     const calls = Object.entries(rights).map(([call, right]) => [
       call,
-      guard.guarded(service, part as Part, call, right),
+      guard.guarded(service, part as ServicePart, call, right),
     ]);
     return [part, Object.fromEntries(calls)];
   });
   return {
-    ...(Object.fromEntries(parts) as Pick<Service, Part>),
+    ...(Object.fromEntries(parts) as Pick<Service, ServicePart>),
     node: service.node,
     region: service.region,
     client: client.isAuthenticated ? client : undefined,
@@ -97,25 +97,25 @@ export function guardedService(service: Service, client: Client, mode: AccessMod
 
 class ClientGuard implements Guard {
   readonly mode: AccessMode;
-  readonly #client: Client;
+  readonly #client: GuardedClient;
   readonly #log: AccessLog;
 
-  constructor(client: Client, mode: AccessMode, log: AccessLog) {
+  constructor(client: GuardedClient, mode: AccessMode, log: AccessLog) {
     this.mode = mode;
     this.#client = client;
     this.#log = log;
   }
 
   /** Wraps one method of the service in the check of its right. The method's last argument must be the `Caller`, who sent the request. */
-  guarded(service: Service, part: Part, call: string, right: Right): Call {
+  guarded(service: Service, part: ServicePart, call: string, right: Right): ServiceMethod {
     const { check, checkEach, guardArguments, show, act, target } = right;
     return (...args) => {
       const caller = args.at(-1) as Caller;
       check?.(this, caller, ...(args as never[]));
-      const answering = service[part] as unknown as Readonly<Record<string, Call>>;
-      if (checkEach) return this.#permittedOnly(checkEach, (answering[call] as Call).bind(answering), args);
+      const answering = service[part] as unknown as Readonly<Record<string, ServiceMethod>>;
+      if (checkEach) return this.#permittedOnly(checkEach, (answering[call] as ServiceMethod).bind(answering), args);
       const passed = guardArguments?.(this, caller, ...(args as never[])) ?? args;
-      const answer: unknown = Reflect.apply(answering[call] as Call, answering, passed);
+      const answer: unknown = Reflect.apply(answering[call] as ServiceMethod, answering, passed);
       if (show) return show(this, answer as never);
       if (act === undefined) return answer;
       const what = typeof act === 'string' ? act : act(...(args as never[]));
@@ -127,7 +127,7 @@ class ClientGuard implements Guard {
 
   async #permittedOnly(
     checkEach: NonNullable<Right['checkEach']>,
-    call: Call,
+    call: ServiceMethod,
     args: readonly unknown[],
   ): Promise<readonly unknown[]> {
     const [namespace, items, caller] = args as [never, readonly never[], Caller];
@@ -174,7 +174,7 @@ class ClientGuard implements Guard {
     return this.mode === 'log' || allowsAnythingIn(this.#client.permissions, namespace, ['write', 'delete']);
   }
 
-  check(wanted: Wanted, caller: Caller, strict = false): void {
+  check(wanted: WantedRight, caller: Caller, strict = false): void {
     const { verb, namespace, key, prefix } = wanted;
     const { permissions } = this.#client;
     const isAllowed =
@@ -189,7 +189,7 @@ class ClientGuard implements Guard {
       this.#refuse({ verb: 'read', namespace }, caller, false);
   }
 
-  checkAhead(wanted: Wanted | WantedSomewhere, caller: Caller): void {
+  checkAhead(wanted: WantedRight | WantedSomewhere, caller: Caller): void {
     // Mode `log` only logs refusals. Skip this early check there, because the call itself is checked and logged when it follows.
     if (this.mode === 'log') return;
     if (!('somewhereIn' in wanted)) {
@@ -201,7 +201,7 @@ class ClientGuard implements Guard {
       this.#refuse({ verb: verb ?? 'read', namespace }, caller, false);
   }
 
-  #refuse(wanted: Wanted, caller: Caller, strict: boolean): void {
+  #refuse(wanted: WantedRight, caller: Caller, strict: boolean): void {
     this.#log.refused(this.#client.name, caller, wanted);
     if (this.mode === 'enforce' || strict) throw this.#client.isAuthenticated ? forbidden(wanted) : unauthenticated();
   }

@@ -1,7 +1,7 @@
 import type { NodeStatus } from '@meridian/core/cluster/node-status';
 import { notInLayout } from '../runtime/errors.ts';
 import type { Service } from '../service/service.ts';
-import { type Call, type Part, RIGHTS } from './guarded-service.ts';
+import { RIGHTS, type ServiceMethod, type ServicePart } from './guarded-service.ts';
 
 /** Which parts of the service need the cluster's data. The others always answer, so that an operator can see and fix what is wrong. */
 const NEEDS_DATA = {
@@ -27,26 +27,26 @@ const NEEDS_DATA = {
   erasure: false,
   backups: false,
   access: false,
-} as const satisfies Record<Part, boolean>;
+} as const satisfies Record<ServicePart, boolean>;
 
-type DataPart = { [Name in Part]: (typeof NEEDS_DATA)[Name] extends true ? Name : never }[Part];
+type DataPart = { [Name in ServicePart]: (typeof NEEDS_DATA)[Name] extends true ? Name : never }[ServicePart];
 
 /** Wraps the service, so that each call that needs data fails with REPLICA_UNAVAILABLE while the node may not read. */
 export function guardedByStatus<Whole extends Service>(
   service: Whole,
   status: NodeStatus,
 ): Omit<Whole, DataPart> & Pick<Service, DataPart> {
-  const guarded = (part: Part, call: string): Call => {
+  const guarded = (part: ServicePart, call: string): ServiceMethod => {
     const target = service[part];
     return (...args) => {
       // The method is looked up for each call, because the simulator replaces it to listen.
-      if (status.mayRead) return (Reflect.get(target, call) as Call).call(target, ...args);
+      if (status.mayRead) return (Reflect.get(target, call) as ServiceMethod).call(target, ...args);
       // This is the only such call that cannot return a promise.
       if (part === 'channels' && call === 'reach') throw notInLayout(status);
       return Promise.reject(notInLayout(status));
     };
   };
-  const parts = (Object.keys(NEEDS_DATA) as Part[])
+  const parts = (Object.keys(NEEDS_DATA) as ServicePart[])
     .filter((part) => NEEDS_DATA[part])
     .map((part) => [part, Object.fromEntries(Object.keys(RIGHTS[part]).map((call) => [call, guarded(part, call)]))]);
   return { ...service, ...(Object.fromEntries(parts) as Pick<Service, DataPart>) };

@@ -2,7 +2,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { folderOf, needlessSince, type SegmentName, segmentsOf } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import type { Listing } from './listing.ts';
+import type { BackupListing } from './listing.ts';
 import { readIfThere } from './side-by-side.ts';
 
 /* The small objects that may lie beside the segments of a copy. Release 0.3.0 ignores them. */
@@ -32,7 +32,7 @@ export const damageName = (copy: Copy): string => `${folderOf(copy)}damaged`;
 export const forkName = (copy: Copy): string => `${folderOf(copy)}forked`;
 
 /** The numbers of the store's copies that have that note. It counts even if its copy never got a segment. */
-export function forksOf(store: StoreId, { notes }: Listing): readonly number[] {
+export function forksOf(store: StoreId, { notes }: BackupListing): readonly number[] {
   const folder = segmentsOf(store);
   return [...notes]
     .filter((name) => name.startsWith(folder) && name.endsWith('/forked'))
@@ -50,13 +50,13 @@ export async function noteSettings(
 }
 
 /** A damaged note counts as none. @throws BackupTargetError */
-export async function settingsOf(target: BackupTarget, copy: Copy, { notes }: Listing): Promise<CopySettings> {
+export async function settingsOf(target: BackupTarget, copy: Copy, { notes }: BackupListing): Promise<CopySettings> {
   const bytes = notes.has(settingsName(copy)) ? await readIfThere(target, settingsName(copy)) : undefined;
   return orUndefined(() => Object(JSON.parse(Buffer.from(bytes ?? []).toString()))) ?? {};
 }
 
 /** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */
-export function namesToPrune({ segments, packed, notes }: Listing, fromMs: number): readonly string[] {
+export function namesToPrune({ segments, packed, notes }: BackupListing, fromMs: number): readonly string[] {
   const needless = needlessSince([...segments, ...packed], fromMs);
   const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
   const theirNotes = [...copies.values()].flatMap((copy) => [settingsName(copy), damageName(copy), forkName(copy)]);

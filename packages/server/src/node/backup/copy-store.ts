@@ -9,7 +9,7 @@ import { forkName, noteSettings } from './copy-notes.ts';
 import { type CopySearch, canBeContinued, findCopy, hasRemovedSince, isUpToDate } from './find-copy.ts';
 import { isChain, listBackup } from './listing.ts';
 import { isAheadOfDisk, type OwnSegment, remember } from './own-segments.ts';
-import { type CommitThrottle, Pace, type PaceOptions } from './pace.ts';
+import { type CommitThrottle, CopyPace, type PaceOptions } from './pace.ts';
 import { pagesToCopy, type ReadFrom, readAll, readBehind } from './pages-to-copy.ts';
 import type { ReadAhead, ReadPlace } from './read-ahead.ts';
 import { type ReadOptions, type ReadSegment, readSegment, SEGMENT_LIMITS } from './read-segment.ts';
@@ -61,7 +61,7 @@ export async function copyStore(
   const start = await startOf(context, backup.target, options);
   if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
-  const pace = new Pace(context, throttle, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
+  const pace = new CopyPace(context, throttle, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
   return copyStore(context, backup, { ...options, last: undefined });
@@ -75,7 +75,12 @@ export async function* readForCut(
 ): AsyncGenerator<ReadSegment> {
   const { page } = options.limits ?? SEGMENT_LIMITS;
   await prepareToRead(context);
-  const pace = new Pace(context, options.throttle, { page, hurryAfterMs: 0, isTargetFailing: false, isUrgent: true });
+  const pace = new CopyPace(context, options.throttle, {
+    page,
+    hurryAfterMs: 0,
+    isTargetFailing: false,
+    isUrgent: true,
+  });
   try {
     const readNext = segmentReader(context, { after: place.upTo }, pace, options);
     for (let read: ReadSegment | undefined; !read?.isEnd; ) {
@@ -92,7 +97,7 @@ async function prepareToRead({ lostKeys, store }: Dependencies): Promise<void> {
   await store.shared?.refresh();
 }
 
-function segmentReader(context: Dependencies, from: ReadFrom, pace: Pace, options: CopyOptions, isFirst = false) {
+function segmentReader(context: Dependencies, from: ReadFrom, pace: CopyPace, options: CopyOptions, isFirst = false) {
   const [summary, pages] = [options.summarize?.(isFirst), pagesToCopy(context, from, pace)];
   return () => readSegment(context, pages, summary, options);
 }
@@ -122,7 +127,7 @@ async function addSegments(
   context: Dependencies,
   backup: Backup,
   { store: id, copy, epoch, beganAt, before, from }: Start,
-  pace: Pace,
+  pace: CopyPace,
   options: CopyOptions,
 ): Promise<OwnSegment | undefined> {
   const { store, clock } = context;

@@ -4,7 +4,7 @@ import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
 import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { type CopySettings, damageName, settingsOf } from './copy-notes.ts';
-import { copiesOf, isChain, type Listing, listBackup } from './listing.ts';
+import { type BackupListing, copiesOf, isChain, listBackup } from './listing.ts';
 import { asOwn, type OwnSegment } from './own-segments.ts';
 
 /* Decides whether a store adds to a copy that the target has, or begins a new full copy. */
@@ -61,7 +61,7 @@ export async function isStillIntact(target: BackupTarget, segment: SegmentName):
   return listing.segments.length > 0 && isIntact(listing.segments, listing);
 }
 
-function isIntact(copy: readonly SegmentName[], { notes }: Listing): boolean {
+function isIntact(copy: readonly SegmentName[], { notes }: BackupListing): boolean {
   return isChain(copy) && !notes.has(damageName(lastOf(copy)));
 }
 
@@ -77,7 +77,7 @@ function lastOf(copy: readonly SegmentName[]): SegmentName {
 async function usableEnd(
   context: Dependencies,
   target: BackupTarget,
-  listing: Listing,
+  listing: BackupListing,
   copy: readonly SegmentName[],
   { publicKey, region }: CopySettings,
 ): Promise<OwnSegment | undefined> {

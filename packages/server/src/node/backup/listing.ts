@@ -13,7 +13,7 @@ export interface Segment extends SegmentName {
 }
 
 /** What the names of the objects say about a backup. */
-export interface Listing {
+export interface BackupListing {
   /** The segments and packs, in the order of their names, without those that are `packed`. */
   readonly segments: readonly Segment[];
   /** What a pack has too, but was not removed yet. */
@@ -26,7 +26,7 @@ export interface Listing {
  * Lists the objects whose names begin with `prefix`. A node may pack segments meanwhile, so that the list has neither them nor their pack.
  * So if there is a gap, what a second list has is added. @throws BackupTargetError
  */
-export async function listBackup(target: BackupTarget, prefix = 'stores/'): Promise<Listing> {
+export async function listBackup(target: BackupTarget, prefix = 'stores/'): Promise<BackupListing> {
   const objects = new Map<string, BackupObject>();
   for await (const object of target.list(prefix)) objects.set(object.name, object);
   const listing = listingOf(objects.values());
@@ -54,7 +54,7 @@ export function firstAfterGap<One extends SegmentName>(segments: readonly One[])
   return undefined;
 }
 
-function listingOf(objects: Iterable<BackupObject>): Listing {
+function listingOf(objects: Iterable<BackupObject>): BackupListing {
   const all: Segment[] = [];
   const notes = new Set<string>();
   for (const object of objects) {

@@ -40,7 +40,7 @@ export interface PaceOptions {
 /** Pauses the commits of the store while any of its running copies is behind. */
 export class CommitThrottle {
   readonly #context: Dependencies;
-  readonly #paces = new Set<Pace>();
+  readonly #paces = new Set<CopyPace>();
   #isListening = false;
   #cancelPause: CancelTimer | undefined;
 
@@ -48,13 +48,13 @@ export class CommitThrottle {
     this.#context = context;
   }
 
-  add(pace: Pace): void {
+  add(pace: CopyPace): void {
     if (!this.#isListening) this.#context.store.onCommit(({ rows }) => this.#onCommit(rows));
     this.#isListening = true;
     this.#paces.add(pace);
   }
 
-  remove(pace: Pace): void {
+  remove(pace: CopyPace): void {
     this.#paces.delete(pace);
     this.releaseIfFree();
   }
@@ -102,7 +102,7 @@ export class CommitThrottle {
  *
  * Commits wait only for the work of this node. They never wait for the target, nor for a copy whose target is the slower part.
  */
-export class Pace {
+export class CopyPace {
   readonly #context: Dependencies;
   readonly #throttle: CommitThrottle;
   readonly #options: PaceOptions;

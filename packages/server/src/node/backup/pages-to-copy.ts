@@ -3,7 +3,7 @@ import type { RowPage, Store, StoredRow } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
 import { above } from '../store/rows/pages.ts';
 import type { OwnSegment } from './own-segments.ts';
-import type { Pace } from './pace.ts';
+import type { CopyPace } from './pace.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'store'>;
 
@@ -45,7 +45,7 @@ export async function readBehind(store: Store, segment: OwnSegment): Promise<Rea
 export async function* pagesToCopy(
   context: Dependencies,
   { after, key }: ReadFrom,
-  pace: Pace,
+  pace: CopyPace,
 ): AsyncGenerator<PageToCopy, never> {
   const { store, clusterClock } = context;
   let upTo = after;
@@ -67,7 +67,7 @@ async function* pagesByKey(
   { store, clusterClock }: Dependencies,
   first: RecordKey,
   upTo: Sequence,
-  pace: Pace,
+  pace: CopyPace,
 ): AsyncGenerator<PageToCopy> {
   const { records } = await store.metrics();
   const scan = (from: RecordKey): Promise<RowPage> => {

@@ -1,11 +1,11 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
-import type { Pace } from './pace.ts';
+import type { CopyPace } from './pace.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { ReadSegment } from './read-segment.ts';
 
-const PACE = stub<Pace>({ end: () => {}, waitFor: async () => {} });
+const PACE = stub<CopyPace>({ end: () => {}, waitFor: async () => {} });
 const placeAt = (upTo: number, copy = 1) => ({ store: 'us-1.a' as StoreId, copy, upTo: upTo as Sequence });
 const endAt = (upTo: number, bytes = 1) => ({ upTo, isEnd: true, segment: { bytes } }) as ReadSegment;
 

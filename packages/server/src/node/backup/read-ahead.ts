@@ -1,5 +1,5 @@
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
-import type { Pace } from './pace.ts';
+import type { CopyPace } from './pace.ts';
 import type { ReadSegment } from './read-segment.ts';
 
 /** A store that has changed by more than this since its copy last read it stays out of a cut. */
@@ -57,7 +57,7 @@ export class ReadAhead {
   async *segments(
     start: ReadPlace,
     readNext: () => Promise<ReadSegment>,
-    pace: Pace,
+    pace: CopyPace,
   ): AsyncGenerator<ReadSegment, void> {
     const { store, copy, upTo } = this.#place ?? {};
     if (store !== start.store || copy !== start.copy || upTo !== start.upTo) this.#place = undefined;
@@ -77,7 +77,7 @@ export class ReadAhead {
   }
 
   /** The segments of a cut fit only at the place from which they were read. */
-  async #take({ after, segments }: Waiting, pace: Pace): Promise<readonly ReadSegment[] | undefined> {
+  async #take({ after, segments }: Waiting, pace: CopyPace): Promise<readonly ReadSegment[] | undefined> {
     await pace.waitFor(segments);
     return after === this.#place ? segments : undefined;
   }

@@ -7,12 +7,12 @@ import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
 import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
-import { CallFailed, type CallHandler, Calls } from './calls.ts';
+import { CallFailed, Calls, type RequestHandler } from './calls.ts';
 
 const PEER = 'peer' as NodeName;
 const OTHER = 'other' as NodeName;
 
-function setUp(handler: CallHandler = () => Promise.resolve([1, 2, 3])) {
+function setUp(handler: RequestHandler = () => Promise.resolve([1, 2, 3])) {
   const time = new VirtualTime();
   const sent: Message[] = [];
   const state = { isUp: true, takes: (_message: Message) => true };

@@ -109,7 +109,7 @@ export function isForwardedWrite([kind]: Call): boolean {
   return kind === WRITE || kind === WRITE_MANY || kind === WRITE_STEP || kind === CHANGE || kind === TRANSACT;
 }
 
-export type CallHandler = (from: NodeName, request: Request, permit?: WritePermit) => Promise<unknown>;
+export type RequestHandler = (from: NodeName, request: Request, permit?: WritePermit) => Promise<unknown>;
 
 /**
  * Remote procedure calls between nodes, in both directions.
@@ -129,7 +129,7 @@ export class Calls {
   readonly #links: Links;
   readonly #clock: Clock;
   readonly #sleeps: Sleeps;
-  readonly #handler: CallHandler;
+  readonly #handler: RequestHandler;
   readonly #epoch: () => number;
   readonly #pending = new Map<number, Pending>();
   /** The number of pending calls to each peer. The limit applies per peer, so that one that never answers cannot block calls to others. */
@@ -148,7 +148,14 @@ export class Calls {
    * `firstId` is random, so that late answers to calls from before a restart match no new call. `epoch` returns the number of the current
    * phase of the layout, or 0 if the layout was never changed online. Each call carries it, because the peer may be in another phase.
    */
-  constructor(links: Links, clock: Clock, sleeps: Sleeps, firstId: number, handler: CallHandler, epoch: () => number) {
+  constructor(
+    links: Links,
+    clock: Clock,
+    sleeps: Sleeps,
+    firstId: number,
+    handler: RequestHandler,
+    epoch: () => number,
+  ) {
     this.#links = links;
     this.#clock = clock;
     this.#sleeps = sleeps;

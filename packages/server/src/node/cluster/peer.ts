@@ -10,8 +10,8 @@ import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { NOTHING, type Size } from '@meridian/core/cluster/placement/plan/placement-groups';
 import type { AnnouncedLinks, ToldRollback } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { Report } from '@meridian/core/replication/gc';
-import type { Refusal } from '../../ports/transport.ts';
+import type { ClaimReport } from '@meridian/core/replication/gc';
+import type { ConnectionRefusal } from '../../ports/transport.ts';
 import { type Grade, WELL } from './grade.ts';
 import { LinkMonitor } from './link-monitor.ts';
 import { NoticeCount } from './notice-count.ts';
@@ -24,7 +24,7 @@ export class Peer {
   readonly http: string;
   isUp = false;
   readonly link: LinkMonitor;
-  told: ToldGrades = ALL_WELL;
+  told: ReportedGrades = ALL_WELL;
   hasBadNearLink = false;
   /** See `Standing.slowLinks`. */
   slowLinks: readonly NodeName[] = [];
@@ -36,7 +36,7 @@ export class Peer {
   problems: readonly string[] = [];
   troubledLinks: AnnouncedLinks = [];
   /** The reason why the peer refuses connections from this node, if it does. */
-  refusal: Refusal | undefined;
+  refusal: ConnectionRefusal | undefined;
   lastMessageAtMs = Number.NEGATIVE_INFINITY;
   /** When the peer's last message arrived, on a clock that stands still while this process is paused (see `Peers`). */
   heardAtMs = Number.NEGATIVE_INFINITY;
@@ -128,7 +128,7 @@ export class Peer {
 }
 
 /** What a peer has last said of itself (`Standing`), and of its link to this node. */
-export interface ToldGrades {
+export interface ReportedGrades {
   readonly commitMs: number;
   readonly disk: Grade;
   readonly links: Grade;
@@ -137,7 +137,7 @@ export interface ToldGrades {
   readonly isLasting: boolean;
 }
 
-export const ALL_WELL: ToldGrades = { commitMs: 0, disk: WELL, links: WELL, link: WELL, isLasting: false };
+export const ALL_WELL: ReportedGrades = { commitMs: 0, disk: WELL, links: WELL, link: WELL, isLasting: false };
 
 /**
  * Whether stores may differ in a way that no replication stream fixes, as far as one node knows. A store's claims then prove too little.
@@ -181,7 +181,7 @@ export interface PeerVersions {
 }
 
 /** The claims of a peer's store as of its last report: how far it had merged the writes of each store, including its own. */
-export function claimsOf({ storeId: id, sequence, applied, promisedPastMs }: Peer): Report | undefined {
+export function claimsOf({ storeId: id, sequence, applied, promisedPastMs }: Peer): ClaimReport | undefined {
   if (id === undefined) return undefined;
   return { id, claims: new Map([...applied, [id, sequence]]), pastMs: promisedPastMs };
 }

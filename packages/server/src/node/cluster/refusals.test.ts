@@ -1,14 +1,19 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
-import type { Refusal } from '../../ports/transport.ts';
+import type { ConnectionRefusal } from '../../ports/transport.ts';
 import { codeOf, onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
-const UNKNOWN: Refusal = { reason: 'no such node', isStranger: true };
-const SECRET: Refusal = { reason: 'wrong secret', isStranger: false, isOfSettings: true };
-const SILENT: Refusal = { reason: 'it sends nothing', isStranger: false };
+const UNKNOWN: ConnectionRefusal = { reason: 'no such node', isStranger: true };
+const SECRET: ConnectionRefusal = { reason: 'wrong secret', isStranger: false, isOfSettings: true };
+const SILENT: ConnectionRefusal = { reason: 'it sends nothing', isStranger: false };
 
 /** Splits `node` from the `peers`, and tells it why, as its transport would. */
-function refuse(cluster: TestCluster, node: string, peers: readonly string[], refusal: Refusal | undefined): void {
+function refuse(
+  cluster: TestCluster,
+  node: string,
+  peers: readonly string[],
+  refusal: ConnectionRefusal | undefined,
+): void {
   for (const peer of peers) {
     cluster.split(node, peer);
     cluster.member(node).process?.transport.handler?.onRefused?.(peer as NodeName, refusal);

@@ -1,4 +1,4 @@
-import type { Refusal } from '../../ports/transport.ts';
+import type { ConnectionRefusal } from '../../ports/transport.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
@@ -9,14 +9,14 @@ import type { Peers } from './peers.ts';
 export class Refusals {
   readonly #peers: Peers;
   /** The last lasting refusal of each peer since it was connected. Unlike `Peer.refusal`, it stays while that peer is down. */
-  readonly #remembered = new Map<Peer, Refusal>();
+  readonly #remembered = new Map<Peer, ConnectionRefusal>();
 
   constructor(peers: Peers) {
     this.#peers = peers;
   }
 
   /** `refusal` is `undefined` if the peer does not refuse this node any more, or cannot be reached. */
-  note(peer: Peer, refusal: Refusal | undefined): void {
+  note(peer: Peer, refusal: ConnectionRefusal | undefined): void {
     peer.refusal = refusal;
     if (isLasting(refusal)) this.#remembered.set(peer, refusal);
   }
@@ -42,13 +42,13 @@ export class Refusals {
    * The refusal that keeps an empty store from the cluster's data, unless a connected peer has that data. One is enough, because empty
    * stores that accept each other look like a new cluster, however many they are.
    */
-  get ofEmptyStore(): Refusal | undefined {
+  get ofEmptyStore(): ConnectionRefusal | undefined {
     if ([...this.#peers.all()].some(({ isUp, isBootstrapped }) => isUp && isBootstrapped)) return undefined;
     const refusals = [...this.#remembered.values()];
     return refusals.find(({ isStranger }) => isStranger) ?? refusals[0];
   }
 }
 
-function isLasting(refusal: Refusal | undefined): refusal is Refusal {
+function isLasting(refusal: ConnectionRefusal | undefined): refusal is ConnectionRefusal {
   return refusal !== undefined && (refusal.isStranger || refusal.isOfSettings === true);
 }

@@ -4,9 +4,9 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { GREETING, type Message, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
-import type { Lane, Refusal, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+import type { ConnectionRefusal, Lane, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 
-const UNFINISHED: Refusal = {
+const UNFINISHED: ConnectionRefusal = {
   reason:
     'its upgrade to 0.6.0 is not finished. Run 0.6.0 on all nodes, this one last, and then "meridian upgrade finish"',
   isStranger: false,

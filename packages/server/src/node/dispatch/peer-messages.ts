@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { EXTRA, extraOf, requestEpoch } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import * as wire from '@meridian/core/protocol/messages';
-import type { Refusal, TransportHandler } from '../../ports/transport.ts';
+import type { ConnectionRefusal, TransportHandler } from '../../ports/transport.ts';
 import { AWAY } from '../cluster/grade.ts';
 import type { MessageHandler, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -78,7 +78,7 @@ export class PeerMessages implements TransportHandler {
     else this.#parts.sender.onLeft(node);
   }
 
-  onRefused(node: NodeName, refusal: Refusal | undefined): void {
+  onRefused(node: NodeName, refusal: ConnectionRefusal | undefined): void {
     const peer = this.#context.peers.get(node);
     if (peer) this.#context.refusals.note(peer, refusal);
   }

@@ -11,7 +11,7 @@ import { hopTo } from '../routing/peer-reads.ts';
 import { hedged } from '../routing/replica-reads.ts';
 import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
 import { noneInTime, noReplicaHere, noReplicaReached } from '../runtime/errors.ts';
-import type { Attempt } from '../runtime/timing.ts';
+import type { HedgedAttempt } from '../runtime/timing.ts';
 import { ensureStepBytes, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type DeciderContext, hasChoiceOfDecider, routeOf } from './deciders.ts';
@@ -115,7 +115,7 @@ export class DecidedReads {
   #atDecider(keys: readonly RecordKey[], request: RunningRequest, count: Count): Outcomes | Promise<Outcomes> {
     const { peers, endsHere } = routeOf(this.#context, keys);
     if (endsHere && peers.length === 0) return this.#here(keys, request, count);
-    const attempts: Attempt<Outcomes | null>[] = peers.map((peer) => ({
+    const attempts: HedgedAttempt<Outcomes | null>[] = peers.map((peer) => ({
       hedgeDelayMs: forwardHedgeDelayFor(peer),
       run: () => this.#at(peer, keys, request, count),
     }));

@@ -1,6 +1,6 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { addReport, NO_REPORTS, type Report, type Reports } from '@meridian/core/replication/gc';
+import { addReport, type ClaimReport, NO_REPORTS, type Reports } from '@meridian/core/replication/gc';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
@@ -62,7 +62,7 @@ export class ClaimReports {
    * Which writes `store` has merged, according to its latest report that tombstone removal may rely on. A report qualifies once this store
    * has merged the same writes. `undefined` if no report qualifies yet.
    */
-  of(store: StoreName): Report | undefined {
+  of(store: StoreName): ClaimReport | undefined {
     return this.#reports.get(store)?.counted;
   }
 }

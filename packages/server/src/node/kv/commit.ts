@@ -6,7 +6,7 @@ import type { Outcome } from '../service/outcome.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
 
 /** What a client asks of some keys of one namespace. `write.ts` carries it out. */
-export interface Commit {
+export interface ClientCommit {
   /**
    * - `each`: changes of different keys, which succeed or fail separately.
    * - `step`: operations on different keys, which take effect together or not at all (`service/several-keys.ts`).
@@ -36,7 +36,7 @@ export interface PreparedOperation extends KeyWrite<Mutation | undefined> {
   refusal: MeridianError | undefined;
 }
 
-export interface Committed {
+export interface CommitResult {
   readonly outcomes: readonly Outcome<OperationAnswer>[];
   /** Set if all operations have failed together. */
   readonly failure?: Error | undefined;

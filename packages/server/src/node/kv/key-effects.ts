@@ -3,14 +3,14 @@ import { createsKey } from '@meridian/core/record/edits/edit';
 import type { WallClock } from '../../ports/clock.ts';
 import type { KeyEffect } from '../gc/gc.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { Commit } from './commit.ts';
+import type { ClientCommit } from './commit.ts';
 import { withTtl } from './ttl.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** Describes each operation for `WriteThrottle`. A write on the condition of a version, such as the renewal of a lock, creates no key. */
 export function keyEffectsOf(
-  { operations }: Commit,
+  { operations }: ClientCommit,
   { conditions }: RequestOptions,
   namespace: Namespace,
   clock: WallClock,

@@ -15,7 +15,7 @@ import {
 import { type Outcome, resultOf } from '../service/outcome.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater } from '../service/several-keys.ts';
-import type { Committed } from './commit.ts';
+import type { CommitResult } from './commit.ts';
 import type { Reads } from './read.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
@@ -92,7 +92,7 @@ export class KeyValues implements KeyValueService {
     );
   }
 
-  #commit(namespace: string, operations: readonly KeyMutation[], options: RequestOptions): Promise<Committed> {
+  #commit(namespace: string, operations: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
     const { writes, locks } = this.#parts;
     const commit = { kind: 'each', operations } as const;
     if (!options.isOrderedWithUpdates) return writes.commit(namespace, commit, options);

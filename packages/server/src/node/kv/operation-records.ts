@@ -6,7 +6,7 @@ import { type KeyOperation, type OperationAnswer, type Receipt, RefusedError } f
 import type { Outcome } from '../service/outcome.ts';
 import type { Level } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { Commit, Committed } from './commit.ts';
+import type { ClientCommit, CommitResult } from './commit.ts';
 import type { Demand } from './demand.ts';
 import { SLOW_FROM_MS, type SlowRequests } from './slow-requests.ts';
 
@@ -82,7 +82,12 @@ export class OperationRecords {
   }
 
   /** A transaction, an update of several keys, or a step that has failed counts as one operation. In any other commit, each key counts. */
-  addCommit(request: RunningRequest, namespace: string, commit: Commit, { outcomes, failure }: Committed): void {
+  addCommit(
+    request: RunningRequest,
+    namespace: string,
+    commit: ClientCommit,
+    { outcomes, failure }: CommitResult,
+  ): void {
     const { catalog, metrics } = this.#context;
     const { kind, checks, operations } = commit;
     for (const { key } of operations) this.demand.onUse(namespace, key);

@@ -8,7 +8,7 @@ import { Conflict, type PutValue, type ReadAnswer } from '../service/key-values.
 import { asFailure, mapAll, type Outcome, resultOf } from '../service/outcome.ts';
 import type { WriteConditions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import type { Commit, CommitOperation, PreparedOperation } from './commit.ts';
+import type { ClientCommit, CommitOperation, PreparedOperation } from './commit.ts';
 import type { QuotaCheck } from './quota-check.ts';
 import type { Tokens } from './tokens.ts';
 import { refusalIfExpired, withDefaultTtl, withTtl } from './ttl.ts';
@@ -21,7 +21,7 @@ type Prepared = readonly Outcome<PreparedOperation>[];
 /** What all operations of one commit share. */
 interface Run {
   readonly namespace: Namespace;
-  readonly checks: Commit['checks'];
+  readonly checks: ClientCommit['checks'];
   /** The session token that is stored with the values. */
   readonly session: VersionVector;
   readonly request: RunningRequest;
@@ -46,7 +46,7 @@ export class Preparer {
    */
   prepareAll(
     namespace: Namespace,
-    commit: Commit,
+    commit: ClientCommit,
     session: VersionVector,
     request: RunningRequest,
   ): Prepared | Promise<Prepared> {
@@ -127,7 +127,7 @@ export class Preparer {
   /** The operations of an atomic commit need room together, and can use that of its deletes. */
   async #withRoom(
     { namespace, request }: Run,
-    commit: Commit,
+    commit: ClientCommit,
     preparing: Prepared | Promise<Prepared>,
   ): Promise<Prepared> {
     const prepared = await preparing;
@@ -143,7 +143,7 @@ export class Preparer {
   }
 }
 
-function withChecks({ operations, checks }: Commit): readonly CommitOperation[] {
+function withChecks({ operations, checks }: ClientCommit): readonly CommitOperation[] {
   if (!checks) return operations;
   if (checks.size === operations.length && operations.every(({ key }) => checks.has(key))) return operations;
   const unwritten = new Set(checks.keys());
@@ -152,7 +152,7 @@ function withChecks({ operations, checks }: Commit): readonly CommitOperation[] 
 }
 
 /** Turns refusals into failures, unless they have to be held back. @throws the first failure of an atomic commit */
-function admitted(prepared: Prepared, { kind }: Commit, { conditions }: RunningRequest): Prepared {
+function admitted(prepared: Prepared, { kind }: ClientCommit, { conditions }: RunningRequest): Prepared {
   const mayBeRetry = conditions?.idempotencyKey !== undefined;
   if (prepared.every(isUnrefused)) return prepared;
   return prepared.map((operation) => {

@@ -18,7 +18,7 @@ import { stalenessMsIn } from '../store/freshness/staleness.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
 import { headOf, SeenByWrite } from './answer-heads.ts';
 import { countingReads } from './atomic-batch-limits.ts';
-import type { Commit, CommitOperation, Committed, PreparedOperation } from './commit.ts';
+import type { ClientCommit, CommitOperation, CommitResult, PreparedOperation } from './commit.ts';
 import { keyEffectsOf } from './key-effects.ts';
 import type { OperationRecords } from './operation-records.ts';
 import type { Preparer } from './preparer.ts';
@@ -79,13 +79,13 @@ export class Writes {
    * Returns an outcome for each operation, in their order.
    * @throws Conflict if a check fails, and any other failure of a commit that is atomic or has checks
    */
-  async commit(name: string, commit: Commit, options: RequestOptions): Promise<Committed> {
+  async commit(name: string, commit: ClientCommit, options: RequestOptions): Promise<CommitResult> {
     const { catalog, clock, upgrade } = this.#context;
     const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operations } = this.#parts;
     // A step is atomic only in the store that decides it, or is a transaction, so it has no level to choose.
     const hasOtherLevel = commit.kind === 'step' && options.level !== 'eventual';
     const request = begin(clock, hasOtherLevel ? { ...options, level: 'eventual' } : options);
-    let committed: Committed;
+    let committed: CommitResult;
     try {
       if (!catalogMonitor.isFresh(request.deadline.startedAtMs)) await catalogMonitor.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
@@ -125,7 +125,7 @@ export class Writes {
   #applyEachStrong(
     { namespace, request }: Run,
     prepared: Mutations,
-  ): Committed['outcomes'] | Promise<Committed['outcomes']> {
+  ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
     return mapAll<Outcome<PreparedWrite>, Outcome<OperationAnswer>>(prepared, (write) => {
       if (write instanceof Error) return write;
       const { asked, refusal } = write;
@@ -139,7 +139,7 @@ export class Writes {
     run: Run,
     prepared: readonly Outcome<PreparedOperation>[],
     written: readonly Outcome<WriteOutcome>[],
-  ): Committed['outcomes'] {
+  ): CommitResult['outcomes'] {
     const behindMs = stalenessMsIn(this.#context, run.namespace);
     let next = 0;
     return prepared.map((operation) => {
@@ -149,7 +149,11 @@ export class Writes {
     });
   }
 
-  async #applyAtomically(run: Run, commit: Commit, prepared: readonly PreparedOperation[]): Promise<Committed> {
+  async #applyAtomically(
+    run: Run,
+    commit: ClientCommit,
+    prepared: readonly PreparedOperation[],
+  ): Promise<CommitResult> {
     const { namespace, session, request } = run;
     const { strongTransactions, recordWrites, reads } = this.#parts;
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
@@ -210,7 +214,7 @@ function unrefused(prepared: Mutations): readonly PreparedWrite[] {
 }
 
 /** Keys that fail separately have their errors as outcomes. The only key of an update fails like an atomic commit. */
-function throwFailureOf({ kind, checks }: Commit, { outcomes, failure }: Committed): void {
+function throwFailureOf({ kind, checks }: ClientCommit, { outcomes, failure }: CommitResult): void {
   const thrown = kind === 'each' ? checks && outcomes[0] : failure;
   if (!(thrown instanceof Error)) return;
   throw checks && thrown instanceof MeridianError && thrown.code === 'CONDITION_FAILED' ? new Conflict() : thrown;

@@ -9,13 +9,13 @@ import type { Links } from '../links/links.ts';
 import { FLOW } from '../links/traffic.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel } from '../service/channels.ts';
-import { append, isContinued, RUN_BYTES, type Run } from './run.ts';
+import { append, isContinued, type MessageRun, RUN_BYTES } from './run.ts';
 
 /** The interval at which a busy link is polled. */
 const RETRY_MS = 5;
 const ORIGIN_LENGTH = 12;
 
-interface QueuedRun extends Run {
+interface QueuedRun extends MessageRun {
   readonly sinceMs: number;
   /** The writes that its publishers had made before. */
   after: VersionVector;

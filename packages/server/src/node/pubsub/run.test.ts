@@ -1,11 +1,11 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import type { Channel } from '../service/channels.ts';
-import { append, isContinued, RUN_BYTES, type Run } from './run.ts';
+import { append, isContinued, type MessageRun, RUN_BYTES } from './run.ts';
 
 const SHOP = 'shop.1' as NamespaceId;
 const NEWS: Channel = { kind: 'channel', name: 'news' };
-const newRun = (): Run => ({ namespace: SHOP, channel: NEWS, bodies: [], bytes: 0 });
+const newRun = (): MessageRun => ({ namespace: SHOP, channel: NEWS, bodies: [], bytes: 0 });
 
 it('never mixes the messages of different namespaces or channels', () => {
   expect(isContinued(newRun(), SHOP, { ...NEWS })).toBe(true);

@@ -10,7 +10,7 @@ export const RUN_BYTES = 64 * 1024;
 const MESSAGE_BYTES = 64;
 
 /** A batch of consecutive messages on one channel. They are matched, encoded and sent together. */
-export interface Run {
+export interface MessageRun {
   readonly namespace: NamespaceId;
   readonly channel: Channel;
   readonly bodies: Uint8Array[];
@@ -18,12 +18,12 @@ export interface Run {
 }
 
 /** Whether the next message may be added to this run. */
-export function isContinued(run: Run, namespace: NamespaceId, { kind, name }: Channel): boolean {
+export function isContinued(run: MessageRun, namespace: NamespaceId, { kind, name }: Channel): boolean {
   return run.bytes < RUN_BYTES && run.namespace === namespace && run.channel.name === name && run.channel.kind === kind;
 }
 
 /** Adds a message to the run, and returns the number of bytes that the message counts towards size limits. */
-export function append(run: Run, body: Uint8Array): number {
+export function append(run: MessageRun, body: Uint8Array): number {
   const bytes = bytesOfMessage(run.channel.name, body);
   run.bodies.push(body);
   run.bytes += bytes;

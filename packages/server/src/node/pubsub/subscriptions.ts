@@ -5,7 +5,7 @@ import type { Clock } from '../../ports/clock.ts';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel, ChannelSink, Subscription, Topic } from '../service/channels.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { append, isContinued, type Run } from './run.ts';
+import { append, isContinued, type MessageRun } from './run.ts';
 import { type Group, Subscriber } from './subscriber.ts';
 import { Topics } from './topics.ts';
 
@@ -15,7 +15,7 @@ import { Topics } from './topics.ts';
  */
 const DUE_DELIVERIES = 1_024;
 
-interface DueRun extends Run {
+interface DueRun extends MessageRun {
   readonly audience: readonly Group[];
   readonly receivers: number;
 }

@@ -2,7 +2,7 @@ import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
-import { RequestLimits } from './request-limits.ts';
+import { RequestLimiter } from './request-limits.ts';
 
 const LIMITS: RateLimits = {
   perAddress: { perSecond: 10, burst: 20 },
@@ -17,7 +17,7 @@ function open() {
   const write = (fields: object, event: string) => void lines.push({ event, ...fields });
   const passed = { ms: 0 };
   const clock = { monotonicMs: () => passed.ms } as Clock;
-  const limits = new RequestLimits(LIMITS, clock, { debug: write, info: write, warn: write, error: write });
+  const limits = new RequestLimiter(LIMITS, clock, { debug: write, info: write, warn: write, error: write });
   return { lines, passed, limits };
 }
 

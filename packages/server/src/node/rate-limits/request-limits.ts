@@ -29,7 +29,7 @@ type LimitName = LimitReached['limit'];
  * full rate, and subtracts the usage that the region's other nodes report in their pings. So in the long run a client gets the same rate
  * whether it uses one node or all.
  */
-export class RequestLimits implements service.RequestLimits {
+export class RequestLimiter implements service.RequestLimits {
   readonly #limits: RateLimits;
   readonly #clock: Clock;
   readonly #log: LimitLog;

@@ -1,7 +1,7 @@
 import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { placementsOf } from '@meridian/core/cluster/placement/namespace';
 import { descends, EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import type { Report } from '@meridian/core/replication/gc';
+import type { ClaimReport } from '@meridian/core/replication/gc';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -13,7 +13,7 @@ type Dependencies = Pick<
 >;
 
 /** What this store knows of another store at the start of an anti-entropy comparison with it. */
-interface BeforeComparison extends Report {
+interface BeforeComparison extends ClaimReport {
   /**
    * The ids of the disks that were already lost when the comparison began. The peer can receive no more writes from them. So the comparison
    * brings this store every write of those disks that the peer will ever have.

@@ -16,7 +16,7 @@ import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/r
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
 import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/protocol/calls';
 import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
-import type { KeyRange } from '@meridian/core/replication/digests/range-digests';
+import type { DigestRange } from '@meridian/core/replication/digests/range-digests';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -181,7 +181,7 @@ export class StoreComparison implements ComparisonService {
     }
   }
 
-  async #compareKeys(run: Run, range: KeyRange): Promise<void> {
+  async #compareKeys(run: Run, range: DigestRange): Promise<void> {
     const { store, calls } = this.#context;
     const { requestId, timeoutMs } = run.options;
     const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : above(range.upTo);

@@ -2,10 +2,10 @@ import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meri
 import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@meridian/core/protocol/calls';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import {
+  type DigestRange,
   decodeRanges,
   differingRanges,
   encodeRanges,
-  type KeyRange,
   type Pair,
   rangesOf,
 } from '@meridian/core/replication/digests/range-digests';
@@ -42,9 +42,9 @@ const WORK_MS = 10;
 export async function* differingIn(
   context: Dependencies,
   peer: Peer,
-  range: KeyRange,
+  range: DigestRange,
   options: RequestOptions,
-): AsyncGenerator<KeyRange> {
+): AsyncGenerator<DigestRange> {
   for await (const large of compare(context, peer, range, CHUNKS_JOINED, options))
     yield* compare(context, peer, large, 1, options);
 }
@@ -56,10 +56,10 @@ export async function* differingIn(
 export async function* differingForLonger(
   context: Dependencies,
   peer: Peer,
-  range: KeyRange,
+  range: DigestRange,
   options: RequestOptions,
-): AsyncGenerator<KeyRange> {
-  const found: KeyRange[] = [];
+): AsyncGenerator<DigestRange> {
+  const found: DigestRange[] = [];
   for await (const differing of differingIn(context, peer, range, options)) {
     const before = found.at(-1);
     if (before?.upTo === differing.after) found[found.length - 1] = { ...differing, after: before.after };
@@ -73,10 +73,10 @@ export async function* differingForLonger(
 async function* compare(
   context: Dependencies,
   peer: Peer,
-  { after, upTo }: KeyRange,
+  { after, upTo }: DigestRange,
   chunksJoined: number,
   options: RequestOptions,
-): AsyncGenerator<KeyRange> {
+): AsyncGenerator<DigestRange> {
   const { store, storeChunks } = context;
   const keys = chunksJoined * storeChunks.chunkKeys;
   const pair = pairWith(context, peer.storeName);
@@ -111,7 +111,7 @@ async function askDigests(
  * Schedules the digests of a range of keys to be recomputed. Call it if the digests of two stores differed although all their records were
  * equal. The cached digest is then out of date, because a record was removed or changed without a commit that this node saw.
  */
-export function scanAgain(context: Dependencies, { after, upTo }: KeyRange): void {
+export function scanAgain(context: Dependencies, { after, upTo }: DigestRange): void {
   context.storeChunks.of(namespaceIdOf(after))?.list.scanAgain(after, upTo);
 }
 
@@ -141,7 +141,7 @@ function pairWith(context: Dependencies, other: StoreName): Pair {
  * Returns the chunks that cover a range of keys, with their digests brought up to date. A chunk is a run of adjacent keys. If that takes
  * longer than `forMs`, it stops early, at the next chunk whose last key belongs on both stores. The returned `upTo` says how far it got.
  */
-async function readChunks(context: Dependencies, { after, upTo }: KeyRange, forMs: number, { isShared }: Pair) {
+async function readChunks(context: Dependencies, { after, upTo }: DigestRange, forMs: number, { isShared }: Pair) {
   const { clock, storeChunks } = context;
   let workingSinceMs = clock.monotonicMs();
   const untilMs = workingSinceMs + forMs;

@@ -39,7 +39,7 @@ const DISTRUST_MS = 60_000;
 const FETCH_MAX = { keys: 1_000, bytes: 1024 * 1024 };
 
 /** The stream that the batches belong to. */
-export interface Source extends StreamName {
+export interface SourceStream extends StreamName {
   readonly storeId: StoreId;
   readonly isBootstrap: boolean;
   isCurrent(): boolean;
@@ -82,7 +82,7 @@ export class RowExpander {
    * Returns the same batches with whole rows, or `undefined` if the origin has removed one of them since. The stream must then be requested
    * again. @throws CallFailed, MeridianError
    */
-  async expand(source: Source, batches: readonly ReplicationBatch[]): Promise<ReplicationBatch[] | undefined> {
+  async expand(source: SourceStream, batches: readonly ReplicationBatch[]): Promise<ReplicationBatch[] | undefined> {
     const latest = new Map<RecordKey, Row>();
     const byBatch = batches.map((batch) => rowsIn(batch, latest));
     const rows = byBatch.flat();
@@ -99,7 +99,7 @@ export class RowExpander {
     });
   }
 
-  async #findNearby(source: Source, all: readonly Row[]): Promise<void> {
+  async #findNearby(source: SourceStream, all: readonly Row[]): Promise<void> {
     const { clock } = this.#context;
     let movedAtMs = clock.monotonicMs();
     for (let [open, looks] = [all, 0]; open.length > 0 && source.isCurrent(); looks++) {
@@ -115,7 +115,10 @@ export class RowExpander {
   }
 
   /** Tries the bases that there are now. Returns the rows for which one may still come, and the neighbours that they wait for. */
-  async #look(source: Source, open: readonly Row[]): Promise<{ rows: readonly Row[]; neighbours: readonly Peer[] }> {
+  async #look(
+    source: SourceStream,
+    open: readonly Row[],
+  ): Promise<{ rows: readonly Row[]; neighbours: readonly Peer[] }> {
     const { localStore, links, catalog } = this.#context;
     const isAcceptArriving = links.isArriving(source.node, FLOW.requests);
     const own = await localStore.readAllBytes(open.map(({ key }) => key));
@@ -152,7 +155,7 @@ export class RowExpander {
     return { rows: left.filter((row) => isOpen(row) && awaited.has(row)), neighbours };
   }
 
-  #expandChange(source: Source, row: Row, own: Uint8Array | undefined): void {
+  #expandChange(source: SourceStream, row: Row, own: Uint8Array | undefined): void {
     const { key, sequence } = row;
     const last = this.#received.get(source, key);
     // A record that was fetched has the writes of those that were on their way meanwhile.
@@ -161,7 +164,7 @@ export class RowExpander {
     if (row.whole) this.#received.keepIfNewer(source, key, { row: row.whole, sequence });
   }
 
-  async #fetchChanges(source: Source, rows: readonly Row[]): Promise<void> {
+  async #fetchChanges(source: SourceStream, rows: readonly Row[]): Promise<void> {
     const calls = [...chunksOf(rows)].map((keys) => fetchDifferences(this.#context, source.node, keys, source.stream));
     const fetched = new Map((await Promise.all(calls)).flat());
     for (const [key, row] of fetched)
@@ -184,7 +187,7 @@ export class RowExpander {
   }
 
   /** Whether the origin's stream to the neighbour may still bring it the row. */
-  #mayGet(neighbour: Peer, { storeId, isBootstrap }: Source, { upTo }: Row): boolean {
+  #mayGet(neighbour: Peer, { storeId, isBootstrap }: SourceStream, { upTo }: Row): boolean {
     const isTrusted = (this.#distrustedUntilMs.get(neighbour) ?? 0) <= this.#context.clock.monotonicMs();
     const isCutOff = neighbour.layout?.unreachable.includes(storeNameOf(storeId));
     return (

@@ -35,7 +35,7 @@ interface Receiver {
   readonly decompress?: Decompress;
 }
 
-export interface MergedChanges {
+export interface MergedBatches {
   /** The new position of the stream. `undefined` if no batch could be merged, because an earlier batch is missing. */
   readonly position: StreamPosition | undefined;
   readonly mergedTo: Sequence;
@@ -53,7 +53,7 @@ export function mergeChanges(
   view: UpdateView,
   batches: readonly ReplicationBatch[],
   receiver: Receiver,
-): UpdateDecision<MergedChanges> {
+): UpdateDecision<MergedBatches> {
   const { origin, stream, wallMs, addChosen, isBootstrapEnding } = receiver;
   let { mergedTo } = stream;
   let position: StreamPosition = view.position(origin) ?? START_POSITION;

@@ -3,7 +3,7 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import { CHANGED_KEYS_MAX, EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import { bytesOfRows, type RowEntries } from '@meridian/core/protocol/message-fields';
-import type { Commit, StoredRow } from '../../ports/store.ts';
+import type { StoreCommit, StoredRow } from '../../ports/store.ts';
 import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -34,7 +34,7 @@ export class Overtaker {
     this.#isWanted = isWanted;
   }
 
-  onSentAhead({ from, upTo }: Commit): void {
+  onSentAhead({ from, upTo }: StoreCommit): void {
     if (this.#readTo === from) this.#readTo = upTo;
   }
 

@@ -31,7 +31,7 @@ import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import { type ExpandDependencies, hasDeltas, RowExpander } from './expand-rows.ts';
 import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
-import { type MergedChanges, mergeChanges } from './merge-changes.ts';
+import { type MergedBatches, mergeChanges } from './merge-changes.ts';
 
 type Dependencies = Pick<NodeContext, 'log' | 'metrics' | 'valueCompressor' | 'placement' | 'status' | 'store'> &
   ExpandDependencies;
@@ -405,7 +405,7 @@ export class StreamReceiver {
     return bootstrap.isBootstrapped() && catalog.isArriving(key) && peers.get(node)?.isBootstrapped === false;
   }
 
-  #afterMerge(origin: Origin, stream: number, { position, mergedTo, rows, missingOwnSequence }: MergedChanges): void {
+  #afterMerge(origin: Origin, stream: number, { position, mergedTo, rows, missingOwnSequence }: MergedBatches): void {
     if (this.#isStopped) return;
     if (!position) {
       // A batch is missing. Request the stream again, unless that has already happened.

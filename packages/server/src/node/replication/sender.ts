@@ -19,7 +19,7 @@ import {
   type Unfollow,
 } from '@meridian/core/protocol/messages';
 import { isWanted } from '@meridian/core/replication/change-stream';
-import type { Commit, StoredRow } from '../../ports/store.ts';
+import type { StoreCommit, StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Transfer } from '../links/bulk-sender.ts';
 import { FLOW } from '../links/traffic.ts';
@@ -351,7 +351,7 @@ export class StreamSender {
   }
 
   /** Sends a new commit to each follower that has been sent all earlier ones. The other followers catch up from the index. */
-  onCommit(commit: Commit): void {
+  onCommit(commit: StoreCommit): void {
     this.#times.add(commit.upTo, this.#context.clock.monotonicMs());
     for (const follower of this.#followers.values()) {
       if (this.#hasBacklog(follower)) {

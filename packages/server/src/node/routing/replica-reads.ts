@@ -6,7 +6,7 @@ import { decodeStored } from '@meridian/core/replication/stored-record';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
 import { noneInTime, noReplicaReached, storeTooSlow } from '../runtime/errors.ts';
-import { type Attempt, firstSuccess } from '../runtime/timing.ts';
+import { firstSuccess, type HedgedAttempt } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { damagedRecord, lostWithDamage } from '../store/store-errors.ts';
 import { gradeBorneBy } from './by-grade.ts';
@@ -97,7 +97,7 @@ export async function hereFirst<Answer>(
  */
 export function hedged<Answer>(
   { clock }: Dependencies,
-  attempts: readonly Attempt<Answer>[],
+  attempts: readonly HedgedAttempt<Answer>[],
   deadline: Deadline,
   late: () => Error,
 ): Promise<Answer> {
@@ -106,12 +106,12 @@ export function hedged<Answer>(
   });
 }
 
-function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly Attempt<ReadOutcome>[] {
+function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly HedgedAttempt<ReadOutcome>[] {
   return liveReplicas(context, read.key, gradeBorneBy(read.request)).map((peer) => attemptAt(context, peer, read));
 }
 
 /** One attempt of a hedged read, at `peer`. */
-export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead): Attempt<ReadOutcome> {
+export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead): HedgedAttempt<ReadOutcome> {
   return { hedgeDelayMs: hedgeDelayFor(peer), run: () => readAt(context, peer, read) };
 }
 

@@ -42,7 +42,7 @@ export async function isDoneWithin(clock: Clock, timeoutMs: number, isDone: () =
   return isDone();
 }
 
-export interface Attempt<Result> {
+export interface HedgedAttempt<Result> {
   /** If there is no answer after this time, the next attempt starts as well. */
   readonly hedgeDelayMs: number;
   readonly run: () => Promise<Result>;
@@ -52,7 +52,7 @@ export interface Attempt<Result> {
  * Hedges several attempts, and resolves with the first success. The next attempt starts when one fails or exceeds its `hedgeDelayMs`, so it
  * must be safe to run them all. Rejects with the last failure when all have failed.
  */
-export function firstSuccess<Result>(clock: Clock, attempts: readonly Attempt<Result>[]): Promise<Result> {
+export function firstSuccess<Result>(clock: Clock, attempts: readonly HedgedAttempt<Result>[]): Promise<Result> {
   return new Promise((resolve, reject) => {
     let started = 0;
     let failed = 0;

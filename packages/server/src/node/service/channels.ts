@@ -1,6 +1,6 @@
 import { textOfUtf8 } from '@meridian/core/base/texts';
 import type { RequestOptions } from './request.ts';
-import type { Right, Rights, Wanted } from './rights.ts';
+import type { Right, Rights, WantedRight } from './rights.ts';
 import type { Reidentify } from './watch.ts';
 
 /**
@@ -90,7 +90,7 @@ function keyOf(name: string): string {
 }
 
 /** The rights that a subscription needs for as long as it lasts. A pattern also needs `list`, because it reveals channel names. */
-export function wantedToSubscribe(namespace: string, topic: Topic): readonly Wanted[] {
+export function wantedToSubscribe(namespace: string, topic: Topic): readonly WantedRight[] {
   if (topic.kind !== 'pattern') return [{ verb: 'read', namespace, key: keyOf(topic.name) }];
   return (['list', 'read'] as const).map((verb) => ({ verb, namespace, prefix: keyOf(topic.start) }));
 }

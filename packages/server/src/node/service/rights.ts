@@ -33,7 +33,7 @@ export type Rights<Calls> = { readonly [Call in keyof Calls]: Right };
 /**
  * The permission that a request needs, and the namespace or key for which it needs it. Without a namespace, it concerns the whole cluster.
  */
-export interface Wanted {
+export interface WantedRight {
   readonly verb: Verb;
   readonly namespace?: string;
   readonly key?: string;
@@ -57,7 +57,7 @@ export interface Guard {
    * Throws unless the client has this permission. In access mode `log` it only logs the refusal, unless `strict` is set.
    * @throws FORBIDDEN, UNAUTHENTICATED
    */
-  check(wanted: Wanted, caller: Caller, strict?: boolean): void;
+  check(wanted: WantedRight, caller: Caller, strict?: boolean): void;
   /**
    * Throws unless the client has at least one permission in the namespace.
    * @throws FORBIDDEN, UNAUTHENTICATED

@@ -1,8 +1,8 @@
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
-import type { Scope } from '@meridian/core/replication/watch/scope';
+import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { ReadAnswer, SeenValue } from './key-values.ts';
 import type { RequestOptions } from './request.ts';
-import { type Rights, toReadKey, type Wanted } from './rights.ts';
+import { type Rights, toReadKey, type WantedRight } from './rights.ts';
 
 export interface WatchService {
   /**
@@ -11,11 +11,11 @@ export interface WatchService {
    */
   open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch>;
   /** Reads a key again and again, until the answer is news to the client or its time is over. Returns the newest answer. */
-  readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<WaitedAnswer>;
+  readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<WaitedAnswer>;
 }
 
 export interface WatchRequest {
-  readonly scope: Scope;
+  readonly scope: WatchScope;
   /** Where to go on. `now` skips the state. */
   readonly cursor?: string | undefined;
   readonly withValues: boolean;
@@ -30,7 +30,7 @@ export interface Watch {
 
 /** What can check the rights of a client. */
 export interface RightsCheck {
-  checkAhead(wanted: Wanted, caller: RequestOptions): void;
+  checkAhead(wanted: WantedRight, caller: RequestOptions): void;
 }
 
 /**
@@ -51,7 +51,7 @@ export interface WatchSink {
   fail(error: unknown): void;
 }
 
-export interface Waiting {
+export interface ReadWait {
   readonly waitMs: number;
   /** The tags of the versions that the client has. An older answer is never news. */
   readonly tags?: readonly string[] | undefined;
@@ -102,7 +102,7 @@ export type WatchEvent =
 export function wantedToWatch(
   namespace: string,
   { scope, withValues }: Pick<WatchRequest, 'scope' | 'withValues'>,
-): readonly Wanted[] {
+): readonly WantedRight[] {
   if (!scope.isPrefix) return [{ verb: 'read', namespace, key: scope.text }];
   const verbs = withValues ? (['list', 'read'] as const) : (['list'] as const);
   return verbs.map((verb) => ({ verb, namespace, prefix: scope.text }));

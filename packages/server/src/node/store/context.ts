@@ -15,7 +15,7 @@ import type { Refusals } from '../cluster/refusals.ts';
 import type { sharedCallsOf } from '../cluster/shared-calls.ts';
 import type { Upgrade } from '../cluster/upgrade.ts';
 import type { Links } from '../links/links.ts';
-import type { RequestLimits } from '../rate-limits/request-limits.ts';
+import type { RequestLimiter } from '../rate-limits/request-limits.ts';
 import type { CacheLimits } from '../runtime/limits.ts';
 import type { LoadShedding } from '../runtime/load-window.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
@@ -101,7 +101,7 @@ export interface NodeContext {
   /** Tracks a rolling upgrade, and says whether features that the previous release lacks may be used yet. */
   readonly upgrade: Upgrade;
   /** The rate limits on clients. `undefined` if none are configured. */
-  readonly requestLimits: RequestLimits | undefined;
+  readonly requestLimits: RequestLimiter | undefined;
   readonly cacheLimits: CacheLimits;
   readonly shedding: LoadShedding;
   readonly quotas: NamespaceQuotas;

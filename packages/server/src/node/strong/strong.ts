@@ -7,7 +7,7 @@ import { CHANGE, CONSULT, END_LEASE, INSPECT, LEASE, REGISTER, RESOLVE, TRANSACT
 import { EXTRA, extraOf, knownValues, leaseScope } from '@meridian/core/protocol/extra-fields';
 import { CHOSEN, DECIDED, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';
-import type { Commit } from '../../ports/store.ts';
+import type { StoreCommit } from '../../ports/store.ts';
 import type { CallHandlers, MessageHandlers } from '../cluster/handlers.ts';
 import type { BackgroundTask } from '../runtime/background-task.ts';
 import type { LeaseHolders } from '../service/status.ts';
@@ -99,7 +99,7 @@ export interface Strong {
   // What the node passes in.
 
   /** Takes each commit of the store, and returns it without the rows that replication need not send. */
-  onCommit(commit: Commit): Commit;
+  onCommit(commit: StoreCommit): StoreCommit;
   readonly calls: CallHandlers<
     | (typeof REGISTER | typeof CHANGE | typeof CONSULT)
     | (typeof LEASE | typeof END_LEASE)

@@ -12,7 +12,7 @@ import { assertGoesOn } from '@meridian/core/replication/watch/watch-invariants'
 import type { Clock } from '../../ports/clock.ts';
 import { yieldToOthers } from '../runtime/timing.ts';
 import type { WantedKeys } from './page.ts';
-import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
+import { type FetchedPage, type PageEntry, type Pages, partsUntilMsOf } from './pages.ts';
 import { afterPage, offsetIn, progressAt, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
 import { Review } from './review.ts';
 import type { NamespaceView, Views } from './views.ts';
@@ -157,7 +157,7 @@ export class WatcherCatchUp {
     const entries = await this.#parts.pages.entriesOf(view, page, keys, watcher.asked.withValues);
     const before = withPartsUntil(watcher.own as WatchProgress, partsUntilMsOf(entries));
     const after = afterPage(before, page, view.epoch);
-    const upTo = (entry: Entry): WatchProgress =>
+    const upTo = (entry: PageEntry): WatchProgress =>
       withOffset(before, page.source, offsetBefore(entry, offsetIn(before, page.source), page.to));
     // A client that takes only a few events on each connection must get ahead too. The whole state is taken in one go.
     const isStepwise = !watcher.isReady && !isWalking(before.checkpoint);

@@ -4,7 +4,7 @@ import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
 import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
 import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
 import type { SourceOffset } from '@meridian/core/replication/watch/offset';
-import type { Scope } from '@meridian/core/replication/watch/scope';
+import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Seal } from '../../ports/seal.ts';
 
@@ -27,7 +27,7 @@ export class Cursors {
     this.#hashes = hashes;
   }
 
-  tagOf(namespace: string, { text, isPrefix }: Scope): string {
+  tagOf(namespace: string, { text, isPrefix }: WatchScope): string {
     return BigInt.asUintN(32, this.#hashes.text(`${namespace}\0${isPrefix}\0${text}`)).toString(36);
   }
 

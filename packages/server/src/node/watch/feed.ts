@@ -2,7 +2,7 @@ import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/base/id
 import { invariant } from '@meridian/core/base/invariant';
 import { WATCH_SCOPES_MAX } from '@meridian/core/protocol/calls';
 import { earlierOf, isBeyond, isSameOffset, offsetBefore, WRITTEN } from '@meridian/core/replication/watch/offset';
-import { isInScope, type Scope, ScopeIndex } from '@meridian/core/replication/watch/scope';
+import { isInScope, ScopeIndex, type WatchScope } from '@meridian/core/replication/watch/scope';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { PING_MS } from '../runtime/limits.ts';
@@ -10,7 +10,7 @@ import { sleep, yieldToOthers } from '../runtime/timing.ts';
 import type { KeyEvent } from '../service/watch.ts';
 import type { WatcherCatchUp } from './catch-up.ts';
 import type { WantedKeys } from './page.ts';
-import { type Entry, type FetchedPage, type Pages, partsUntilMsOf } from './pages.ts';
+import { type FetchedPage, type PageEntry, type Pages, partsUntilMsOf } from './pages.ts';
 import { afterPage, offsetIn, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
 import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
@@ -56,7 +56,7 @@ export class Feed {
   /** The members that have progress of their own. */
   readonly #joining = new Set<Member>();
   /** What the sources are asked for. It may have keys of members that have left. */
-  #scopes: readonly Scope[] | undefined;
+  #scopes: readonly WatchScope[] | undefined;
   #progress: WatchProgress;
   /** The last event of each register, whose row is written several times for one value. */
   #lastEvents = new Map<RecordKey, Pick<KeyEvent, 'type' | 'version'> & { readonly joins: number }>();
@@ -150,7 +150,7 @@ export class Feed {
     await delivered;
   }
 
-  async #deliver(page: FetchedPage, entries: readonly Entry[], joining: ReadonlySet<Member>): Promise<void> {
+  async #deliver(page: FetchedPage, entries: readonly PageEntry[], joining: ReadonlySet<Member>): Promise<void> {
     const { clock, watchersInTurn } = this.#parts;
     this.#progress = withPartsUntil(this.#progress, partsUntilMsOf(entries));
     const after = afterPage(this.#progress, page, this.view.epoch);
@@ -178,10 +178,10 @@ export class Feed {
   /** The entries that are new to each member. Joining members are listed even without any, because their progress must advance. */
   #batchesOf(
     { source }: FetchedPage,
-    entries: readonly Entry[],
+    entries: readonly PageEntry[],
     joining: ReadonlySet<Member>,
-  ): ReadonlyMap<Member, readonly Entry[]> {
-    const batches = new Map<Member, Entry[]>([...joining].map((member) => [member, []]));
+  ): ReadonlyMap<Member, readonly PageEntry[]> {
+    const batches = new Map<Member, PageEntry[]>([...joining].map((member) => [member, []]));
     const offset = offsetIn(this.#progress, source);
     for (const entry of entries) {
       const newFrom = isBeyond(entry, offset) ? this.#firstWithout(entry) : this.#joins;
@@ -200,7 +200,7 @@ export class Feed {
    * The number of the first member that may lack this event. A tombstone can be removed and written again, and who has joined in between
    * has never seen it. An expiry has the version of its value. If the row is written just then, no other list tells of it.
    */
-  #firstWithout({ list, key, event: { type, version } }: Entry): number {
+  #firstWithout({ list, key, event: { type, version } }: PageEntry): number {
     if (version === undefined || list !== WRITTEN) return 0;
     const last = this.#lastEvents.get(key);
     const isRepeated = last?.version === version && last.type === type;
@@ -210,7 +210,7 @@ export class Feed {
     return isRepeated ? last.joins : 0;
   }
 
-  #serve(member: Member, page: FetchedPage, entries: readonly Entry[], ofFeed: WatchProgress): void {
+  #serve(member: Member, page: FetchedPage, entries: readonly PageEntry[], ofFeed: WatchProgress): void {
     const { watcher } = member;
     const own = member.own && withPartsUntil(member.own, partsUntilMsOf(entries));
     const before = own ?? this.#progress;
@@ -233,7 +233,7 @@ export class Feed {
   }
 }
 
-function covers(asked: Scope, scope: Scope): boolean {
+function covers(asked: WatchScope, scope: WatchScope): boolean {
   return isInScope(scope.text, asked) && (asked.isPrefix || !scope.isPrefix);
 }
 

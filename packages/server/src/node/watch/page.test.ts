@@ -1,7 +1,7 @@
 import type { NamespaceId, RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { EXPIRED, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { expect, it } from 'vitest';
-import { callOf, keysIn, type Page, pageIn, requestIn, resultOf } from './page.ts';
+import { callOf, keysIn, pageIn, requestIn, resultOf, type WatchPage } from './page.ts';
 
 const OFFSET: SourceOffset = {
   sequence: 1 as Sequence,
@@ -28,7 +28,7 @@ it('asks another node for the same keys from the same offset', () => {
 });
 
 it('gets the whole page back', () => {
-  const page: Page = {
+  const page: WatchPage = {
     reset: 'removed',
     rows: [
       { list: EXPIRED, key: 'shop.1\0a/1' as RecordKey, sequence: 5 as Sequence, timeMs: 6, record: Uint8Array.of(7) },

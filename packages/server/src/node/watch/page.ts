@@ -4,11 +4,11 @@ import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries'
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
-import { type Scope, ScopeIndex } from '@meridian/core/replication/watch/scope';
+import { ScopeIndex, type WatchScope } from '@meridian/core/replication/watch/scope';
 
 /** The keys that a page is read for. `scopes` may cover more keys than `has` accepts. */
 export interface WantedKeys {
-  readonly scopes: readonly Scope[];
+  readonly scopes: readonly WatchScope[];
   readonly has: (key: string) => boolean;
 }
 
@@ -27,7 +27,7 @@ export interface PageRow extends RowOffset {
 }
 
 /** What a store has for watchers after some offset. */
-export interface Page {
+export interface WatchPage {
   /** Set if the store cannot tell all that has happened since that offset. The page has no rows then. */
   readonly reset: ResetReason | null;
   readonly rows: readonly PageRow[];
@@ -44,7 +44,7 @@ export interface Page {
   readonly stalenessMs: number | null;
 }
 
-export function keysIn(scopes: readonly Scope[]): WantedKeys {
+export function keysIn(scopes: readonly WatchScope[]): WantedKeys {
   const index = new ScopeIndex<true>();
   for (const scope of scopes) index.add(scope, true);
   return { scopes, has: (key) => index.has(key) };
@@ -70,7 +70,7 @@ export function resultOf({
   epoch,
   waitedMs,
   stalenessMs,
-}: Page): WatchResult {
+}: WatchPage): WatchResult {
   const sent = rows.map(({ list, key, sequence, timeMs, record }) => [list, key, sequence, timeMs, record] as const);
   return [reset, sent, sentOffset(to), isComplete, clockMs, vectorEntries(watermark), epoch, waitedMs, stalenessMs];
 }
@@ -85,7 +85,7 @@ export function pageIn([
   epoch,
   waitedMs,
   stalenessMs,
-]: WatchResult): Page {
+]: WatchResult): WatchPage {
   const rows = sent.map(([list, key, sequence, timeMs, record]) => ({
     list: list as RowOffset['list'],
     key,

@@ -15,7 +15,7 @@ import { within } from '../runtime/timing.ts';
 import type { SeenValue } from '../service/key-values.ts';
 import type { KeyEvent } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
-import { callOf, type Page, type PageRequest, pageIn, type WantedKeys } from './page.ts';
+import { callOf, type PageRequest, pageIn, type WantedKeys, type WatchPage } from './page.ts';
 import { partialEndsOf } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
@@ -28,7 +28,7 @@ const PAGE_MS = 2_000;
 const EVENT_BYTES = 200;
 
 /** A page as it has come from one source. */
-export interface FetchedPage extends Page {
+export interface FetchedPage extends WatchPage {
   readonly source: StoreId;
   /** The offset after which it was read. `null` if only the present offset was asked for. */
   readonly from: SourceOffset | null;
@@ -39,14 +39,14 @@ export interface FetchedPage extends Page {
 }
 
 /** A row of a page, as watchers get it. */
-export interface Entry extends RowOffset {
+export interface PageEntry extends RowOffset {
   readonly event: KeyEvent;
   readonly bytes: number;
   /** When the last part of its row expires that the rest outlasts, or 0. */
   readonly partsUntilMs: number;
 }
 
-export function partsUntilMsOf(entries: readonly Entry[]): number {
+export function partsUntilMsOf(entries: readonly PageEntry[]): number {
   return entries.reduce((lastMs, { partsUntilMs }) => Math.max(lastMs, partsUntilMs), 0);
 }
 
@@ -90,7 +90,7 @@ export class Pages {
     return { ...page, source, from, shownAtMs: Math.max(page.clockMs, (from?.timeMs ?? 0) - 1), freshAtMs };
   }
 
-  async #ask(request: PageRequest): Promise<Page> {
+  async #ask(request: PageRequest): Promise<WatchPage> {
     const { self, peers, calls, clock } = this.#context;
     const [name, timeoutMs] = [storeNameOf(request.store), request.waitMs + PAGE_MS];
     if (name === self.store) return within(clock, timeoutMs, this.#source.page(request), noneInTime);
@@ -106,7 +106,7 @@ export class Pages {
     page: FetchedPage,
     keys: WantedKeys,
     withValues = true,
-  ): Promise<readonly Entry[]> {
+  ): Promise<readonly PageEntry[]> {
     const entries = page.rows.flatMap(({ list, key, sequence, timeMs, record: bytes }) => {
       const record = keys.has(plainKeyOf(key)) && view.sourceOf(key) === page.source && decodeStored(bytes);
       if (!record) return [];

@@ -13,7 +13,7 @@ import {
 } from '@meridian/core/consensus/transactions/idempotency-records';
 import { deadFromMs, unseenFromMs } from '@meridian/core/replication/stored-record';
 import { EXISTING, EXPIRED, isBeyond, type SourceOffset, WRITTEN } from '@meridian/core/replication/watch/offset';
-import type { Scope } from '@meridian/core/replication/watch/scope';
+import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import { deadPlaceOf, parseDeadPlace } from '../../ports/dead-place.ts';
 import type { PageLimits, Store, StoredRow } from '../../ports/store.ts';
 import { above } from '../store/rows/pages.ts';
@@ -40,7 +40,7 @@ type Expired = Part<'timeMs' | 'expiredUpTo'>;
 /** The key range of a scope, from the key `fromKey` on. */
 export function rangeOf(
   { namespace }: PageRequest,
-  { text, isPrefix }: Scope,
+  { text, isPrefix }: WatchScope,
   fromKey = '',
 ): readonly [RecordKey, RecordKey] {
   const first = recordKey(namespace, text);
@@ -157,7 +157,7 @@ export class SourceRows {
 
   /** Deleted rows are included. A watcher needs their versions, to know an older value that another store sends later. */
   async #existing(request: PageRequest, walkFrom: string): Promise<Part<'walkFrom'>> {
-    const range = rangeOf(request, request.keys.scopes[0] as Scope, walkFrom);
+    const range = rangeOf(request, request.keys.scopes[0] as WatchScope, walkFrom);
     const { rows, isComplete } = await this.#store.scan(...range, this.#limits);
     const last = isComplete ? undefined : rows.at(-1);
     const to = {

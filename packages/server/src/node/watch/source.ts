@@ -8,7 +8,7 @@ import { isReadable, plainLengthOf } from '@meridian/core/replication/stored-rec
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import { offsetBefore, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { assertInOrder } from '@meridian/core/replication/watch/watch-invariants';
-import type { Commit } from '../../ports/store.ts';
+import type { StoreCommit } from '../../ports/store.ts';
 import { notReady } from '../runtime/errors.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
@@ -16,7 +16,7 @@ import { stalenessMs } from '../store/freshness/staleness.ts';
 import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import type { Strong } from '../strong/strong.ts';
-import type { Page, PageRequest, PageRow } from './page.ts';
+import type { PageRequest, PageRow, WatchPage } from './page.ts';
 import { PartialExpiries } from './partial-expiries.ts';
 import { isWanted, rangeOf, SourceRows } from './source-rows.ts';
 import type { UnshownValues } from './unshown-values.ts';
@@ -67,7 +67,7 @@ export class WatchSource {
   }
 
   /** @throws REPLICA_UNAVAILABLE, STORE_UNAVAILABLE */
-  async page(request: PageRequest): Promise<Page> {
+  async page(request: PageRequest): Promise<WatchPage> {
     const { clock, store } = this.#context;
     const beganAtMs = clock.monotonicMs();
     const namespace = this.#ensureServing(request);
@@ -87,7 +87,7 @@ export class WatchSource {
   }
 
   /** A commit only wakes those who wait. They read its rows from the store, which may have later ones by then. */
-  onCommit({ from, upTo, rows, isWhole }: Commit): void {
+  onCommit({ from, upTo, rows, isWhole }: StoreCommit): void {
     for (const waiter of this.#waiters) {
       if (upTo <= waiter.sequence) continue;
       if (!isWhole || from > waiter.sequence || rows.some(({ key }) => isWanted(waiter.request, key))) waiter.wake();
@@ -125,7 +125,7 @@ export class WatchSource {
     return namespace;
   }
 
-  async #present(request: PageRequest): Promise<Page> {
+  async #present(request: PageRequest): Promise<WatchPage> {
     const { store, clusterClock, catalog } = this.#context;
     await store.shared?.refresh();
     this.#ensureServing(request);
@@ -146,7 +146,7 @@ export class WatchSource {
     };
   }
 
-  async #read(request: PageRequest, from: SourceOffset, beganAtMs: number): Promise<Page> {
+  async #read(request: PageRequest, from: SourceOffset, beganAtMs: number): Promise<WatchPage> {
     const { store, catalog, clock, clusterClock } = this.#context;
     const namespace = this.#ensureServing(request);
     // What the page vouches for must be found before it is read.

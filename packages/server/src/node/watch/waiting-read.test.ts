@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { expect, it } from 'vitest';
 import { codeOf } from '../cluster.testing.ts';
 import { notReady } from '../runtime/errors.ts';
-import type { Waiting, WatchEvent, WatchSink } from '../service/watch.ts';
+import type { ReadWait, WatchEvent, WatchSink } from '../service/watch.ts';
 import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { Seats } from './seats.ts';
 import { readWhenChanged } from './waiting-read.ts';
@@ -14,7 +14,7 @@ function waitOn(
   { clock, time }: StoreAlone,
   changesAtMs: number,
   onWatch: (sink: WatchSink) => unknown,
-  more: Partial<Waiting> = {},
+  more: Partial<ReadWait> = {},
 ) {
   const seats = new Seats(1);
   const waiting = {

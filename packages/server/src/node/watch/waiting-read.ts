@@ -5,7 +5,7 @@ import type { Clock } from '../../ports/clock.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import type { ReadAnswer } from '../service/key-values.ts';
 import type { Level } from '../service/request.ts';
-import type { RightsCheck, WaitedAnswer, Waiting, Watch, WatchSink } from '../service/watch.ts';
+import type { ReadWait, RightsCheck, WaitedAnswer, Watch, WatchSink } from '../service/watch.ts';
 
 /**
  * After an event, the key is read again after pauses that double from the first time to the second. The read may go to another replica than
@@ -29,7 +29,7 @@ interface WaitedKey {
 }
 
 /** See `WatchService.readWhenChanged`. The key is read once more when its watch is ready, so that no change in between is missed. */
-export async function readWhenChanged(clock: Clock, waiting: Waiting, key: WaitedKey): Promise<WaitedAnswer> {
+export async function readWhenChanged(clock: Clock, waiting: ReadWait, key: WaitedKey): Promise<WaitedAnswer> {
   const deadline = new Deadline(clock, waiting.waitMs);
   const reads = new ForwardReads(clock, key, waiting.tags ?? []);
   const isNews = (found: WaitedAnswer): boolean => !found.isBehind && waiting.isNews(found);
@@ -104,7 +104,7 @@ class ForwardReads {
 
 /** Says when to read again. */
 class Alarm implements WatchSink {
-  readonly reidentify: Waiting['reidentify'];
+  readonly reidentify: ReadWait['reidentify'];
   hasFailed = false;
   hasEnded = false;
   readonly #clock: Clock;
@@ -112,7 +112,7 @@ class Alarm implements WatchSink {
   #isDue = false;
   #wake: () => void = () => {};
 
-  constructor(clock: Clock, { reidentify, ended }: Waiting) {
+  constructor(clock: Clock, { reidentify, ended }: ReadWait) {
     this.#clock = clock;
     this.reidentify = reidentify;
     void ended.then(() => {

@@ -4,14 +4,14 @@ import { expect, it, vi } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import type { Reidentify } from '../service/watch.ts';
-import type { Entry } from './pages.ts';
+import type { PageEntry } from './pages.ts';
 import { Watcher } from './watcher.ts';
 
 const FORBIDDEN = new MeridianError('FORBIDDEN', 'The right is missing.');
 const refuse = (): never => {
   throw FORBIDDEN;
 };
-const ENTRIES = ['a', 'b', 'c'].map((key) => ({ event: { key }, bytes: 5, partsUntilMs: 0 }) as Entry);
+const ENTRIES = ['a', 'b', 'c'].map((key) => ({ event: { key }, bytes: 5, partsUntilMs: 0 }) as PageEntry);
 
 /** A watcher that gets two of these entries in a batch. */
 function newWatcher() {

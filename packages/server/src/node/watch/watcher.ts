@@ -12,7 +12,7 @@ import {
   wantedToWatch,
 } from '../service/watch.ts';
 import type { Cursors } from './cursors.ts';
-import type { Entry } from './pages.ts';
+import type { PageEntry } from './pages.ts';
 import { stalenessOf, type WatchProgress } from './progress.ts';
 import type { Review } from './review.ts';
 
@@ -117,13 +117,17 @@ export class Watcher {
    * Sends the events of a page, and after the last one the cursor of `end`. With `before`, each event gets a cursor of its own. Returns the
    * first entry that the client has not taken.
    */
-  deliver(entries: readonly Entry[], end: Checkpoint, before?: (entry: Entry) => Checkpoint): Entry | undefined {
+  deliver(
+    entries: readonly PageEntry[],
+    end: Checkpoint,
+    before?: (entry: PageEntry) => Checkpoint,
+  ): PageEntry | undefined {
     const batchBytesMax = before ? 1 : this.#parts.batchBytesMax;
     for (let at = 0; at < entries.length; ) {
       if (!this.takesEvents()) return entries[at];
       const events: WatchEvent[] = [];
       for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {
-        const entry = entries[at] as Entry;
+        const entry = entries[at] as PageEntry;
         invariant(
           entry.partsUntilMs <= (end.partsUntilMs ?? 0),
           'rule 4 of watch: a cursor has the last partial expiry of the rows that it covers',
@@ -131,7 +135,7 @@ export class Watcher {
         events.push(entry.event);
         bytes += entry.bytes;
       }
-      const checkpoint = at === entries.length ? end : before?.(entries[at] as Entry);
+      const checkpoint = at === entries.length ? end : before?.(entries[at] as PageEntry);
       this.#send(events, checkpoint);
     }
     return undefined;

@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
 import { WATCH } from '@meridian/core/protocol/calls';
-import type { Commit } from '../../ports/store.ts';
+import type { StoreCommit } from '../../ports/store.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { DecidedReads } from '../eventual/decided-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
@@ -11,7 +11,7 @@ import { Deadline } from '../runtime/deadline.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import { inBackground, yieldToOthers } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
-import type { WaitedAnswer, Waiting, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
+import type { ReadWait, WaitedAnswer, Watch, WatchRequest, WatchService, WatchSink } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { WatcherCatchUp } from './catch-up.ts';
@@ -154,7 +154,7 @@ export class Watches implements WatchService {
   async readWhenChanged(
     namespace: string,
     key: string,
-    waiting: Waiting,
+    waiting: ReadWait,
     { turn, ...options }: RequestOptions,
   ): Promise<WaitedAnswer> {
     const { catalog, clock } = this.#context;
@@ -179,7 +179,7 @@ export class Watches implements WatchService {
     );
   }
 
-  #readWhenChanged(namespace: string, key: string, waiting: Waiting, options: RequestOptions): Promise<WaitedAnswer> {
+  #readWhenChanged(namespace: string, key: string, waiting: ReadWait, options: RequestOptions): Promise<WaitedAnswer> {
     const asked = {
       scope: { text: key, isPrefix: false },
       cursor: 'now',
@@ -225,7 +225,7 @@ export class Watches implements WatchService {
     }
   }
 
-  onCommit(commit: Commit): void {
+  onCommit(commit: StoreCommit): void {
     this.#source.onCommit(commit);
   }
 

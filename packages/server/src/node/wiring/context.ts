@@ -10,7 +10,7 @@ import { sharedCallsOf } from '../cluster/shared-calls.ts';
 import { Upgrade } from '../cluster/upgrade.ts';
 import type { PeerCalls } from '../dispatch/peer-calls.ts';
 import { Links } from '../links/links.ts';
-import { RequestLimits } from '../rate-limits/request-limits.ts';
+import { RequestLimiter } from '../rate-limits/request-limits.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReadyToWrite } from '../runtime/errors.ts';
 import { CACHE_LIMITS, GREETINGS_OF_COPY_MS, LINK_LIMITS } from '../runtime/limits.ts';
@@ -130,7 +130,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     calls,
     sharedCalls: sharedCallsOf(calls, clock),
     upgrade,
-    requestLimits: options.rateLimits && new RequestLimits(options.rateLimits, clock, log),
+    requestLimits: options.rateLimits && new RequestLimiter(options.rateLimits, clock, log),
     cacheLimits: options.cacheLimits ?? CACHE_LIMITS,
     shedding: options.shedding ?? { isOn: true, refused: 0 },
     quotas: new NamespaceQuotas({ catalog, storeChunks, placement, peers, storeName }),

@@ -2,7 +2,7 @@ import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { type Alert, idOf, ruleOf } from './alert.ts';
 
 /** What a node has said. */
-export interface Report {
+export interface AlertReport {
   readonly alerts: readonly Alert[];
   /** Whether it fails to reach the receivers. */
   readonly isFailing: boolean;
@@ -13,7 +13,7 @@ export interface Report {
  * up: if several nodes must agree, only these count.
  */
 export function agreedAlerts(
-  reports: ReadonlyMap<NodeName, Report>,
+  reports: ReadonlyMap<NodeName, AlertReport>,
   live: ReadonlyMap<NodeName, RegionName>,
 ): readonly Alert[] {
   const seen = Map.groupBy(

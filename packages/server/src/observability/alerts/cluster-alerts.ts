@@ -4,7 +4,7 @@ import type { AlertNews, CallReceiver } from '../../ports/alerts.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Log } from '../../ports/log.ts';
-import { agreedAlerts, type Report } from './agreed-alerts.ts';
+import { type AlertReport, agreedAlerts } from './agreed-alerts.ts';
 import { type Alert, ruleOf } from './alert.ts';
 import { type AlertChanges, alertMessage } from './alert-message.ts';
 import { AlertReceiver } from './alert-receiver.ts';
@@ -45,7 +45,7 @@ export class ClusterAlerts implements AlertNews {
   readonly #memory: FigureMemory;
   readonly #own = new OwnAlerts();
   readonly #told = new ToldAlerts();
-  readonly #reports = new Map<NodeName, Report & { readonly heardAtMs: number }>();
+  readonly #reports = new Map<NodeName, AlertReport & { readonly heardAtMs: number }>();
   readonly #webhook: AlertReceiver | undefined;
   readonly #heartbeat: AlertReceiver | undefined;
   #startedAtMs = 0;
@@ -113,7 +113,7 @@ export class ClusterAlerts implements AlertNews {
     );
   }
 
-  #reportOfSelf(): Report {
+  #reportOfSelf(): AlertReport {
     const { node } = this.#options;
     const isFailing = (this.#webhook?.isFailing ?? false) || (this.#heartbeat?.isFailing ?? false);
     return { alerts: this.#reports.get(node)?.alerts ?? [], isFailing };

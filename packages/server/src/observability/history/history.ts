@@ -2,7 +2,7 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { HistoryEvent, HistoryPeriod, HistorySource, NodeHistory } from '../../ports/history.ts';
 import type { Log } from '../../ports/log.ts';
 import { type Facts, factsOf, type News, newsOf, type WatchedFigures } from './facts.ts';
-import { type Counts, figuresBetween } from './period.ts';
+import { figuresBetween, type HistoryCounters } from './period.ts';
 
 /** The interval at which the node's state is polled. A condition that begins and ends between two polls produces no event. */
 const LOOK_EVERY_MS = 1_000;
@@ -17,7 +17,7 @@ export interface HistoryParts {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs' | 'timer'>;
   readonly log: Pick<Log, 'error'>;
   readonly metrics: () => WatchedFigures;
-  readonly counts: () => Counts;
+  readonly counts: () => HistoryCounters;
 }
 
 /**
@@ -99,7 +99,7 @@ export class History implements HistorySource {
 interface RunningPeriod {
   readonly beganAtMs: number;
   /** The values of the counters at the start of the period. */
-  readonly counts: Counts;
+  readonly counts: HistoryCounters;
   looks: number;
   /** The highest replication lag so far in this period, by region. */
   readonly lagMs: Map<string, number>;

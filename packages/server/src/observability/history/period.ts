@@ -3,7 +3,7 @@ import type { HistoryPeriod } from '../../ports/history.ts';
 import { BUCKETS_MS } from '../operation-times.ts';
 
 /** Cumulative counters since the start of the node. */
-export interface Counts {
+export interface HistoryCounters {
   /** A histogram of the latencies of operations: one count for each bound in `BUCKETS_MS`, and a last one for all slower operations. */
   readonly buckets: readonly number[];
   /** The sum of the latencies of all operations. */
@@ -18,7 +18,10 @@ export interface Counts {
 const FAILURES = Object.entries(ERRORS).flatMap(([code, { status }]) => (status >= 500 ? [code] : []));
 
 /** What has happened between two readings of the counters. */
-export function figuresBetween(before: Counts, now: Counts): Omit<HistoryPeriod, 'endMs' | 'lengthMs' | 'lagMs'> {
+export function figuresBetween(
+  before: HistoryCounters,
+  now: HistoryCounters,
+): Omit<HistoryPeriod, 'endMs' | 'lengthMs' | 'lagMs'> {
   const buckets = now.buckets.map((count, at) => count - (before.buckets[at] ?? 0));
   const operations = buckets.reduce((sum, count) => sum + count, 0);
   return {
@@ -30,7 +33,7 @@ export function figuresBetween(before: Counts, now: Counts): Omit<HistoryPeriod,
   };
 }
 
-function failedIn({ outcomes }: Counts): number {
+function failedIn({ outcomes }: HistoryCounters): number {
   return FAILURES.reduce((sum, code) => sum + (outcomes.get(code) ?? 0), 0);
 }
 

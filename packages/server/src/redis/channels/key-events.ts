@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { Scope } from '@meridian/core/replication/watch/scope';
+import type { WatchScope } from '@meridian/core/replication/watch/scope';
 import type { ChannelSink, Subscription, Topic } from '../../node/service/channels.ts';
 import type { RequestOptions } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
@@ -26,7 +26,7 @@ const PROGRESS_MS = 1_000;
 /** The keys whose changes a subscription asks for. */
 export interface WatchedKeys {
   readonly database: number;
-  readonly scope: Scope;
+  readonly scope: WatchScope;
 }
 
 export function isAboutKeys({ kind, name }: Topic): boolean {
@@ -83,7 +83,7 @@ export class KeyEvents implements WatchSink {
   }
 
   /** Opens the watch, and resolves once it is ready. From then on, no change can be missed. */
-  async open({ watches }: Service, namespace: string, scope: Scope, options: RequestOptions): Promise<void> {
+  async open({ watches }: Service, namespace: string, scope: WatchScope, options: RequestOptions): Promise<void> {
     const asked = { scope, cursor: 'now', withValues: false, progressMs: PROGRESS_MS };
     const ready = new Promise<void>((resolve, reject) => {
       this.#opening = { resolve, reject };

@@ -1,12 +1,12 @@
 import type { Delivery } from '../../node/service/channels.ts';
 import { LARGE_BYTES } from '../limits.ts';
-import { binaryOfBytes, type Part } from '../output.ts';
+import { binaryOfBytes, type OutputPart } from '../output.ts';
 import type { Protocol } from '../replies.ts';
 
 /** The interface for pushing data to a connection, outside the replies to its commands. */
 export interface Outlet {
   /** Returns `false` if the connection is ending, or was closed because its client does not read. */
-  push(parts: readonly Part[]): boolean;
+  push(parts: readonly OutputPart[]): boolean;
   /** Flushes what has been pushed, and then closes the connection. */
   end(): void;
 }
@@ -21,13 +21,13 @@ export function confirmation(protocol: Protocol, command: string, name: string |
 }
 
 /** Encodes a batch of messages. Large bodies become separate parts, so that they are not copied. */
-function encodeMessages(protocol: Protocol, { channel, pattern, bodies }: Delivery): readonly Part[] {
+function encodeMessages(protocol: Protocol, { channel, pattern, bodies }: Delivery): readonly OutputPart[] {
   const kind =
     pattern === undefined
       ? start(protocol, 3) + bulk(channel.kind === 'shard' ? 'smessage' : 'message')
       : start(protocol, 4) + bulk('pmessage') + bulk(pattern);
   const head = kind + bulk(channel.name);
-  const parts: Part[] = [];
+  const parts: OutputPart[] = [];
   let texts: string[] = [];
   for (const body of bodies) {
     texts.push(head, `$${body.length}\r\n`);
@@ -42,10 +42,13 @@ function encodeMessages(protocol: Protocol, { channel, pattern, bodies }: Delive
   return parts;
 }
 
-const ENCODED = { 2: new WeakMap<Delivery, readonly Part[]>(), 3: new WeakMap<Delivery, readonly Part[]>() };
+const ENCODED = {
+  2: new WeakMap<Delivery, readonly OutputPart[]>(),
+  3: new WeakMap<Delivery, readonly OutputPart[]>(),
+};
 
 /** Encodes a delivery once for all its subscribers. */
-export function sharedMessages(protocol: Protocol, delivery: Delivery): readonly Part[] {
+export function sharedMessages(protocol: Protocol, delivery: Delivery): readonly OutputPart[] {
   let parts = ENCODED[protocol].get(delivery);
   if (!parts) {
     parts = encodeMessages(protocol, delivery);

@@ -3,16 +3,16 @@ import type { Channel, CountRequest } from '../../node/service/channels.ts';
 import { isAboutKeys } from '../channels/key-events.ts';
 import { type Kind, subscriptionsOf } from '../channels/subscriptions.ts';
 import type { Client } from '../client.ts';
-import { Output } from '../output.ts';
+import { ReplyOutput } from '../output.ts';
 import { RedisError, type Reply, refusal, unsupported } from '../replies.ts';
 import { copyOf } from '../values.ts';
-import { alone, answering, type Work } from '../work.ts';
+import { alone, answering, type CommandWork } from '../work.ts';
 import type { WorkingCopies } from '../working-copies.ts';
 import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
 import { globOf, nameMatcherOf } from './glob.ts';
 
 /** The empty reply of a command that has already pushed its confirmations. */
-const NOTHING = new Output();
+const NOTHING = new ReplyOutput();
 
 function subscribing(kind: Kind): Command {
   return withoutKey(-2, (names, client) =>
@@ -82,7 +82,7 @@ async function runLogged(client: Client, publish: () => unknown): Promise<void> 
   }
 }
 
-type Question = (args: readonly string[], client: Client, name: string) => Work;
+type Question = (args: readonly string[], client: Client, name: string) => CommandWork;
 
 function count(client: Client, asked: CountRequest): Promise<ReadonlyMap<string, number>> {
   return client.keyspace().service.channels.count(client.user, asked, client.options);

@@ -1,7 +1,7 @@
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
 import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
-import { Gathering } from '../gathering.ts';
+import { AnswerGathering } from '../gathering.ts';
 import { type Reply, refusal } from '../replies.ts';
 import { atOnceOr, changingAll, keyByKey, reading } from '../work.ts';
 import type { WorkingCopies } from '../working-copies.ts';
@@ -103,13 +103,13 @@ class Combination {
   readonly members = new Set<string>();
   readonly #client: Client;
   readonly #kind: Kind;
-  readonly #gathering: Gathering;
+  readonly #gathering: AnswerGathering;
   #isFirst = true;
 
   constructor(client: Client, kind: Kind) {
     this.#client = client;
     this.#kind = kind;
-    this.#gathering = new Gathering(client);
+    this.#gathering = new AnswerGathering(client);
   }
 
   /** After the first set, the others may come in any order. */

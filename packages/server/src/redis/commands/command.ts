@@ -3,7 +3,7 @@ import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { RedisError } from '../replies.ts';
 import { keyOf } from '../values.ts';
-import type { Work } from '../work.ts';
+import type { CommandWork } from '../work.ts';
 
 export interface Command {
   /** How many words it has, with its name. Negative: at least so many. */
@@ -18,7 +18,7 @@ export interface Command {
   /** It works before a login. */
   readonly isPublic?: boolean;
   /** `args`: without its name. It returns steps if it has to go through any number of them. @throws RedisError, MeridianError */
-  readonly work: (args: readonly string[], client: Client) => Work | Coroutine<Work>;
+  readonly work: (args: readonly string[], client: Client) => CommandWork | Coroutine<CommandWork>;
 }
 
 /** By their names in lower case. */
@@ -29,7 +29,7 @@ export type KeyWork = (
   space: Keyspace,
   key: string,
   args: readonly [string, string, ...string[]],
-) => Work | Coroutine<Work>;
+) => CommandWork | Coroutine<CommandWork>;
 
 /** A command whose first argument is its only key. */
 export function onKey(effect: Command['effect'], arity: number, work: KeyWork): Command {
@@ -42,8 +42,11 @@ export function onKey(effect: Command['effect'], arity: number, work: KeyWork): 
 }
 
 /** A command whose arguments are all keys, at least one. */
-export function onKeys(effect: Command['effect'], work: (keys: readonly string[], client: Client) => Work): Command {
-  function* withMany(args: readonly string[], client: Client): Coroutine<Work> {
+export function onKeys(
+  effect: Command['effect'],
+  work: (keys: readonly string[], client: Client) => CommandWork,
+): Command {
+  function* withMany(args: readonly string[], client: Client): Coroutine<CommandWork> {
     return work(yield* mapWithPauses(args, keyOf), client);
   }
   return {
@@ -57,7 +60,7 @@ export function onKeys(effect: Command['effect'], work: (keys: readonly string[]
 /** A command that writes, and whose first two arguments are its keys. */
 export function onTwoKeys(
   arity: number,
-  work: (client: Client, from: string, to: string, args: readonly string[]) => Work,
+  work: (client: Client, from: string, to: string, args: readonly string[]) => CommandWork,
 ): Command {
   return {
     arity,

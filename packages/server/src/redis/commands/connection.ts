@@ -1,7 +1,7 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
 import { type Client, DATABASES } from '../client.ts';
-import { hasCode, OK, RedisError, type Reply, refusal, Status } from '../replies.ts';
+import { hasCode, OK, RedisError, type Reply, refusal, StatusReply } from '../replies.ts';
 import { copyOf } from '../values.ts';
 import { alone, answering } from '../work.ts';
 import { type Command, type Commands, quoted, syntaxError, withoutKey, wrongArity } from './command.ts';
@@ -9,7 +9,7 @@ import { REDIS_VERSION } from './info.ts';
 import { integerOf } from './numbers.ts';
 import { withSubcommands } from './unsupported.ts';
 
-const PONG = new Status('PONG');
+const PONG = new StatusReply('PONG');
 /** A name is kept as long as its connection. */
 const NAME_LENGTH_MAX = 256;
 
@@ -49,7 +49,7 @@ export const CONNECTION: Commands = {
       return alone(async () => {
         client.protocol = 2;
         await client.identify();
-        return new Status('RESET');
+        return new StatusReply('RESET');
       });
     }),
   ),

@@ -1,7 +1,7 @@
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import type { Keyspace } from '../keyspace.ts';
 import { hasCode, RedisError, type Reply, refusal } from '../replies.ts';
-import { changing, type Work } from '../work.ts';
+import { type CommandWork, changing } from '../work.ts';
 import type { WorkingCopy } from '../working-copy.ts';
 import { type Commands, onKey } from './command.ts';
 import { decimalOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
@@ -26,7 +26,7 @@ export const COUNTERS: Commands = {
   ),
 };
 
-function incrementing(space: Keyspace, key: string, by: bigint): Work {
+function incrementing(space: Keyspace, key: string, by: bigint): CommandWork {
   const onCopy = (copy: WorkingCopy): Reply => {
     const sum = sumOf(integerOf(copy.text() ?? '0'), by);
     copy.count(amountOfWhole(by), String(sum), false);

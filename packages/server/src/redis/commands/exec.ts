@@ -2,20 +2,20 @@ import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client, Watched } from '../client.ts';
-import { Gathering } from '../gathering.ts';
+import { AnswerGathering } from '../gathering.ts';
 import { hasCode, NO_LIST, RedisError, type Reply } from '../replies.ts';
-import { ALONE, runAll, runEach, type Work } from '../work.ts';
+import { ALONE, type CommandWork, runAll, runEach } from '../work.ts';
 import type { WorkingCopies } from '../working-copies.ts';
 
 /** The commands between `MULTI` and `EXEC`, with their arguments checked. */
 interface Planned {
-  readonly works: readonly Work[];
+  readonly works: readonly CommandWork[];
   readonly watched: Watched | undefined;
   readonly mayWrite: boolean;
 }
 
 /** Plans the work of `EXEC`: collects the watched keys and the keys of all queued commands. */
-export function* executing(client: Client, planned: Planned): Coroutine<Work> {
+export function* executing(client: Client, planned: Planned): Coroutine<CommandWork> {
   const { works, watched } = planned;
   const named = [...(watched?.versions.keys() ?? [])];
   const distinct = new Set(named);
@@ -31,7 +31,7 @@ export function* executing(client: Client, planned: Planned): Coroutine<Work> {
   const run = (): Promise<Reply> => execute(client, planned, [...distinct]);
   if (watched || !works.every(({ onCopies }) => onCopies)) return { keys, mayPublish, run };
   const onCopies = (copies: WorkingCopies): Promise<Reply> => {
-    const gathering = new Gathering(client);
+    const gathering = new AnswerGathering(client);
     return runEach(client, works, copies, gathering).finally(() => gathering.end());
   };
   return {
@@ -60,11 +60,11 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
     return works.length > 1 && mayWrite ? space.inParts('multi', NAMES_NO_KEYS, inOrder) : inOrder();
   let hasRead = false;
   // The replies stay in memory until the step is committed, so their size is accounted for. Each retry starts a new count.
-  let gathering = new Gathering(client);
+  let gathering = new AnswerGathering(client);
   const onCopies = (copies: WorkingCopies): Reply | Promise<Reply> => {
     hasRead = true;
     gathering.end();
-    gathering = new Gathering(client);
+    gathering = new AnswerGathering(client);
     const hasChanged = [...(watched?.versions ?? [])].some(([key, version]) => copies.versionOf(key) !== version);
     return hasChanged ? NO_LIST : runEach(client, works, copies, gathering);
   };
@@ -84,7 +84,7 @@ async function execute(client: Client, planned: Planned, keys: readonly string[]
 }
 
 /** Throws if a command is sure to be refused. Otherwise `DEL live` would run, and the `RENAME new live` behind it would not. */
-async function refuseBetweenStores(client: Client, { keys, needsOneStore, hasScript }: Work): Promise<void> {
+async function refuseBetweenStores(client: Client, { keys, needsOneStore, hasScript }: CommandWork): Promise<void> {
   if (!(needsOneStore || hasScript) || keys === ALONE || keys.length < 2) return;
   await inAtomicBatch(client, keys, () => null, { isReadOnly: true }).catch((thrown: unknown) => {
     if (thrown instanceof NotAtomic && thrown.obstacle === 'placement') throw thrown;

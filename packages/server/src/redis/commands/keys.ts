@@ -1,7 +1,7 @@
 import { DELETE } from '@meridian/core/record/mutation';
 import type { Keyspace } from '../keyspace.ts';
-import { type Reply, Status } from '../replies.ts';
-import { changing, type PlainCommand, reading, together, type Work } from '../work.ts';
+import { type Reply, StatusReply } from '../replies.ts';
+import { type CommandWork, changing, type PlainCommand, reading, together } from '../work.ts';
 import { type Command, type Commands, onKey, onKeys } from './command.ts';
 import { MOVES } from './moves.ts';
 
@@ -24,12 +24,12 @@ export const KEYS: Commands = {
   unlink: deleting,
   exists: finding,
   touch: finding,
-  type: onKey('readonly', 2, (space, key) => reading(space, key, ({ type }) => new Status(type ?? 'none'))),
+  type: onKey('readonly', 2, (space, key) => reading(space, key, ({ type }) => new StatusReply(type ?? 'none'))),
   ...MOVES,
 };
 
 /** A command on any number of keys, which answers for how many it was so. */
-function counting(verb: 'read' | 'delete', workOf: (space: Keyspace, key: string) => Work): Command {
+function counting(verb: 'read' | 'delete', workOf: (space: Keyspace, key: string) => CommandWork): Command {
   const combine = (counts: readonly (Reply | boolean)[]): number => counts.filter(Boolean).length;
   return onKeys(verb === 'read' ? 'readonly' : 'write', (keys, client) => {
     const space = client.keyspace();

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import type { ListItem } from '../../node/service/key-values.ts';
 import { type Client, DATABASES, namespaceOf } from '../client.ts';
-import { Gathering } from '../gathering.ts';
+import { AnswerGathering } from '../gathering.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { OK, partlyDone, RedisError, type Reply, refusal } from '../replies.ts';
 import { binaryOfKey, typeOf } from '../values.ts';
@@ -120,7 +120,7 @@ export async function allKeys(
 ): Promise<readonly string[]> {
   const { listedKeysMax } = client.frontEnd.limits;
   const keys: string[] = [];
-  const gathering = new Gathering(client);
+  const gathering = new AnswerGathering(client);
   try {
     for await (const items of pagesOf(client, glob.prefix)) {
       const wanted = isWanted ? items.filter(({ values: [winner] }) => isWanted(winner && typeOf(winner))) : items;

@@ -4,7 +4,7 @@ import type { Reserve } from '../budget.ts';
 import type { Client } from '../client.ts';
 import { type Keyspace, unless } from '../keyspace.ts';
 import { OK, RedisError, type Reply, unsupported } from '../replies.ts';
-import { changingAll, type Work } from '../work.ts';
+import { type CommandWork, changingAll } from '../work.ts';
 import type { WorkingCopies } from '../working-copies.ts';
 import { type Commands, onTwoKeys, syntaxError } from './command.ts';
 import { integerOf } from './numbers.ts';
@@ -32,7 +32,7 @@ export const MOVES: Commands = {
   }),
 };
 
-function renaming(client: Client, from: string, to: string): Work {
+function renaming(client: Client, from: string, to: string): CommandWork {
   const space = client.keyspace();
   const onCopies = (copies: WorkingCopies): Reply => {
     if (!copies.of(from).type) throw noSuchKey();

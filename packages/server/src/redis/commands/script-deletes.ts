@@ -2,9 +2,9 @@ import { eachWithPauses } from '@meridian/core/base/coroutine';
 import { LARGE_STEP_KEYS_MAX, NotAtomic } from '../../node/service/several-keys.ts';
 import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
-import { Gathering } from '../gathering.ts';
-import { type Answer, OK, RedisError, type Reply, refusal } from '../replies.ts';
-import { runAll, type Work } from '../work.ts';
+import { AnswerGathering } from '../gathering.ts';
+import { type CommandAnswer, OK, RedisError, type Reply, refusal } from '../replies.ts';
+import { type CommandWork, runAll } from '../work.ts';
 import type { WorkingCopies } from '../working-copies.ts';
 
 /** What it takes to remember a key, besides its name. */
@@ -52,7 +52,7 @@ export class ScriptDeletes {
         if (this.unread.size > 0) await this.#place(copies);
       }
     };
-    const names = new Gathering(this.#client);
+    const names = new AnswerGathering(this.#client);
     try {
       for (;;) {
         try {
@@ -105,7 +105,7 @@ export class ScriptDeletes {
   }
 
   /** Takes the keys out of the step. With true replies, the script may delete fewer than it did with guesses, so those get one more try. */
-  async #exclude(names: Gathering): Promise<void> {
+  async #exclude(names: AnswerGathering): Promise<void> {
     const [space, keys] = [this.#client.keyspace(), this.#included];
     this.#included = [];
     this.#tooMany = this.#existed ? 0 : Math.min(keys.length, LARGE_STEP_KEYS_MAX + 1);
@@ -123,7 +123,7 @@ export class ScriptDeletes {
    * step holds memory and locks, so this must not wait for memory as other reads do.
    */
   async #countNow(keys: readonly string[]): Promise<number> {
-    const [space, value] = [this.#client.keyspace(), new Gathering(this.#client)];
+    const [space, value] = [this.#client.keyspace(), new AnswerGathering(this.#client)];
     let count = 0;
     for (const key of keys) {
       try {
@@ -148,8 +148,8 @@ export class ScriptDeletes {
   }
 
   /** Returns the first failure. */
-  async #forEach(keys: Iterable<string>, run: (key: string) => Answer): Promise<RedisError | undefined> {
-    function* works(): Iterable<Work> {
+  async #forEach(keys: Iterable<string>, run: (key: string) => CommandAnswer): Promise<RedisError | undefined> {
+    function* works(): Iterable<CommandWork> {
       for (const key of keys) yield { keys: [], run: () => run(key) };
     }
     return (await runAll(this.#client, works())).find((reply) => reply instanceof RedisError);

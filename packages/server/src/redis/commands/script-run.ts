@@ -3,7 +3,7 @@ import { GuessDeclined } from '../../node/service/several-keys.ts';
 import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
 import type { OnCopies } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
-import { binaryOfBytes, Output } from '../output.ts';
+import { binaryOfBytes, ReplyOutput } from '../output.ts';
 import { bytesOfCommand, tooLarge } from '../parser.ts';
 import {
   encodeList,
@@ -17,7 +17,7 @@ import {
   refusal,
   unsupported,
 } from '../replies.ts';
-import { runOn, type Work } from '../work.ts';
+import { type CommandWork, runOn } from '../work.ts';
 import { EndOfAttempt, type WorkingCopies } from '../working-copies.ts';
 import { type Command, quoted } from './command.ts';
 import type { ScriptDeletes } from './script-deletes.ts';
@@ -79,7 +79,7 @@ export function runScript(
     if (thrown instanceof EndOfAttempt) throw thrown;
     return client.failed(thrown);
   };
-  const madeBy = (work: Work): ReturnType<OnCopies> => {
+  const madeBy = (work: CommandWork): ReturnType<OnCopies> => {
     const keys = work.keys as readonly string[];
     const deletesUnread = deletes && work.deletes && !keys.every((key) => copies.byKey.has(key));
     return deletesUnread ? deletes.delete(keys, copies) : runOn(work, copies);
@@ -154,7 +154,7 @@ function found(client: Client, find: FindCommand, words: readonly string[]): Ret
  */
 function* respOf(reply: Reply, protocol: Protocol, bytesMax: number): Coroutine<string> {
   if (reply instanceof Refusal) throw reply;
-  const output = new Output();
+  const output = new ReplyOutput();
   const count = (bytes: number): void => {
     if (output.bytes + bytes > bytesMax) throw tooLarge('An answer to a script', bytesMax);
   };
@@ -195,7 +195,7 @@ async function replyOf(
   }
   for (const text of end.logged) frontEnd.log.debug({ requestId: options.requestId, sha, text }, 'a script logs');
   if (end.reply.startsWith('-')) return new RedisError(end.reply.slice(1, -2));
-  const output = new Output();
+  const output = new ReplyOutput();
   output.add(end.reply);
   return output;
 }

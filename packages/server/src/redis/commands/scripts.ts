@@ -7,7 +7,7 @@ import type { Keyspace } from '../keyspace.ts';
 import { tooLarge } from '../parser.ts';
 import { OK, RedisError, type Reply } from '../replies.ts';
 import { copyOf, keyOf } from '../values.ts';
-import { ALONE, answering, type Work } from '../work.ts';
+import { ALONE, answering, type CommandWork } from '../work.ts';
 import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
 import { integerOf } from './numbers.ts';
 import { ScriptDeletes } from './script-deletes.ts';
@@ -88,7 +88,7 @@ const ANSWERED_AT_ONCE = withSubcommands('script', {
 });
 const SCRIPT: Command = { ...ANSWERED_AT_ONCE, subcommands: ['load', ...(ANSWERED_AT_ONCE.subcommands ?? [])] };
 
-function loading(args: readonly string[], client: Client): Work {
+function loading(args: readonly string[], client: Client): CommandWork {
   if (args.length !== 2) throw wrongArity('script|load');
   const program = loaded(client, load(client, args[1] as string, true)) as Program;
   const run = (): Promise<Reply> => compile(client, program);

@@ -1,7 +1,7 @@
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
 import { DATABASES } from '../client.ts';
-import { OK, type Reply, Status } from '../replies.ts';
+import { OK, type Reply, StatusReply } from '../replies.ts';
 import { answering } from '../work.ts';
 import { type Command, type Commands, withoutKey, wrongArity } from './command.ts';
 import { checkPattern, globOf } from './glob.ts';
@@ -71,5 +71,5 @@ export function serverCommands(all: () => ReadonlyMap<string, Command>): Command
 }
 
 function descriptionOf(name: string, { arity, effect, keys }: Command): Reply {
-  return [name, arity, effect === 'none' ? [] : [new Status(effect)], ...keys, [], [], [], []];
+  return [name, arity, effect === 'none' ? [] : [new StatusReply(effect)], ...keys, [], [], [], []];
 }

@@ -3,7 +3,7 @@ import type { Keyspace } from '../keyspace.ts';
 import type { RespLimits } from '../limits.ts';
 import { RedisError, type Reply, refusal } from '../replies.ts';
 import type { Draws } from '../seeded-random.ts';
-import { changing, reading, type Work } from '../work.ts';
+import { type CommandWork, changing, reading } from '../work.ts';
 import type { WorkingCopy } from '../working-copy.ts';
 import { COMBINATIONS } from './combinations.ts';
 import { type Commands, onKey, syntaxError } from './command.ts';
@@ -54,7 +54,7 @@ function drawing(
   space: Keyspace,
   key: string,
   onCopy: (copy: WorkingCopy, random: Draws) => Coroutine<Reply>,
-): Work {
+): CommandWork {
   return {
     ...workOf(space, key, (copy) => onCopy(copy, space.frontEnd.random)),
     onCopies: (copies) => onCopy(copies.of(key), copies.random),

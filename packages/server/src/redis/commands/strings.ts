@@ -4,9 +4,9 @@ import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { tooLarge } from '../parser.ts';
-import { type Answer, OK, RedisError, type Reply, type Single } from '../replies.ts';
+import { type CommandAnswer, OK, RedisError, type Reply, type Single } from '../replies.ts';
 import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../values.ts';
-import { changing, changingAll, type PlainCommand, reading, together, type Work } from '../work.ts';
+import { type CommandWork, changing, changingAll, type PlainCommand, reading, together } from '../work.ts';
 import type { WorkingCopies } from '../working-copies.ts';
 import type { WorkingCopy } from '../working-copy.ts';
 import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
@@ -73,7 +73,7 @@ export const STRINGS: Commands = {
 /** A command whose arguments alternate between keys and their values. */
 function onPairs(
   name: string,
-  workOf: (keys: readonly string[], texts: readonly string[], client: Client) => Work,
+  workOf: (keys: readonly string[], texts: readonly string[], client: Client) => CommandWork,
 ): Command {
   return {
     arity: -3,
@@ -100,7 +100,7 @@ async function setAll(space: Keyspace, keys: readonly string[], texts: readonly 
 }
 
 /** Unless it `isStrict`, a hash or set counts as no value. This is a class because closures would take a tenth of the time of a `GET`. */
-class Getting implements Work, PlainCommand {
+class Getting implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly reads: Keyspace;
   readonly plain: PlainCommand = this;
@@ -112,7 +112,7 @@ class Getting implements Work, PlainCommand {
     this.#isStrict = isStrict;
   }
 
-  run(): Answer {
+  run(): CommandAnswer {
     return this.reads.get(this.keys[0], (answer) => this.replyTo(answer));
   }
 
@@ -184,7 +184,7 @@ function checkLength({ frontEnd }: Keyspace, text: string): void {
 }
 
 /** A `SET` in any of its forms. It is a class for the same reason as `Getting`. */
-class Setting implements Work, PlainCommand {
+class Setting implements CommandWork, PlainCommand {
   readonly keys: readonly [string];
   readonly plain: PlainCommand | undefined;
   readonly #space: Keyspace;
@@ -200,7 +200,7 @@ class Setting implements Work, PlainCommand {
     this.plain = this.#needsRead || options.only || options.expiry?.isAbsolute ? undefined : this;
   }
 
-  run(): Answer {
+  run(): CommandAnswer {
     const space = this.#space;
     const { expiry } = this.#options;
     // The node refuses a value whose time has passed, and it may pass while the write waits.
@@ -261,7 +261,7 @@ class Setting implements Work, PlainCommand {
   }
 }
 
-function getAndExpire(...[space, key, options]: Parameters<KeyWork>): Work {
+function getAndExpire(...[space, key, options]: Parameters<KeyWork>): CommandWork {
   let ttl: Ttl | undefined;
   for (let at = 0; at < options.length; at++) {
     const word = (options[at] as string).toLowerCase();
@@ -283,7 +283,7 @@ function replaced(copy: WorkingCopy, text: string): number {
 }
 
 /** Both ends count, and negative ones count from the end. */
-function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): Work {
+function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): CommandWork {
   const [first, last] = [Number(integerOf(start)), Number(integerOf(end))];
   return reading(space, key, (copy) => {
     const { length } = copy;
@@ -292,7 +292,7 @@ function getRange(...[space, key, [start, end]]: Parameters<KeyWork>): Work {
   });
 }
 
-function setRange(...[space, key, [offset, part]]: Parameters<KeyWork>): Work {
+function setRange(...[space, key, [offset, part]]: Parameters<KeyWork>): CommandWork {
   const at = Number(integerOf(offset));
   if (at < 0) throw new RedisError('ERR offset is out of range');
   return changing(space, key, (copy) => {

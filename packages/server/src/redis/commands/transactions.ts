@@ -2,18 +2,18 @@ import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
-import type { Client, Transaction, Watched } from '../client.ts';
+import type { Client, MultiTransaction, Watched } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { bytesOfCommand, tooLarge } from '../parser.ts';
-import { OK, RedisError, type Reply, refusal, Status, unsupported } from '../replies.ts';
+import { OK, RedisError, type Reply, refusal, StatusReply, unsupported } from '../replies.ts';
 import { copyOf, keyOf, utf8TextOf } from '../values.ts';
-import { alone, answering, runAll, type Work } from '../work.ts';
+import { alone, answering, type CommandWork, runAll } from '../work.ts';
 import { versionOf } from '../working-copies.ts';
 import { type Command, type Commands, onKeys, quoted, withoutKey } from './command.ts';
 import { executing } from './exec.ts';
 
-const QUEUED = new Status('QUEUED');
+const QUEUED = new StatusReply('QUEUED');
 const ANSWER_QUEUED = answering(QUEUED);
 /** They do not wait for `EXEC`. */
 const AT_ONCE: ReadonlySet<string> = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
@@ -38,7 +38,9 @@ const WATCH = onKeys('none', (keys, client) => {
 });
 
 /** `workOf` plans a command that was queued. */
-export function transactions(workOf: (client: Client, command: readonly string[]) => Work | Coroutine<Work>): Commands {
+export function transactions(
+  workOf: (client: Client, command: readonly string[]) => CommandWork | Coroutine<CommandWork>,
+): Commands {
   return {
     multi: withoutKey(1, (_args, client) => {
       if (client.transaction) return answering(new RedisError('ERR MULTI calls can not be nested'));
@@ -49,7 +51,7 @@ export function transactions(workOf: (client: Client, command: readonly string[]
       const { watched } = client;
       const { commands, bytes, mayWrite, isAborted } = ended(client, 'EXEC');
       if (isAborted) throw new RedisError('EXECABORT Transaction discarded because of previous errors.');
-      const planned: Work[] = [];
+      const planned: CommandWork[] = [];
       for (const command of commands) {
         try {
           planned.push(yield* stepsOf(workOf(client, command)));
@@ -85,10 +87,10 @@ export function transactions(workOf: (client: Client, command: readonly string[]
 /** Adds a command to the transaction. `undefined` if it is one that runs at once. @throws RedisError */
 export function queued(
   client: Client,
-  transaction: Transaction,
+  transaction: MultiTransaction,
   [name, known]: readonly [string, Command],
   command: readonly string[],
-): Work | undefined {
+): CommandWork | undefined {
   const { frontEnd } = client;
   if (AT_ONCE.has(name)) return undefined;
   if (NEVER_QUEUED.has(name))
@@ -127,7 +129,7 @@ function checkFirstKey(client: Client, [name, known]: readonly [string, Command]
 }
 
 /** Notes the keys of a command, and returns whether the transaction has just come to name more than a strong namespace allows. */
-function passesKeyLimit({ keys }: Transaction, known: Command, words: readonly string[]): boolean {
+function passesKeyLimit({ keys }: MultiTransaction, known: Command, words: readonly string[]): boolean {
   const [first, last, step] = known.keys;
   if (first === 0 || keys.size > TRANSACTION_KEYS_MAX) return false;
   const end = last < 0 ? words.length : last + 1;
@@ -136,7 +138,7 @@ function passesKeyLimit({ keys }: Transaction, known: Command, words: readonly s
 }
 
 /** Clients expect a refusal while they queue commands. phpredis hangs if it comes only as the answer to `EXEC`. */
-async function refuseIfStrong(client: Client, transaction: Transaction): Promise<Reply> {
+async function refuseIfStrong(client: Client, transaction: MultiTransaction): Promise<Reply> {
   // If the namespace cannot be found, `EXEC` says so.
   const namespace = await client
     .keyspace()
@@ -162,7 +164,7 @@ export function onRefused(client: Client, name: string): void {
   if (/^(?:exec|discard)$/i.test(name)) ended(client, name);
 }
 
-function ended(client: Client, by: string): Transaction {
+function ended(client: Client, by: string): MultiTransaction {
   const { transaction } = client;
   if (!transaction) throw new RedisError(`ERR ${by} without MULTI`);
   client.transaction = undefined;
@@ -177,7 +179,7 @@ async function watch(client: Client, space: Keyspace, watched: Watched, keys: re
   const added = [...new Set(keys)].filter((key) => !versions.has(key));
   if (versions.size + added.length > STEP_KEYS_MAX)
     throw refusal('VALUE_TOO_LARGE', `A connection may watch at most ${STEP_KEYS_MAX} keys.`);
-  const noting = (key: string): Work => ({
+  const noting = (key: string): CommandWork => ({
     keys: [key],
     run: () => space.get(key, (found) => versions.set(key, versionOf(found)) && OK),
   });

@@ -2,7 +2,7 @@ import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-row
 import type { RestorePlan } from '../plan/plan-restore.ts';
 import type { Observer } from '../surroundings.ts';
 import { areSame } from './compare-reads.ts';
-import { type Difference, type Finding, judgeDifferences } from './judge-differences.ts';
+import { type Difference, type DifferenceFinding, judgeDifferences } from './judge-differences.ts';
 import type { LiveKey, RunningCluster } from './running-cluster.ts';
 
 /** Values that expire within this time are left out on both sides, because the clock of the cluster may differ from this one. */
@@ -14,9 +14,9 @@ const EXAMPLES_MAX = 3;
 
 export interface ComparedNamespace {
   readonly namespace: string;
-  readonly counts: Record<Finding, number>;
+  readonly counts: Record<DifferenceFinding, number>;
   /** The first few keys of each finding. */
-  readonly examples: Partial<Record<Finding, string[]>>;
+  readonly examples: Partial<Record<DifferenceFinding, string[]>>;
 }
 
 export interface LiveComparison {
@@ -75,7 +75,7 @@ async function compareNamespace(
 ): Promise<ComparedNamespace> {
   const counts = { equal: 0, changed: 0, missing: 0, extra: 0, different: 0, perhapsDeleted: 0, undecided: 0 };
   const examples: ComparedNamespace['examples'] = {};
-  const note = (key: string, finding: Finding): void => {
+  const note = (key: string, finding: DifferenceFinding): void => {
     if (++counts[finding] > EXAMPLES_MAX || finding === 'equal' || finding === 'changed') return;
     examples[finding] = [...(examples[finding] ?? []), key];
   };

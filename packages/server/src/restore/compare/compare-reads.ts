@@ -12,7 +12,7 @@ const BYTES_AT_ONCE = 1024 * 1024;
 /** A value that ends within this time of a read may be there or not. */
 const SLACK_MS = 1_000;
 
-export type Comparison =
+export type ReadComparison =
   | { readonly isEqual: true; readonly keys: number }
   | { readonly isEqual: false; readonly namespace: string; readonly key: string };
 
@@ -35,7 +35,7 @@ export async function compareReads(
   { namespaces, rows }: RestorePlan,
   cluster: ReadingCluster,
   observer: Observer,
-): Promise<Comparison> {
+): Promise<ReadComparison> {
   const progress = observer.progress(
     'compared',
     namespaces.reduce((sum, { keys }) => sum + keys, 0),

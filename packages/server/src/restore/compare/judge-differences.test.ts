@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Segment } from '../../node/backup/listing.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import type { StorePoint } from '../points/restore-point.ts';
-import { type Difference, type Finding, judgeDifferences } from './judge-differences.ts';
+import { type Difference, type DifferenceFinding, judgeDifferences } from './judge-differences.ts';
 import type { RunningCluster, RunningStore } from './running-cluster.ts';
 
 const [COPIED_UP_TO, COPIED_MS] = [10 as Sequence, 100_000];
@@ -27,7 +27,7 @@ function storeOf(id: string, story: string, kind: Difference['kind']): RunningSt
   };
 }
 
-it.each<[Difference['kind'], string, Finding, { layoutVersion?: number; writtenMs?: number }?]>([
+it.each<[Difference['kind'], string, DifferenceFinding, { layoutVersion?: number; writtenMs?: number }?]>([
   ['missing', 'quiet quiet', 'missing'],
   ['missing', 'quiet quiet', 'missing', { layoutVersion: 2 }],
   ['missing', 'quiet quiet', 'changed', { writtenMs: COPIED_MS - 1 }],

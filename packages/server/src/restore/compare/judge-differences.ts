@@ -18,7 +18,7 @@ export interface Difference extends LiveKey {
   readonly bytes: number;
 }
 
-export type Finding =
+export type DifferenceFinding =
   | Difference['kind']
   | 'equal'
   | 'changed'
@@ -43,7 +43,7 @@ export async function* judgeDifferences(
   differences: readonly Difference[],
   copied: Copied,
   cluster: RunningCluster,
-): AsyncGenerator<readonly [string, Finding]> {
+): AsyncGenerator<readonly [string, DifferenceFinding]> {
   if (differences.length === 0) return;
   const stores = await cluster.stores();
   const unsettled = await unsettledAmong(differences, copied.namespace, [...stores.values()]);
@@ -52,7 +52,7 @@ export async function* judgeDifferences(
   for (const [name, store] of stores) reporters.set(name, await reporterOf(store, keys, copied));
   // A new cluster stores its first layout only after some seconds, and may be copied before.
   const isSameLayout = (await cluster.layoutVersion()) === (copied.layoutVersion ?? 1);
-  const findingOf = async (difference: Difference): Promise<Finding> => {
+  const findingOf = async (difference: Difference): Promise<DifferenceFinding> => {
     const reportsOf = (names: Iterable<string>) =>
       new Set([...names].map((name) => reporters.get(name)?.(difference) ?? 'no-answer'));
     const all = reportsOf(stores.keys());
@@ -63,7 +63,7 @@ export async function* judgeDifferences(
   for (const difference of differences) yield [difference.key, await findingOf(difference)];
 }
 
-function findingBy(reports: ReadonlySet<Report>, { kind }: Difference, isSameLayout: boolean): Finding {
+function findingBy(reports: ReadonlySet<Report>, { kind }: Difference, isSameLayout: boolean): DifferenceFinding {
   // A row is removed only when all replicas know of its end. So a removal at one does not excuse another that had it before its copy.
   // But a store that has become a replica later may never have seen the key.
   if (reports.has('unchanged') && (isSameLayout || kind !== 'extra'))

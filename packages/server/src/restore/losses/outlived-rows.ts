@@ -3,7 +3,7 @@ import { versionByClock } from '@meridian/core/cluster/definitions/namespace-cha
 import { decodeRegister, encodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { Segment } from '../../node/backup/listing.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
-import type { Row } from '../merge/row-table.ts';
+import type { KeyedRow } from '../merge/row-table.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 import { pointBefore, type StorePoint } from '../points/restore-point.ts';
 import { type KnownLoss, mayHaveLost, newestOf, unlessEmpty, withIntentApplied } from './lost-disks.ts';
@@ -36,13 +36,13 @@ export async function* onlyInLost(
   lost: MergedRows,
   loss: KnownLoss,
   copy: StoreCopy,
-): AsyncGenerator<readonly [NamespaceId, readonly Row[]]> {
+): AsyncGenerator<readonly [NamespaceId, readonly KeyedRow[]]> {
   for (const { id } of await rows.namespaces()) {
     if (!mayHaveLost(loss, id)) continue;
     const replicas = await rows.replicaMap(id, [copy]);
     for await (const page of lost.table.pages(id)) {
       const found = await rows.table.get(page.map(([key]) => key));
-      const only: Row[] = [];
+      const only: KeyedRow[] = [];
       for (const [at, [key, copied]] of page.entries()) {
         if (unlessEmpty(found[at]) || !replicas.of(key).has(copy)) continue;
         const row = await withIntentApplied(id, lost, copied);
@@ -55,7 +55,7 @@ export async function* onlyInLost(
 
 /** Keeps the keys of `page` deleted that `between` has in the same state or a newer one. */
 export async function keepDeleted(
-  [id, page]: readonly [NamespaceId, readonly Row[]],
+  [id, page]: readonly [NamespaceId, readonly KeyedRow[]],
   { rows, lost, between }: Readonly<Record<'rows' | 'lost' | 'between', MergedRows>>,
   { mark }: KnownLoss,
 ): Promise<void> {

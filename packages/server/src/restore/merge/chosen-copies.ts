@@ -3,7 +3,7 @@ import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/defi
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { forksOf } from '../../node/backup/copy-notes.ts';
-import type { Listing, Segment } from '../../node/backup/listing.ts';
+import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import { lossesKnownTo } from '../losses/lost-disks.ts';
 import { storesOf } from '../points/coverage.ts';
 import type { StoreCopy } from './store-copy.ts';
@@ -101,7 +101,7 @@ export function regressedAmong(
  * The copies of stores that have found the target ahead of their disks, if another store was last copied before that. This shows disks that
  * were put back and kept their ids, whatever they have written since. It does not tell which history the other copy belongs to.
  */
-export function forkedAmong(copies: readonly StoreCopy[], listing: Listing): readonly StoreCopy[] {
+export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing): readonly StoreCopy[] {
   return copies.filter(({ first, point, beganAtMs }) => {
     const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!first || forks.length === 0) return false;

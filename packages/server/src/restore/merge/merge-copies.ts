@@ -19,7 +19,7 @@ import { dropOutdated } from './outdated-rows.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /** What the steps of reading a backup share. */
-export interface Reading {
+export interface BackupReading {
   readonly backup: Backup;
   /** All that may be read: those of the chosen stores, up to the wanted time. */
   readonly segments: readonly Segment[];
@@ -35,7 +35,7 @@ export interface Reading {
 
 /** Merges the copies of `point`, and lets `next` go on with the rows. They are closed if it fails. */
 export async function withMerged<Result>(
-  reading: Reading,
+  reading: BackupReading,
   point: readonly StorePoint[],
   next: (rows: MergedRows) => Promise<Result>,
 ): Promise<Result> {
@@ -50,7 +50,7 @@ export async function withMerged<Result>(
 }
 
 export async function addCopies(
-  { backup, observer }: Reading,
+  { backup, observer }: BackupReading,
   rows: MergedRows,
   point: readonly StorePoint[],
 ): Promise<void> {
@@ -69,7 +69,7 @@ export async function addCopies(
 }
 
 /** A store that was copied during its bootstrap lacks keys, so its copy before is read too. That may be such a copy again. */
-export async function addEarlierCopies(reading: Reading, rows: MergedRows): Promise<void> {
+export async function addEarlierCopies(reading: BackupReading, rows: MergedRows): Promise<void> {
   for (const { isBootstrapped, point } of rows.copies) {
     const before = isBootstrapped ? undefined : pointBefore(point, reading.segments);
     if (before) await addCopies(reading, rows, [before]);
@@ -77,7 +77,7 @@ export async function addEarlierCopies(reading: Reading, rows: MergedRows): Prom
 }
 
 /** Takes out of merged rows what had been deleted, and adds what only lost disks had. */
-export async function settle(reading: Reading, rows: MergedRows): Promise<readonly Warning[]> {
+export async function settle(reading: BackupReading, rows: MergedRows): Promise<readonly Warning[]> {
   await settleAmongCopies(reading, rows);
   const warnings: Warning[] = [];
   const later = [...rows.copies];
@@ -112,7 +112,7 @@ export async function settle(reading: Reading, rows: MergedRows): Promise<readon
 
 /** Reads the earlier copies of the disk of `copy`, if they may show that values of the lost disks were deleted. */
 async function dropOutlived(
-  reading: Reading,
+  reading: BackupReading,
   rows: MergedRows,
   lost: MergedRows,
   loss: KnownLoss,
@@ -143,7 +143,7 @@ async function doubtPartlyCopied(rows: MergedRows): Promise<void> {
   }
 }
 
-async function settleAmongCopies({ backup, segments }: Reading, rows: MergedRows): Promise<void> {
+async function settleAmongCopies({ backup, segments }: BackupReading, rows: MergedRows): Promise<void> {
   await inferSummaries(backup, rows.copies, segments);
   await dropOutdated(rows);
   await rows.doubtDamagedKeys();

@@ -8,7 +8,7 @@ import { type Removals, shortHashOf } from '../../node/backup/segment-summary.ts
 import { beganAfter } from './earlier-releases.ts';
 import type { MergedRows } from './merged-rows.ts';
 import { meetEveryMajority, type Replicas } from './replica-map.ts';
-import type { Holding } from './row-table.ts';
+import type { CopyHolding } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
@@ -21,7 +21,7 @@ interface Evidence {
   readonly id: NamespaceId;
   readonly key: RecordKey;
   readonly replicas: Replicas;
-  readonly holdings: ReadonlyMap<StoreCopy, Holding | undefined>;
+  readonly holdings: ReadonlyMap<StoreCopy, CopyHolding | undefined>;
   /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
   readonly heldAtMs: number;
 }

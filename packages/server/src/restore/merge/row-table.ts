@@ -16,15 +16,15 @@ export const ROWS_AT_ONCE = 2_000;
 /** With larger buffers and files than by default, LevelDB writes each row fewer times. */
 const LEVEL_OPTIONS = { writeBufferSize: 32 * 1024 * 1024, maxFileSize: 16 * 1024 * 1024 };
 
-export type Row = readonly [RecordKey, Uint8Array];
+export type KeyedRow = readonly [RecordKey, Uint8Array];
 
 /** What one copy has of a key: a row in the segment of this time, only a promise of this round, or a row that cannot be read. */
-export type Holding = { readonly atMs: number } | { readonly promised: number } | { readonly isDamaged: true };
+export type CopyHolding = { readonly atMs: number } | { readonly promised: number } | { readonly isDamaged: true };
 
 export interface CopiedRow {
   readonly key: RecordKey;
   readonly record: Uint8Array | undefined;
-  readonly holding: Holding;
+  readonly holding: CopyHolding;
 }
 
 /** No namespace id has this first character. */
@@ -55,7 +55,7 @@ export class RowTable {
       const rows = all.slice(from, from + ROWS_AT_ONCE);
       const found = await this.get(rows.map(({ key }) => key));
       const changed = new Map<string, Uint8Array | undefined>();
-      const encoded = new Map<Holding, Uint8Array>();
+      const encoded = new Map<CopyHolding, Uint8Array>();
       for (const [at, { key, record, holding }] of rows.entries()) {
         const before = changed.get(key) ?? found[at];
         const merged = record ? mergedBytes(before, record) : before;
@@ -83,13 +83,13 @@ export class RowTable {
     return this.#level.getMany(keys);
   }
 
-  async holdings(copy: number, keys: readonly RecordKey[]): Promise<readonly (Holding | undefined)[]> {
+  async holdings(copy: number, keys: readonly RecordKey[]): Promise<readonly (CopyHolding | undefined)[]> {
     const found = await this.#level.getMany(keys.map((key) => holdingKey(copy, key)));
-    return found.map((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as Holding));
+    return found.map((bytes) => bytes && (JSON.parse(Buffer.from(bytes).toString()) as CopyHolding));
   }
 
   /** No cursor stays open between two pages, so the caller may replace rows. */
-  async *pages(id: NamespaceId): AsyncGenerator<readonly Row[]> {
+  async *pages(id: NamespaceId): AsyncGenerator<readonly KeyedRow[]> {
     for (let from: string = recordKey(id, ''); ; ) {
       const [cursor] = this.#level.cursors({ gte: from, lt: endOfNamespace(id) });
       const page = (await cursor.nextv(ROWS_AT_ONCE).finally(() => cursor.close())) as [RecordKey, Buffer][];

@@ -12,7 +12,7 @@ import type { BackupRow } from '../../node/backup/segment.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { catalogRow, keyRow, layoutRow, namespaceRow, observerOf, writeSegment } from '../segments.testing.ts';
 import type { RestoreCluster, Warning } from '../surroundings.ts';
-import { type PlanContext, planRestore, type Wanted } from './plan-restore.ts';
+import { type PlanContext, planRestore, type WantedRestore } from './plan-restore.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2);
 const cluster = stub<RestoreCluster>({
@@ -30,7 +30,7 @@ const cluster = stub<RestoreCluster>({
 /** Plans a restore from a copy of us-1 in a target of `region`, and checks that no data is left in the scratch folder. */
 async function planOf(
   rows: readonly BackupRow[],
-  wanted: Wanted,
+  wanted: WantedRestore,
   { region, allowsMissing, ...context }: Partial<PlanContext> & { region?: string; allowsMissing?: boolean } = {},
 ) {
   const backup = new SimulatedTarget();
@@ -68,7 +68,7 @@ describe('the plan of a restore', () => {
     ).toMatchObject([planned]);
   });
 
-  it.each<[Wanted, object[]]>([
+  it.each<[WantedRestore, object[]]>([
     [{ kind: 'namespace', namespace: 'private' }, [{ setting: 'quotaBytes', from: 5, to: null }]],
     [{ kind: 'copy', namespace: 'private', prefix: '', as: 'new' }, []],
   ])('keeps the present placement, and lists what else changes: %j', async (wanted, changes) => {
@@ -79,7 +79,7 @@ describe('the plan of a restore', () => {
     ]);
   });
 
-  it.each<Wanted>([
+  it.each<WantedRestore>([
     { kind: 'all' },
     { kind: 'namespace', namespace: 'users' },
     { kind: 'copy', namespace: 'users', prefix: '', as: 'new' },
@@ -130,7 +130,7 @@ describe('the plan of a restore', () => {
     ]);
   });
 
-  it.each<[Wanted, number]>([
+  it.each<[WantedRestore, number]>([
     [{ kind: 'copy', namespace: 'default', prefix: 'a', as: 'new' }, 2],
     [{ kind: 'keys', namespace: 'default', prefix: 'a', replace: true }, 1],
   ])('takes the records of transactions only into a new namespace: %j', async (wanted, keys) => {

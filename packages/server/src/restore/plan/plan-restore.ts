@@ -22,7 +22,7 @@ import {
 import { checkSplit } from './split-transactions.ts';
 
 /** What is to be restored, and where to. */
-export type Wanted =
+export type WantedRestore =
   /** No keys, because only roles and tokens are wanted. */
   | { readonly kind: 'none' }
   /** All namespaces, by default only into a cluster without keys. */
@@ -61,7 +61,7 @@ export interface Skipped {
 }
 
 export interface RestorePlan {
-  readonly wanted: Wanted;
+  readonly wanted: WantedRestore;
   /** Every store that was read is covered up to this time. */
   readonly atMs: number;
   readonly namespaces: readonly PlannedNamespace[];
@@ -89,7 +89,11 @@ export interface PlanContext {
  * Finds out what a restore would write, and changes nothing.
  * @throws RestoreRefused, and the errors of `readBackup` and of the cluster
  */
-export async function planRestore(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
+export async function planRestore(
+  source: BackupSource,
+  wanted: WantedRestore,
+  context: PlanContext,
+): Promise<RestorePlan> {
   const { cluster, observer, placement: asked, withAccess = false } = context;
   // Nobody is told to replace live keys for a moment that the backup lacks.
   const afterMoment = async (error: unknown): Promise<never> => {
@@ -152,7 +156,7 @@ export async function planRestore(source: BackupSource, wanted: Wanted, context:
   }
 }
 
-async function ensurePlace(wanted: Wanted, cluster: RestoreCluster): Promise<void> {
+async function ensurePlace(wanted: WantedRestore, cluster: RestoreCluster): Promise<void> {
   if (wanted.kind === 'copy' && (await cluster.settingsOf(wanted.as)))
     throw new RestoreRefused({ kind: 'name-taken', namespace: wanted.as });
   if (wanted.kind === 'keys' && !(await cluster.settingsOf(wanted.namespace)))
@@ -171,7 +175,7 @@ async function ensureSettingsKnown(chosen: readonly BackupNamespace[], cluster: 
  */
 async function placed(
   from: BackupNamespace,
-  wanted: Wanted,
+  wanted: WantedRestore,
   regions: Regions | undefined,
   { cluster, placement: asked }: PlanContext,
 ): Promise<Pick<PlannedNamespace, 'placement' | 'newRegions' | 'keepsPlacement' | 'changes'>> {
@@ -200,7 +204,7 @@ function ensureRoles({ roles, tokens }: AccessDefinition, inCluster: readonly st
   }
 }
 
-function isWanted(wanted: Wanted, namespace: string, key: string): boolean {
+function isWanted(wanted: WantedRestore, namespace: string, key: string): boolean {
   if (wanted.kind === 'all' || wanted.kind === 'none') return wanted.kind === 'all';
   if (namespace !== wanted.namespace) return false;
   if (wanted.kind === 'namespace' || key.startsWith(wanted.prefix)) return true;

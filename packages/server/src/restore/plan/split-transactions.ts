@@ -1,6 +1,6 @@
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 import { RestoreRefused } from '../restore-errors.ts';
-import type { PlanContext, Wanted } from './plan-restore.ts';
+import type { PlanContext, WantedRestore } from './plan-restore.ts';
 
 /**
  * Warns if a restore takes only some keys of a namespace that has had transactions. Who asks for all its keys expects them whole, and
@@ -8,7 +8,7 @@ import type { PlanContext, Wanted } from './plan-restore.ts';
  * @throws RestoreRefused
  */
 export async function checkSplit(
-  wanted: Wanted,
+  wanted: WantedRestore,
   { id, name: namespace }: BackupNamespace,
   rows: MergedRows,
   { cluster, observer }: PlanContext,

@@ -1,9 +1,9 @@
 import { BackupTargetError } from '../../ports/backup-target.ts';
 import type { MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read-backup.ts';
-import { type Leads, type Refusal, RestoreRefused, type WayOut } from '../restore-errors.ts';
+import { type Leads, type RestoreRefusal, RestoreRefused, type WayOut } from '../restore-errors.ts';
 import type { Caveat, Observer, Warning } from '../surroundings.ts';
-import { type PlanContext, planRestore, type RestorePlan, type Wanted } from './plan-restore.ts';
+import { type PlanContext, planRestore, type RestorePlan, type WantedRestore } from './plan-restore.ts';
 
 /* A refusal or a warning advises only what was tried: the backup is read again with the flags that the operator would add. */
 
@@ -20,7 +20,7 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
   'store-behind',
 ]);
 /** The backup is in no doubt about these, but another time may have what is wanted. */
-const NOT_THERE = new Set<Refusal['kind']>(['no-complete-copy', 'not-in-backup']);
+const NOT_THERE = new Set<RestoreRefusal['kind']>(['no-complete-copy', 'not-in-backup']);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
@@ -28,9 +28,13 @@ type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<Nam
 type Try = (source: BackupSource) => Promise<{ readonly leads?: Leads | undefined } | undefined>;
 
 /** Like `planRestore`, but a refusal has its `waysOut`. */
-export async function planOrAdvise(source: BackupSource, wanted: Wanted, context: PlanContext): Promise<RestorePlan> {
+export async function planOrAdvise(
+  source: BackupSource,
+  wanted: WantedRestore,
+  context: PlanContext,
+): Promise<RestorePlan> {
   const planning =
-    (one: Wanted): Attempt<RestorePlan> =>
+    (one: WantedRestore): Attempt<RestorePlan> =>
     (from, observer) =>
       planRestore(from, one, { ...context, observer });
   // Whether another time works does not depend on the keys that the cluster has. The next run tells of those.

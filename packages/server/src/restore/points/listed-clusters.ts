@@ -1,5 +1,5 @@
 import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-folders.ts';
-import { type Listing, listBackup } from '../../node/backup/listing.ts';
+import { type BackupListing, listBackup } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import { RestoreRefused } from '../restore-errors.ts';
 import { momentsIn } from './restore-point.ts';
@@ -8,7 +8,7 @@ import { momentsIn } from './restore-point.ts';
 export interface ListedCluster {
   readonly number: number;
   readonly backup: Backup;
-  readonly listing: Listing;
+  readonly listing: BackupListing;
 }
 
 /** Lists the objects of each cluster of a place, the latest cluster first. @throws BackupTargetError */

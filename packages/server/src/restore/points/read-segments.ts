@@ -11,7 +11,7 @@ import { openPack, sparesOf } from './open-pack.ts';
 const LOCKED_MAX = 2;
 
 /** What was read of a segment. */
-export interface ReadSegment {
+export interface SegmentContents {
   readonly segment: Segment;
   /** `undefined` if it is missing or damaged. */
   readonly rows: readonly BackupRow[] | undefined;
@@ -24,7 +24,7 @@ export interface ReadSegment {
  * Reads segments and packs in their order, and goes on past those that are damaged. A node may pack them meanwhile: then they are taken
  * from the new pack. @throws BackupTargetError, UnknownSegmentFormat
  */
-export async function* readSegments(backup: Backup, listed: readonly Segment[]): AsyncGenerator<ReadSegment> {
+export async function* readSegments(backup: Backup, listed: readonly Segment[]): AsyncGenerator<SegmentContents> {
   const [moved, decoder] = [new MovedSegments(backup), new Decoder(backup)];
   for await (const [segment, stored] of readInOrder(backup.target, listed)) {
     const there = segment.pack
@@ -42,7 +42,7 @@ export async function* readSegments(backup: Backup, listed: readonly Segment[]):
   decoder.endCopy();
 }
 
-type Content = Pick<ReadSegment, 'rows' | 'summary'>;
+type Content = Pick<SegmentContents, 'rows' | 'summary'>;
 
 /** A damaged header of an encrypted segment looks like one for another key. It is damage if the key fits nearly all of that copy. */
 class Decoder {

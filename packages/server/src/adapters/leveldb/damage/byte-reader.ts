@@ -9,7 +9,7 @@ export function int32At(bytes: Uint8Array, at: number): number {
 }
 
 /** Reads the numbers and byte strings of LevelDB's files in order. Each method throws a RangeError if it runs past the end. */
-export class ByteReader {
+export class LevelByteReader {
   readonly #bytes: Buffer;
   #at = 0;
 

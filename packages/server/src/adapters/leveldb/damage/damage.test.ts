@@ -12,7 +12,7 @@ import { Database } from '../database.ts';
 import type { EmbeddedStoreOptions } from '../embedded-store.ts';
 import { openEmbeddedStore } from '../open-store.ts';
 import { HEAD_KEY, type StoredHead } from '../stored-form.ts';
-import { type Block, readIndex } from './table-file.ts';
+import { readIndex, type TableBlock } from './table-file.ts';
 
 const KEYS = Array.from({ length: 600 }, (_none, at) => `cart-\u00e4${1_000 + at}` as RecordKey);
 const ALL = { rowsMax: 10_000, bytesMax: 1 << 24 };
@@ -60,7 +60,7 @@ const flip = (at: number) => (bytes: Buffer) => {
   bytes.writeUInt8(bytes.readUInt8(place) ^ 4, place);
 };
 
-async function blocksOf(table: string): Promise<readonly Block[]> {
+async function blocksOf(table: string): Promise<readonly TableBlock[]> {
   const file = await openFile(inRows(table));
   const index = await readIndex(file, (await file.stat()).size);
   await file.close();
@@ -70,7 +70,7 @@ async function blocksOf(table: string): Promise<readonly Block[]> {
 /** LevelDB takes a block of zeros for an empty one. `kind`: the first character of the keys in the block. */
 async function zeroBlock(table: string, kind: 'r' | 'i' = 'r'): Promise<void> {
   const blocks = (await blocksOf(table)).filter(({ first, last }) => first[0] === kind && last[0] === kind);
-  const { at, bytes } = blocks[blocks.length >> 1] as Block;
+  const { at, bytes } = blocks[blocks.length >> 1] as TableBlock;
   await change(inRows(table), (all) => all.fill(0, at, at + bytes + 5));
 }
 
@@ -126,7 +126,7 @@ afterAll(() => rm(folder, { recursive: true }));
 
 const TABLE = /\.ldb$/;
 const endOfBlocks = async (table: string) => {
-  const { at, bytes } = (await blocksOf(table)).at(-1) as Block;
+  const { at, bytes } = (await blocksOf(table)).at(-1) as TableBlock;
   return at + bytes + 5;
 };
 

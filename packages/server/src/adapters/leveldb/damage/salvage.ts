@@ -28,8 +28,8 @@ import {
 import { emptyState } from '../take-over.ts';
 import { type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
 import { type DamagedFile, DamageFound } from './damaged-file.ts';
-import { type Survey, survey } from './survey.ts';
-import { ALL_KEYS, isIn, overlap, type Span } from './table-file.ts';
+import { type DamageSurvey, survey } from './survey.ts';
+import { ALL_KEYS, isIn, overlap, type TableSpan } from './table-file.ts';
 import { wholeEntries } from './whole-entries.ts';
 
 export interface SalvageOptions {
@@ -117,24 +117,24 @@ interface StateLeft extends Pick<StoreState, 'sequence' | 'notes'> {
   readonly damagedLogs: readonly string[];
 }
 
-const RECORDS: Span = { first: KIND.record, last: `${KIND.record}\xff` };
+const RECORDS: TableSpan = { first: KIND.record, last: `${KIND.record}\xff` };
 
 /** Reads a damaged store, and keeps track of what it has lost. */
 class Remains {
-  readonly #found: Survey;
+  readonly #found: DamageSurvey;
   #isAllInDoubt: boolean;
   #recordsExpected: number | undefined;
   /** Whether any entry of an intact block was skipped, because a compaction may have copied it from a damaged block. */
   hasLeftOut = false;
 
-  constructor(found: Survey) {
+  constructor(found: DamageSurvey) {
     this.#found = found;
     // The entry at `HEAD_KEY` records how much of the write-ahead log was flushed. If that entry is in a damaged range, we cannot tell
     // which commits are missing, so every key counts as possibly lost.
     this.#isAllInDoubt = found.lost.some((span) => isIn(span, HEAD_KEY));
   }
 
-  async *#entries(span: Span): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
+  async *#entries(span: TableSpan): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
     let last = '';
     for await (const entry of wholeEntries(this.#found.tables, span)) {
       // A key that is out of order shows that a compaction has copied a damaged key. Then any key may be lost.
@@ -188,7 +188,7 @@ class Remains {
   /** Returns the merged key ranges in which records may be lost. Call it only after `rows` has been read to its end. */
   lostRecords(): readonly KeySpan[] {
     const spans = this.#isAllInDoubt ? [ALL_KEYS] : this.#found.lost.filter((span) => overlap(span, RECORDS));
-    const joined: Span[] = [];
+    const joined: TableSpan[] = [];
     for (const span of spans.toSorted((one, other) => (one.first < other.first ? -1 : 1))) {
       const before = joined.at(-1);
       if (!before || !overlap(before, span)) joined.push(span);
@@ -209,7 +209,7 @@ const LAST_CHARACTER = '\u{10ffff}';
  * Converts a range of LevelDB keys to a range of record keys. An SSTable's index may shorten a key in the middle of a UTF-8 character; the
  * range is then widened to whole characters.
  */
-function recordKeysIn({ first, last }: Span): KeySpan {
+function recordKeysIn({ first, last }: TableSpan): KeySpan {
   const from = first < RECORDS.first ? '' : textOf(first).replace(/\ufffd.*/s, '');
   const upTo = last > RECORDS.last ? LAST_CHARACTER : textOf(last).replace(/\ufffd.*/s, LAST_CHARACTER.repeat(2));
   return { from: from as RecordKey, to: `${upTo}\0` as RecordKey };

@@ -1,4 +1,4 @@
-import { ByteReader } from './byte-reader.ts';
+import { LevelByteReader } from './byte-reader.ts';
 
 // https://github.com/google/snappy/blob/main/format_description.txt
 const ELEMENT = { literal: 0, nearCopy: 1, copy: 2 } as const;
@@ -12,7 +12,7 @@ const WORD = 4;
  * look for damage.
  */
 export function uncompress(input: Buffer, allocate = (bytes: number): Buffer => Buffer.allocUnsafe(bytes)): Buffer {
-  const header = new ByteReader(input);
+  const header = new LevelByteReader(input);
   const output = allocate(header.varint());
   const [inputEnd, outputEnd] = [input.length, output.length];
   const inputWords = new DataView(input.buffer, input.byteOffset, inputEnd);

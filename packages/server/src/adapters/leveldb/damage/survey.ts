@@ -2,23 +2,23 @@ import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FileList, readFileList } from '../file-list.ts';
 import { checkTable, type DamagedFile, DamageFound } from './damaged-file.ts';
-import { ALL_KEYS, isUnreadable, readIndex, type Span, spanOf, tableName } from './table-file.ts';
+import { ALL_KEYS, isUnreadable, readIndex, spanOf, type TableSpan, tableName } from './table-file.ts';
 import type { ReadableTable } from './whole-entries.ts';
 
 /** The result of verifying all SSTables of a damaged store: which can be read, and which keys are affected. */
-export interface Survey {
+export interface DamageSurvey {
   readonly tables: readonly ReadableTable[];
   readonly damagedNames: readonly string[];
   /** The key ranges in which entries may be missing, or older than the last one written. */
-  readonly lost: readonly Span[];
+  readonly lost: readonly TableSpan[];
   /** Keys whose entries may be wrong although their checksums are right, because a compaction has copied them from damaged blocks. */
-  readonly distrusted: readonly Span[];
+  readonly distrusted: readonly TableSpan[];
   /** Whether the manifest could be used. If not, all SSTables in the folder are read, including any that LevelDB no longer used. */
   readonly hasFileList: boolean;
 }
 
 /** Verifies all SSTables without changing them. `known` lists the damage that was found earlier, also in files that are gone by now. */
-export async function survey(path: string, known: readonly DamagedFile[]): Promise<Survey> {
+export async function survey(path: string, known: readonly DamagedFile[]): Promise<DamageSurvey> {
   const names = new Set(known.map(({ name }) => name));
   const list = await readFileList(path).catch((error: unknown) => {
     if (!(error instanceof DamageFound)) throw error;
@@ -30,7 +30,7 @@ export async function survey(path: string, known: readonly DamagedFile[]): Promi
   const hasFileList = list !== undefined && [...list.tables.keys()].every((number) => inFolder.includes(number));
   const numbers = new Set([...(list?.tables.keys() ?? []), ...(hasFileList ? [] : inFolder)]);
   const tables: ReadableTable[] = [];
-  const lost: Span[] = [];
+  const lost: TableSpan[] = [];
   for (const number of numbers) {
     const { table, damaged } = await surveyTable(path, number, list);
     if (table) tables.push(table);
@@ -70,7 +70,7 @@ async function surveyTable(
 }
 
 /** Returns the key ranges that the damaged blocks of an SSTable may have held, or its whole range if the blocks are unknown. */
-function spansOf({ name, blocks }: DamagedFile, list: FileList | undefined): readonly Span[] {
+function spansOf({ name, blocks }: DamagedFile, list: FileList | undefined): readonly TableSpan[] {
   const whole = list?.spans.get(Number.parseInt(name, 10)) ?? ALL_KEYS;
   return blocks?.map(({ first, last }) => ({ first: first === '' ? whole.first : first, last })) ?? [whole];
 }

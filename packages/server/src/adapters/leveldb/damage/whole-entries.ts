@@ -1,19 +1,28 @@
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { DamagedRead } from './damaged-file.ts';
-import { type Entry, entriesIn, isIn, isUnreadable, overlap, readBlocks, readIndex, type Span } from './table-file.ts';
+import {
+  entriesIn,
+  isIn,
+  isUnreadable,
+  overlap,
+  readBlocks,
+  readIndex,
+  type TableEntry,
+  type TableSpan,
+} from './table-file.ts';
 
 /** A table file whose index can be read. */
 export interface ReadableTable {
   readonly path: string;
   readonly bytes: number;
-  readonly span: Span;
+  readonly span: TableSpan;
   /** The key ranges of the table's damaged blocks. */
-  readonly damaged: readonly Span[];
+  readonly damaged: readonly TableSpan[];
 }
 
 /** The newest entry of a key, with the table that has it. */
-export interface NewestEntry<Table> extends Pick<Entry, 'key' | 'value'> {
+export interface NewestEntry<Table> extends Pick<TableEntry, 'key' | 'value'> {
   readonly table: Table;
   /** The other tables that have entries of this key. */
   readonly olderIn: Table[];
@@ -21,15 +30,15 @@ export interface NewestEntry<Table> extends Pick<Entry, 'key' | 'value'> {
 
 interface Cursor<Table = ReadableTable> {
   readonly table: Table;
-  readonly pages: AsyncGenerator<readonly Entry[]>;
-  entries: readonly Entry[];
+  readonly pages: AsyncGenerator<readonly TableEntry[]>;
+  entries: readonly TableEntry[];
   at: number;
 }
 
 /** Like `newestEntries`, but one at a time, and without the deleted keys. */
 export async function* wholeEntries(
   tables: readonly ReadableTable[],
-  span: Span,
+  span: TableSpan,
 ): AsyncGenerator<{ readonly key: string; readonly value: Buffer }> {
   for await (const entries of newestEntries(tables, span))
     for (const { key, value } of entries) if (value) yield { key, value };
@@ -42,7 +51,7 @@ export async function* wholeEntries(
  */
 export async function* newestEntries<Table extends ReadableTable>(
   tables: readonly Table[],
-  span: Span,
+  span: TableSpan,
   onRead?: (bytes: number) => void,
 ): AsyncGenerator<readonly NewestEntry<Table>[]> {
   // Open each table only when the merge reaches its first key, so that few are open at a time. The next one to open is last in `waiting`.
@@ -81,8 +90,8 @@ export async function* newestEntries<Table extends ReadableTable>(
   }
 }
 
-function entryAt({ entries, at }: Cursor): Entry {
-  return entries[at] as Entry;
+function entryAt({ entries, at }: Cursor): TableEntry {
+  return entries[at] as TableEntry;
 }
 
 /** Returns the cursor with the lowest key. If several have that key, it returns the one with the newest entry. */
@@ -99,16 +108,17 @@ function firstOf<One extends Cursor>(cursors: ReadonlySet<One>): One | undefined
 /** Yields the entries within `span` of each intact block of a table. It never yields an empty array. */
 async function* pagesOf(
   { path, bytes, damaged }: ReadableTable,
-  span: Span,
+  span: TableSpan,
   onRead: ((bytes: number) => void) | undefined,
-): AsyncGenerator<readonly Entry[]> {
+): AsyncGenerator<readonly TableEntry[]> {
   const file = await open(path).catch((error: unknown) => {
     throw isUnreadable(error) ? new DamagedRead(basename(path)) : error;
   });
   try {
     const index = await readIndex(file, bytes);
     if (!index) throw new DamagedRead(basename(path));
-    const isWhole = (block: Span) => !damaged.some(({ first, last }) => first === block.first && last === block.last);
+    const isWhole = (block: TableSpan) =>
+      !damaged.some(({ first, last }) => first === block.first && last === block.last);
     const blocks = index.blocks.filter((block) => overlap(block, span) && isWhole(block));
     for await (const read of readBlocks(file, blocks)) {
       for (const { stored } of read) {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { DamagedRead } from '../damage/damaged-file.ts';
-import { type Span, tableName } from '../damage/table-file.ts';
+import { type TableSpan, tableName } from '../damage/table-file.ts';
 import { type NewestEntry, newestEntries, type ReadableTable } from '../damage/whole-entries.ts';
 import { readFileList } from '../file-list.ts';
 import {
@@ -48,9 +48,9 @@ interface RankedTable extends ReadableTable {
   readonly rank: number;
 }
 
-const BEFORE_INDEX: Span = { first: '', last: `${KIND.head}\xff` };
-const INDEX: Span = { first: KIND.index, last: `${KIND.index}\xff` };
-const AFTER_INDEX: Span = { first: INDEX.last, last: '\xff' };
+const BEFORE_INDEX: TableSpan = { first: '', last: `${KIND.head}\xff` };
+const INDEX: TableSpan = { first: KIND.index, last: `${KIND.index}\xff` };
+const AFTER_INDEX: TableSpan = { first: INDEX.last, last: '\xff' };
 
 /**
  * Reads all tables of a closed LevelDB, and changes nothing. It does not see what is only in LevelDB's own log.
@@ -61,7 +61,7 @@ export async function inspectTables(folder: string, onProgress?: OnProgress): Pr
   const tables = [...sizes].map(([number, bytes]) => ({
     path: join(folder, tableName(number)),
     bytes,
-    span: spans.get(number) as Span,
+    span: spans.get(number) as TableSpan,
     damaged: [],
     // The tables of level 0 overlap, and the newest is asked first.
     rank: levels.get(number) || -number,
@@ -116,7 +116,7 @@ class Inspector {
   }
 
   /** Checks where the versions of each key in `span` lie, and visits the keys that have a value. */
-  async #read(span: Span, visit: (key: string, value: Buffer) => unknown): Promise<void> {
+  async #read(span: TableSpan, visit: (key: string, value: Buffer) => unknown): Promise<void> {
     let last = '';
     for await (const entries of newestEntries(this.#tables, span, this.#onRead)) {
       for (const entry of entries) {

@@ -2,7 +2,7 @@ import { KeySearch, type SortedKeyList } from './key-search.ts';
 import type { TableReader } from './table-reader.ts';
 
 /** Tables that do not overlap, in key order: one level of LevelDB, or a single table. */
-export class Run implements SortedKeyList {
+export class TableRun implements SortedKeyList {
   readonly tables: readonly TableReader[];
   #search: KeySearch | undefined;
 
@@ -44,7 +44,7 @@ type BlockOfRun = readonly [table: number, block: number];
  * looked at its nearest key, which damage may have moved into the range.
  */
 export function* blocksOfScan(
-  run: Run,
+  run: TableRun,
   first: Buffer,
   last: Buffer,
   isReverse: boolean,
@@ -64,16 +64,16 @@ export function* blocksOfScan(
   }
 }
 
-function blockFrom(run: Run, key: Buffer): BlockOfRun {
+function blockFrom(run: TableRun, key: Buffer): BlockOfRun {
   const table = run.tableFrom(key);
   return [table, run.tables[table]?.blockOf(key) ?? 0];
 }
 
-function after(run: Run, [table, block]: BlockOfRun): BlockOfRun {
+function after(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
   return block + 1 < (run.tables[table]?.blockCount ?? 0) ? [table, block + 1] : [table + 1, 0];
 }
 
-function before(run: Run, [table, block]: BlockOfRun): BlockOfRun {
+function before(run: TableRun, [table, block]: BlockOfRun): BlockOfRun {
   const previous = block === 0 ? run.tables[table - 1] : undefined;
   return previous ? [table - 1, previous.blockCount - 1] : [table, Math.max(0, block - 1)];
 }

@@ -7,7 +7,7 @@ import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { SALVAGE_NOTE, type Store, type StoredRow, StoreFailedError, salvageIn } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
-import { type Block, readIndex } from '../damage/table-file.ts';
+import { readIndex, type TableBlock } from '../damage/table-file.ts';
 import { openEmbeddedStore } from '../open-store.ts';
 import { FIRST_KEY, LAST_KEY } from '../stored-form.ts';
 
@@ -50,7 +50,7 @@ interface Table {
   readonly name: string;
   readonly bytes: Buffer;
   /** A block from the middle of the records. */
-  readonly block: Block;
+  readonly block: TableBlock;
 }
 
 async function tableWithCredits(path: string): Promise<Table> {
@@ -60,7 +60,7 @@ async function tableWithCredits(path: string): Promise<Table> {
     const file = await openFile(rowsIn(path, name));
     const blocks = (await readIndex(file, bytes.length))?.blocks ?? [];
     await file.close();
-    return { name, bytes, block: blocks.at(-3) as Block };
+    return { name, bytes, block: blocks.at(-3) as TableBlock };
   }
   throw new Error('no table has the credits');
 }

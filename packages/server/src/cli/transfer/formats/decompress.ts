@@ -2,7 +2,7 @@ import { Readable, type Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
-import { type Peeked, peek } from '../peek.ts';
+import { type PeekedInput, peek } from '../peek.ts';
 import { objectIn } from './format-of.ts';
 import { splitAtFrames } from './zstd-frames.ts';
 
@@ -16,7 +16,7 @@ export const ZSTD = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 export async function decompressed(
   stream: AsyncIterable<Uint8Array>,
   name: string,
-): Promise<Peeked & { readonly unpack: string }> {
+): Promise<PeekedInput & { readonly unpack: string }> {
   let peeked = await peek(stream, HEAD_BYTES, beginsWithRow);
   const unpack = startsWith(peeked.head, GZIP) ? 'gzip -cd' : startsWith(peeked.head, ZSTD) ? 'zstd -cd' : '';
   for (let decoder = decoderFor(peeked.head); decoder; decoder = decoderFor(peeked.head)) {

@@ -1,7 +1,7 @@
 import { parseObject } from '../../input/json-object.ts';
 import { quoted } from '../columns.ts';
 import { isFailedRow } from '../failed-row.ts';
-import { jqCommand, type ReadFile } from './jq-command.ts';
+import { type InputFile, jqCommand } from './jq-command.ts';
 
 export type Format = 'json lines' | 'json values' | 'csv';
 
@@ -33,7 +33,7 @@ export function objectIn(text: string): Readonly<Record<string, unknown>> | unde
 /**
  * Advice for a text that is one object but no row: its names may be the keys, or one of its fields may hold the rows.
  */
-export function problemOfOneObject(text: string, file: ReadFile): string | undefined {
+export function problemOfOneObject(text: string, file: InputFile): string | undefined {
   const object = objectIn(text.trim());
   if (!object || isFailedRow(object) || Object.keys(object).some((field) => field.toLowerCase() === 'key'))
     return undefined;

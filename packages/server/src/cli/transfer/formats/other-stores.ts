@@ -1,5 +1,5 @@
 import type { ColumnFlags } from '../columns.ts';
-import { jqCommand, type ReadFile } from './jq-command.ts';
+import { type InputFile, jqCommand } from './jq-command.ts';
 
 interface StoreExport {
   readonly store: string;
@@ -62,7 +62,7 @@ const EXPORTS: readonly StoreExport[] = [
 ];
 
 /** Says how to convert an export of another store, or returns `undefined` if the text is none. */
-export function problemOfExport(text: string, file: ReadFile, { key: named }: ColumnFlags): string | undefined {
+export function problemOfExport(text: string, file: InputFile, { key: named }: ColumnFlags): string | undefined {
   const found = EXPORTS.find(({ begins, key }) => begins.test(text) && (key !== ID || (named ?? ID) === ID));
   if (!found) return undefined;
   const flags = found.key === undefined || named !== undefined ? '' : ` --key ${found.key}`;

@@ -2,7 +2,7 @@ import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import { quoted } from '../columns.ts';
 import { withoutStart } from '../lines.ts';
 import type { ReadRow } from '../row.ts';
-import type { Source } from '../source.ts';
+import type { ImportSource } from '../source.ts';
 import { csvRecordsOf } from './csv-records.ts';
 import { csvRowsOf } from './csv-rows.ts';
 import { type Table, type TableFlags, tableOf } from './csv-table.ts';
@@ -33,7 +33,7 @@ interface Rows {
  * @throws CommandFailure before the first row, if the file has another format or its columns are unclear
  */
 export async function readRows(
-  { content, name, again }: Pick<Source, 'content' | 'name' | 'again'>,
+  { content, name, again }: Pick<ImportSource, 'content' | 'name' | 'again'>,
   flags: FormatFlags,
 ): Promise<Rows> {
   const { head, isWhole, bytes, unpack } = await decompressed(content, name);

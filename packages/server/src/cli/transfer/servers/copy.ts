@@ -3,7 +3,7 @@ import type { BatchResult } from '@meridian/client/types';
 import { inFittingParts } from '../../../bulk/fitting-parts.ts';
 import { withRetries } from '../../../bulk/retry-policy.ts';
 import { sendChunks } from '../../../bulk/send-chunks.ts';
-import { type Chunk, chunksOf, type PlacedRow } from '../chunks.ts';
+import { chunksOf, type ImportChunk, type PlacedRow } from '../chunks.ts';
 import { type Sending, sendChunk } from '../send-chunk.ts';
 import { isSame, rowOfItem } from './items.ts';
 import type { OtherRegion } from './other-regions.ts';
@@ -33,7 +33,7 @@ export async function copy(
 ): Promise<ReadonlyMap<string, Examples>> {
   const { source, client, prefix, sending } = copying;
   const refused = new Map<string, Examples>();
-  const send = async ({ rows }: Chunk): Promise<void> => {
+  const send = async ({ rows }: ImportChunk): Promise<void> => {
     for (const { row, code, detail, isTemporary } of await sendChunk(client, rows, sending)) {
       // Otherwise the place would move past a key that a later try could write.
       if (isTemporary || code === 'QUOTA_EXCEEDED') throw new Error(`${code}: ${detail}`);
@@ -53,7 +53,7 @@ export async function copy(
   return refused;
 }
 
-export interface Comparison {
+export interface SourceComparison {
   readonly compared: number;
   readonly differing: Examples;
   /** Keys of the namespace, under the prefix, that the source does not have. */
@@ -61,7 +61,7 @@ export interface Comparison {
 }
 
 /** Reads both sides again, and waits for the other regions to have what this one has. */
-export async function compare(copying: Copying, onProgress: (compared: number) => void): Promise<Comparison> {
+export async function compare(copying: Copying, onProgress: (compared: number) => void): Promise<SourceComparison> {
   const { source, client, regions, prefix, sending } = copying;
   const differing = new Examples();
   let compared = 0;
@@ -69,7 +69,7 @@ export async function compare(copying: Copying, onProgress: (compared: number) =
   try {
     for await (const { parts } of source.read(undefined))
       for await (const items of parts) {
-        const unlike = async (there: MeridianClient, rows: Chunk['rows']): Promise<Chunk['rows']> => {
+        const unlike = async (there: MeridianClient, rows: ImportChunk['rows']): Promise<ImportChunk['rows']> => {
           const reads = rows.map(({ key }) => ({ op: 'get', key }) as const);
           const options = there === client ? {} : ({ consistency: 'eventual' } as const);
           const results = await inFittingParts(reads, (part) =>
@@ -77,7 +77,7 @@ export async function compare(copying: Copying, onProgress: (compared: number) =
           );
           return rows.filter(({ line }, at) => !isSame(items[line] as Item, results[at] as BatchResult));
         };
-        const check = async ({ rows }: Chunk): Promise<void> => {
+        const check = async ({ rows }: ImportChunk): Promise<void> => {
           const wrong = new Set(await unlike(client, rows));
           for (const { key } of wrong) differing.add(key);
           const right = rows.filter((row) => !wrong.has(row));
@@ -120,7 +120,7 @@ async function inChunks(
   items: readonly Item[],
   prefix: string,
   sending: Sending,
-  send: (chunk: Chunk) => Promise<void>,
+  send: (chunk: ImportChunk) => Promise<void>,
 ): Promise<void> {
   async function* rows(): AsyncGenerator<PlacedRow> {
     for (const [line, item] of items.entries()) yield { line, ...rowOfItem(item, prefix) };

@@ -6,7 +6,14 @@ import { text } from 'node:stream/consumers';
 import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { Dependencies } from '../../dependencies.ts';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
-import { type Item, type Looked, obstacleOfName, type Page, type Rules, type ServerSource } from './server-source.ts';
+import {
+  type Item,
+  type Looked,
+  obstacleOfName,
+  type Rules,
+  type ServerSource,
+  type SourcePage,
+} from './server-source.ts';
 
 const FORM =
   'expected etcd://[user:password@]host[:port][?prefix=TEXT], or etcds:// with TLS and the parameters sslrootcert, sslcert and sslkey';
@@ -75,7 +82,7 @@ export class EtcdSource implements ServerSource {
     }
   }
 
-  async *read(from: string | undefined): AsyncIterable<Page> {
+  async *read(from: string | undefined): AsyncIterable<SourcePage> {
     for await (const [all, next] of this.#pages(from)) {
       const pairs = all.filter((pair) => !this.#obstacleOf(pair));
       const ends = await this.#endsOf([...new Set(pairs.flatMap(({ lease }) => lease ?? []))]);

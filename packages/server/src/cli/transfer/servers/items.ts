@@ -3,7 +3,7 @@ import { parseJson } from '@meridian/client/parse-json';
 import type { BatchResult } from '@meridian/client/types';
 import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { quotedOfBinary } from '@meridian/core/record/values/collection-text';
-import type { Row } from '../row.ts';
+import type { ImportRow } from '../row.ts';
 import type { Content, Item } from './server-source.ts';
 
 /** As the port for Redis stores a string. */
@@ -12,7 +12,7 @@ const TEXT_MEDIA = 'text/plain;charset=utf-8';
 const END_TOLERANCE_MS = 5_000;
 
 /** One write of the whole key. */
-export function rowOfItem({ name, content, expiresAtMs }: Item, prefix: string): Row {
+export function rowOfItem({ name, content, expiresAtMs }: Item, prefix: string): ImportRow {
   const key = prefix + name.toString();
   const ttl =
     expiresAtMs === null

@@ -9,7 +9,7 @@ import { CommandFailure, EXIT } from '../../exit-codes.ts';
 
 const WAIT_MS = 30_000;
 
-export interface RedisConnection {
+export interface RedisSourceConnection {
   /** Without the login. */
   readonly name: string;
   readonly database: number;
@@ -22,7 +22,7 @@ export interface RedisConnection {
 export async function connectToRedis(
   server: string,
   { env, folder }: Pick<Dependencies, 'env' | 'folder'>,
-): Promise<RedisConnection> {
+): Promise<RedisSourceConnection> {
   const settings = settingsOf(server, env.REDISCLI_AUTH);
   const { servers, isCluster, passwordFile, rootCertificate, certificate, key, database } = settings;
   if (isCluster)

@@ -1,14 +1,14 @@
 import { bytesText, countText } from '@meridian/client/reports/figures';
 import { COLLECTION_ENTRIES_MAX } from '@meridian/core/record/edits/edit-refusals';
-import type { RedisConnection } from './redis-connection.ts';
+import type { RedisSourceConnection } from './redis-connection.ts';
 import {
   type Content,
   type Item,
   type Looked,
   obstacleOfName,
-  type Page,
   type Rules,
   type ServerSource,
+  type SourcePage,
 } from './server-source.ts';
 
 const SCAN_COUNT = '1000';
@@ -37,7 +37,7 @@ export class RedisSource implements ServerSource {
   readonly identity: string;
   /** Whether the server has dropped keys to make room. */
   readonly hasEvicted: boolean;
-  readonly #redis: RedisConnection;
+  readonly #redis: RedisSourceConnection;
   readonly #rules: Rules;
   readonly #info: ReadonlyMap<string, string>;
   /** As `look` has found it. It says how many strings one `MGET` may ask for. */
@@ -48,7 +48,7 @@ export class RedisSource implements ServerSource {
   #isCluster: boolean;
   #mayHaveFieldTtls: boolean;
 
-  private constructor(redis: RedisConnection, rules: Rules, info: string) {
+  private constructor(redis: RedisSourceConnection, rules: Rules, info: string) {
     this.#redis = redis;
     this.#rules = rules;
     this.#info = new Map(Array.from(info.matchAll(/^(\w+):(.*?)\r?$/gm), ([, name = '', value = '']) => [name, value]));
@@ -61,7 +61,7 @@ export class RedisSource implements ServerSource {
     this.hasEvicted = Number(this.#info.get('evicted_keys')) > 0;
   }
 
-  static async open(redis: RedisConnection, rules: Rules): Promise<RedisSource> {
+  static async open(redis: RedisSourceConnection, rules: Rules): Promise<RedisSource> {
     // Some users may not send INFO. They only miss the notes.
     const asked = [redis.send('INFO'), redis.send('INFO', 'commandstats')];
     const sections = await Promise.all(asked.map((reply) => reply.catch(() => '')));
@@ -99,7 +99,7 @@ export class RedisSource implements ServerSource {
       yield (await this.#measure(names)).filter(({ type }) => type !== 'none');
   }
 
-  async *read(from: string | undefined): AsyncIterable<Page> {
+  async *read(from: string | undefined): AsyncIterable<SourcePage> {
     for await (const [names, next] of this.#scan(from))
       yield { parts: this.#partsOf(names.filter((name) => !obstacleOfName(name, this.#rules))), next };
   }

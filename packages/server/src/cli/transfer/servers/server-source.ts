@@ -20,7 +20,7 @@ export interface Item {
   readonly expiresAtMs: number | null;
 }
 
-export interface Page {
+export interface SourcePage {
   /** Each part takes a bounded amount of memory. */
   readonly parts: AsyncIterable<readonly Item[]> | readonly (readonly Item[])[];
   /** Where to go on after this page. `undefined` after the last. */
@@ -38,7 +38,7 @@ export interface ServerSource {
   /** Goes through all keys without reading their values. */
   look(): AsyncIterable<readonly Looked[]>;
   /** Reads the keys that can move, from a place that an earlier page has named. */
-  read(from: string | undefined): AsyncIterable<Page>;
+  read(from: string | undefined): AsyncIterable<SourcePage>;
   /** Which of these sorted keys it has. `undefined` for a key outside of what is copied, such as that of another server of its cluster. */
   has(names: readonly Buffer[]): Promise<readonly (boolean | undefined)[]>;
   close(): void;

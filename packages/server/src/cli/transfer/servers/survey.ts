@@ -27,7 +27,7 @@ export class Examples {
   }
 }
 
-export interface Survey {
+export interface SourceSurvey {
   readonly keys: number;
   readonly unmovable: number;
   /** A line for each kind of key that cannot move. */
@@ -40,7 +40,7 @@ export async function surveyOf(
   source: ServerSource,
   onProgress: (keys: number) => void,
   keysMax = Number.POSITIVE_INFINITY,
-): Promise<Survey> {
+): Promise<SourceSurvey> {
   const kinds = new Map<string, Examples>();
   let [keys, unmovable, isComplete] = [0, 0, true];
   for await (const page of source.look()) {

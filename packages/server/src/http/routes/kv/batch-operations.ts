@@ -18,7 +18,7 @@ import { failed, noRoom, notFound, type Result, resultOfWrite } from './batch-re
 import { editOfOperation, type SentOperation, statusText } from './operations.ts';
 
 /** What the operations of one batch share. */
-export interface Batch {
+export interface BatchContext {
   readonly http: HttpContext;
   readonly service: Service;
   readonly namespace: string;
@@ -32,7 +32,7 @@ export interface Batch {
  * come only once go to the node together, as runs.
  */
 export async function performAll(
-  batch: Batch,
+  batch: BatchContext,
   operations: readonly SentOperation[],
   options: RequestOptions,
 ): Promise<readonly Result[]> {
@@ -43,7 +43,7 @@ export async function performAll(
 
 /** Begins all operations, and pauses after large values with `yield`. `results` is complete once the returned promises have resolved. */
 function* beginAll(
-  batch: Batch,
+  batch: BatchContext,
   operations: readonly SentOperation[],
   options: RequestOptions,
   results: Result[],
@@ -93,7 +93,7 @@ function repeatedKeysOf(operations: readonly SentOperation[]): KeyMap<Chain> {
 }
 
 function performInOrder(
-  batch: Batch,
+  batch: BatchContext,
   chain: Chain,
   operation: SentOperation,
   at: number,
@@ -122,7 +122,7 @@ interface Ended {
 
 /** Never throws or rejects. */
 function plan(
-  batch: Batch,
+  batch: BatchContext,
   operation: SentOperation,
   at: number,
   options: RequestOptions,
@@ -141,7 +141,7 @@ function plan(
 }
 
 function plannedWrite(
-  { http }: Batch,
+  { http }: BatchContext,
   key: string,
   operation: Exclude<SentOperation, { readonly op: 'get' }>,
   at: number,
@@ -159,7 +159,7 @@ function plannedWrite(
 }
 
 async function performAlone(
-  batch: Batch,
+  batch: BatchContext,
   planned: Planned | Ended,
   options: RequestOptions,
   results: Result[],
@@ -170,7 +170,7 @@ async function performAlone(
 
 /** Never rejects. */
 async function performRun(
-  batch: Batch,
+  batch: BatchContext,
   run: readonly Planned[],
   options: RequestOptions,
   results: Result[],
@@ -193,7 +193,7 @@ async function performRun(
  * Refuses to begin an operation too late. The client may have given up on the batch and written the key again, and a delayed
  * write would replace the newer value. @throws SHUTTING_DOWN, RATE_LIMITED
  */
-function checkTime({ http, beginsUntilMs }: Batch): void {
+function checkTime({ http, beginsUntilMs }: BatchContext): void {
   if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done.');
   if (performance.now() <= beginsUntilMs) return;
   const { batchTimeoutMs } = http.limits;
@@ -204,7 +204,7 @@ function checkTime({ http, beginsUntilMs }: Batch): void {
   );
 }
 
-async function performGet(batch: Batch, key: string, options: RequestOptions): Promise<Result> {
+async function performGet(batch: BatchContext, key: string, options: RequestOptions): Promise<Result> {
   const { http, service, namespace, reads } = batch;
   const answer = await reads.get((hooks) => {
     checkTime(batch);

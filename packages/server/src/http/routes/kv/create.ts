@@ -8,12 +8,20 @@ import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sendWritten } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
-import { type Base, NamespaceParams, NoParams, OptionsQuery, strictModel, WriteHeaders, Written } from '../schemas.ts';
+import {
+  type KeyPathBase,
+  NamespaceParams,
+  NoParams,
+  OptionsQuery,
+  strictModel,
+  WriteHeaders,
+  Written,
+} from '../schemas.ts';
 import { ENVELOPE_FIELDS, IGNORED } from './envelope-fields.ts';
 
 const CreateEnvelope = strictModel('CreateEnvelope', { key: Type.String(), context: IGNORED, ...ENVELOPE_FIELDS });
 
-export function createValueRoute(app: App, http: HttpContext, base: Base): void {
+export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'POST',
     url: `${base}/kv/`,

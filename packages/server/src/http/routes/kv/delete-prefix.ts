@@ -11,7 +11,15 @@ import { sessionHeader } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../../response/send.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
-import { type Base, model, NamespaceParams, NoParams, OptionsHeaders, OptionsQuery, strictObject } from '../schemas.ts';
+import {
+  type KeyPathBase,
+  model,
+  NamespaceParams,
+  NoParams,
+  OptionsHeaders,
+  OptionsQuery,
+  strictObject,
+} from '../schemas.ts';
 
 const DeleteQuery = strictObject({
   ...OptionsQuery.properties,
@@ -25,7 +33,7 @@ const Deleted = model('DeletedKeys', {
   more: Type.Boolean({ description: 'Whether the limit has left some.' }),
 });
 
-export function deletePrefixRoute(app: App, http: HttpContext, base: Base): void {
+export function deletePrefixRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'DELETE',
     url: `${base}/kv/`,

@@ -6,9 +6,9 @@ import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/
 import { routeHandler } from '../../response/handler.ts';
 import { send } from '../../response/send.ts';
 import { emptyAnswer, operationResponses } from '../responses.ts';
-import { type Base, KeyParams, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
+import { KeyParams, type KeyPathBase, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
 
-export function deleteValueRoute(app: App, http: HttpContext, base: Base): void {
+export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'DELETE',
     url: `${base}/kv/*`,

@@ -34,11 +34,11 @@ import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, NOT_EMBEDDABLE, send, sendBody, sendFrame, sendRead } from '../../response/send.ts';
 import { emptyAnswer, operationResponses, valueAnswer } from '../responses.ts';
 import {
-  type Base,
   ConditionHeaders,
   Envelope,
   GuessHeader,
   KeyParams,
+  type KeyPathBase,
   NamespaceKeyParams,
   oneOf,
   ReadingQuery,
@@ -64,7 +64,7 @@ const VARY = 'Vary: Accept, Accept-Encoding\r\n';
 const TAGS_MAX = 8;
 const ETAG = /^ETag: "(.*)"\r$/m;
 
-export function getValueRoute(app: App, http: HttpContext, base: Base): void {
+export function getValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'GET',
     url: `${base}/kv/*`,

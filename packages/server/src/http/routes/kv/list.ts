@@ -8,8 +8,8 @@ import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
 import { headedAnswer, operationResponses } from '../responses.ts';
 import {
-  type Base,
   Envelope,
+  type KeyPathBase,
   model,
   NamespaceParams,
   NoParams,
@@ -59,7 +59,7 @@ const Page = model('KeyPage', {
   cursor: Type.Optional(Type.String({ description: 'For the next page. Missing on the last one.' })),
 });
 
-export function listKeysRoute(app: App, http: HttpContext, base: Base): void {
+export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'GET',
     url: `${base}/kv/`,

@@ -3,13 +3,13 @@
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { type TProperties, Type } from 'typebox';
 import { JsonWriter } from '../../json/writer.ts';
-import { editOf, type SentEdit } from '../../request/edit.ts';
+import { type CheckedEdit, editOf } from '../../request/edit.ts';
 import type { SentEnvelope } from '../../request/envelope.ts';
 import { Envelope, model, oneOf, Problem, strictModel } from '../schemas.ts';
 import { BOUNDS, Create, Increment, Merge, NullableTtl, RemoveWith } from './edit-fields.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
 
-export type SentEditOperation = { readonly op: 'increment' | 'touch' | 'merge'; readonly key: string } & SentEdit;
+export type SentEditOperation = { readonly op: 'increment' | 'touch' | 'merge'; readonly key: string } & CheckedEdit;
 
 export type SentOperation =
   | { readonly op: 'get'; readonly key: string }

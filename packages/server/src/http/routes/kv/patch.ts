@@ -8,14 +8,14 @@ import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
-import { editOf, type SentEdit } from '../../request/edit.ts';
+import { type CheckedEdit, editOf } from '../../request/edit.ts';
 import { MERGE_PATCH_MEDIA } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
-  type Base,
   KeyParams,
+  type KeyPathBase,
   model,
   NamespaceKeyParams,
   OptionsQuery,
@@ -68,7 +68,7 @@ const EditQuery = strictObject({
   ttl: Type.Optional(QueryTtl),
 });
 
-export function patchValueRoute(app: App, http: HttpContext, base: Base): void {
+export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'PATCH',
     url: `${base}/kv/*`,
@@ -140,8 +140,8 @@ async function editIfUnchanged(
 }
 
 /** The change in the body, with the options of the query. A merge patch has no other place for them. @throws INVALID_PARAMETER */
-function sentEditOf({ body, query }: FastifyRequest): SentEdit {
-  const sent: SentEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as SentEdit | undefined) ?? {});
+function sentEditOf({ body, query }: FastifyRequest): CheckedEdit {
+  const sent: CheckedEdit = Buffer.isBuffer(body) ? { merge: body } : ((body as CheckedEdit | undefined) ?? {});
   const { create, ttl } = query as { create?: boolean; ttl?: number | 'null' };
   if (create === undefined && ttl === undefined) return sent;
   return {

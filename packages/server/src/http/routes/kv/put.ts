@@ -11,8 +11,8 @@ import { sendWritten } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
-  type Base,
   KeyParams,
+  type KeyPathBase,
   NamespaceKeyParams,
   OptionsQuery,
   OverwriteHeaders,
@@ -32,7 +32,7 @@ const PutEnvelope = strictModel('PutEnvelope', {
 });
 const WriteQuery = strictObject({ ...OptionsQuery.properties, ttl: Type.Optional(QueryTtl) });
 
-export function putValueRoute(app: App, http: HttpContext, base: Base): void {
+export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'PUT',
     url: `${base}/kv/*`,

@@ -9,7 +9,7 @@ import { checkBound, durationOf, namespaceOf, optionsOf, reidentifier, serviceOf
 import { EventStream } from '../../response/event-stream.ts';
 import { routeHandler } from '../../response/handler.ts';
 import { responses } from '../responses.ts';
-import { type Base, NamespaceParams, NoParams, strictObject } from '../schemas.ts';
+import { type KeyPathBase, NamespaceParams, NoParams, strictObject } from '../schemas.ts';
 
 const WatchQuery = strictObject({
   prefix: Type.Optional(
@@ -37,7 +37,7 @@ const WatchHeaders = Type.Object({
   ),
 });
 
-export function watchRoute(app: App, http: HttpContext, base: Base): void {
+export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
     method: 'GET',
     url: `${base}/watch`,

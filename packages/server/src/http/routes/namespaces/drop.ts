@@ -6,7 +6,7 @@ import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
 import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
 import { timeText } from '../../response/envelope.ts';
-import { jsonHandler, type Outcome } from '../../response/handler.ts';
+import { type HandlerAnswer, jsonHandler } from '../../response/handler.ts';
 import { headerLine } from '../../response/send.ts';
 import { emptyAnswer, jsonAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import { NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
@@ -93,7 +93,7 @@ function droppedAnswer(): object {
   return { ...emptyAnswer('Dropped.', false), headers: { [UNTIL]: { type: 'string', description } } };
 }
 
-async function drop(service: Service, options: RequestOptions, request: FastifyRequest): Promise<Outcome> {
+async function drop(service: Service, options: RequestOptions, request: FastifyRequest): Promise<HandlerAnswer> {
   refuseRewrittenKey(request);
   const name = namespaceOf(request);
   if ((request.query as { purge?: boolean }).purge) {

@@ -7,7 +7,7 @@ import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
 import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
-import { jsonHandler, type Outcome } from '../../response/handler.ts';
+import { type HandlerAnswer, jsonHandler } from '../../response/handler.ts';
 import { jsonAnswer, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
 import { DroppedJson, NamespaceJson, renderDropped, renderNamespace, SETTING_FIELDS } from './render-namespace.ts';
@@ -101,7 +101,11 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
   });
 }
 
-async function putNamespace(service: Service, options: RequestOptions, request: FastifyRequest): Promise<Outcome> {
+async function putNamespace(
+  service: Service,
+  options: RequestOptions,
+  request: FastifyRequest,
+): Promise<HandlerAnswer> {
   refuseRewrittenKey(request);
   const sent = request.body as Static<typeof NamespaceBody>;
   const name = namespaceOf(request);

@@ -19,12 +19,12 @@ import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { storeWithin } from '../../store/health/readiness.ts';
 import { edgeBeyond, isBeforeEdge } from './direction.ts';
 import { quorumProblem, storesToAsk } from './listed-stores.ts';
-import type { LocalPages, Page, PageRange } from './local-pages.ts';
+import type { ListingPage, LocalPages, PageRange } from './local-pages.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'placement' | 'status'>;
 
-export interface PageRequest extends PageRange {
+export interface ListingPageRequest extends PageRange {
   readonly namespace: Namespace;
   readonly isReverse: boolean;
   readonly token: SessionToken;
@@ -72,7 +72,7 @@ export class ListingPages {
    * Reads one page from each store, and merges them up to the position that all have reached.
    * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE, SESSION_NOT_COVERED
    */
-  async read(stores: readonly StoreName[], request: PageRequest): Promise<MergedPages> {
+  async read(stores: readonly StoreName[], request: ListingPageRequest): Promise<MergedPages> {
     const { pages, failed } = await this.#pagesOf(stores, request);
     const { isReverse } = request;
     const compare = keyOrder(isReverse);
@@ -120,14 +120,14 @@ export class ListingPages {
    */
   #pagesOf(
     stores: readonly StoreName[],
-    request: PageRequest,
-  ): Promise<{ readonly pages: ReadonlyMap<StoreName, Page>; readonly failed: readonly StoreName[] }> {
+    request: ListingPageRequest,
+  ): Promise<{ readonly pages: ReadonlyMap<StoreName, ListingPage>; readonly failed: readonly StoreName[] }> {
     const { namespace, options } = request;
     const isQuorum = options.level === 'quorum';
-    const pages = new Map<StoreName, Page>();
+    const pages = new Map<StoreName, ListingPage>();
     const failed: StoreName[] = [];
     return new Promise((resolve, reject) => {
-      const onPage = (store: StoreName, page: Page): void => {
+      const onPage = (store: StoreName, page: ListingPage): void => {
         pages.set(store, page);
         const isEnough = isQuorum
           ? quorumProblem(this.#context, namespace, new Set(pages.keys())) === undefined
@@ -149,7 +149,7 @@ export class ListingPages {
     });
   }
 
-  async #scanOne(store: StoreName, request: PageRequest): Promise<Page> {
+  async #scanOne(store: StoreName, request: ListingPageRequest): Promise<ListingPage> {
     const { self, peers } = this.#context;
     const { level } = request.options;
     const peer = store === self.store ? undefined : peers.ofStore(store);
@@ -171,7 +171,7 @@ export class ListingPages {
    * How long a listing waits for a page from this node's own store. The wait is cut short if the store is a shared database and other
    * stores can serve the listing instead.
    */
-  #ownTimeoutMs({ namespace, options, failed }: PageRequest): number {
+  #ownTimeoutMs({ namespace, options, failed }: ListingPageRequest): number {
     const { store, self } = this.#context;
     const { leftMs } = options.deadline;
     if (!store.shared || options.level === 'quorum') return leftMs;
@@ -183,7 +183,7 @@ export class ListingPages {
     return Math.min(STORE_TIMEOUT_MS, leftMs / 2);
   }
 
-  #scanOwn(request: PageRequest): Promise<Page> {
+  #scanOwn(request: ListingPageRequest): Promise<ListingPage> {
     const { token, options, isWithoutDeleted } = request;
     const { level, deadline } = options;
     const cover = level === 'session' ? token : undefined;
@@ -194,7 +194,7 @@ export class ListingPages {
     return this.#local.scan(request, cover, level === 'quorum', counts, deadline, kind);
   }
 
-  async #scanThere(peer: Peer, request: PageRequest): Promise<Page> {
+  async #scanThere(peer: Peer, request: ListingPageRequest): Promise<ListingPage> {
     const { calls, clock } = this.#context;
     const { from, to, isReverse, rowsMax, bytesMax, token, options, isWithoutDeleted, hops } = request;
     const { requestId, deadline } = options;

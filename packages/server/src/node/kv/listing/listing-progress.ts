@@ -6,7 +6,7 @@ import type { RunningRequest } from '../../runtime/deadline.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import type { Hop, ListItem, SeenValue } from '../../service/key-values.ts';
 import { restOf } from './direction.ts';
-import type { PageRequest } from './listing-pages.ts';
+import type { ListingPageRequest } from './listing-pages.ts';
 
 /** The state of one listing request, which is updated as its pages are read. */
 export interface ListingProgress {
@@ -50,7 +50,11 @@ export function isWanted({ isOnlyConflicts }: ListingProgress, values: readonly 
   return isOnlyConflicts ? values.length > 1 || values[0]?.overruled !== undefined : values.length > 0;
 }
 
-export function pageRequest(progress: ListingProgress, rowsMax: number, stores: readonly StoreName[]): PageRequest {
+export function pageRequest(
+  progress: ListingProgress,
+  rowsMax: number,
+  stores: readonly StoreName[],
+): ListingPageRequest {
   const { namespace, span, edge, isReverse, bytes, token, options, isWithoutDeleted } = progress;
   const { hops, failed, rounds } = progress;
   return {

@@ -47,7 +47,7 @@ import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, isWanted, type ListingProgress, pageRequest } from './listing-progress.ts';
 import { ListingQueue } from './listing-queue.ts';
-import { LocalPages, type Page } from './local-pages.ts';
+import { type ListingPage, LocalPages } from './local-pages.ts';
 
 type Dependencies = Clocks &
   ClusterView &
@@ -369,7 +369,11 @@ export class Listing implements ListingService {
     return this.#resultOf(page, page.rows, true);
   }
 
-  #resultOf({ until, seen, isCounted, stalenessMs }: Page, rows: RowEntries, withCoverage: boolean): ListedResult {
+  #resultOf(
+    { until, seen, isCounted, stalenessMs }: ListingPage,
+    rows: RowEntries,
+    withCoverage: boolean,
+  ): ListedResult {
     const result = [this.#context.store.id, rows, until === undefined, isCounted, stalenessMs] as const;
     return withCoverage ? [...result, [until ?? null, vectorEntries(seen)]] : result;
   }

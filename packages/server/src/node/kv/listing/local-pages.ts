@@ -42,7 +42,7 @@ type Dependencies = Pick<
 >;
 
 /** One page of the rows that a store holds in a range of keys. */
-export interface Page {
+export interface ListingPage {
   readonly rows: readonly (readonly [RecordKey, Uint8Array])[];
   /** The position at which the next page starts. `undefined` if this page covers the whole range. */
   readonly until: RecordKey | undefined;
@@ -87,7 +87,7 @@ export class LocalPages {
     counts: () => boolean,
     deadline: Deadline,
     kind: PageKind = 'all',
-  ): Promise<Page> {
+  ): Promise<ListingPage> {
     // Rows from an outdated disk must not count toward a majority. So if the caller asks for it, wait until this store has verified that it
     // lost no writes.
     if (mustBeCurrent) await untilReady(this.#context, deadline, notReady);
@@ -106,7 +106,7 @@ export class LocalPages {
     };
   }
 
-  async #read(range: PageRange, kind: PageKind): Promise<Pick<Page, 'rows' | 'until' | 'seen'>> {
+  async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'until' | 'seen'>> {
     const { store, catalog, clusterClock } = this.#context;
     // After a change of the layout, this store may have old copies of keys that it does not serve.
     const isShown = (key: RecordKey) =>
@@ -157,7 +157,7 @@ export class LocalPages {
    * Reads the page that a peer asks for. For a listing of a strong namespace, it first waits until this store has verified that it lost no
    * writes. Only listings from a majority need that, but the peer's call does not say which kind it is.
    */
-  pageFor(range: PageRange, cover: VectorEntries | null, kind: PageKind, deadline: Deadline): Promise<Page> {
+  pageFor(range: PageRange, cover: VectorEntries | null, kind: PageKind, deadline: Deadline): Promise<ListingPage> {
     const known = this.#context.catalog.byId(namespaceIdOf(range.from));
     const isFingerprints = kind === 'for comparison';
     // The peer does not know yet that the namespace was dropped. Its remaining rows must not be read.

@@ -5,7 +5,7 @@ import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-scan';
 import type { Clock, WallClock } from '../../../ports/clock.ts';
 import type { Hashes } from '../../../ports/hash.ts';
-import type { Commit, RowChange, Store } from '../../../ports/store.ts';
+import type { RowChange, Store, StoreCommit } from '../../../ports/store.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { type Growth, growthBy } from '../writes/growth.ts';
 import { AdjustingBudget } from './adjusting-budget.ts';
@@ -89,7 +89,7 @@ export class StoreChunks {
   start(): void {
     const store = this.#store;
     if (store.onRowChanges) store.onRowChanges(this.#onRowChanges);
-    else store.onCommit(({ rows }: Commit) => this.#flag(rows.map(({ key }) => key)));
+    else store.onCommit(({ rows }: StoreCommit) => this.#flag(rows.map(({ key }) => key)));
     // A full disk is reported elsewhere. A digest that still has a removed row only makes a comparison scan its chunk again.
     forgetChunks(store).catch(() => undefined);
   }

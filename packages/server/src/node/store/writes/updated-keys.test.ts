@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { stub } from '../context.testing.ts';
-import { UpdatedKeys } from './updated-keys.ts';
+import { RecentlyUpdatedKeys } from './updated-keys.ts';
 
 it('the update of an earlier client waits for merges only on keys that an update has merged', () => {
-  const keys = new UpdatedKeys();
+  const keys = new RecentlyUpdatedKeys();
   keys.checked(stub({ key: 'updated', mutation: { kind: 'edit' }, refusesOverlap: 'region' }));
   keys.checked(stub({ key: 'merged', mutation: { kind: 'edit' } }));
   const checkOf = (key: string) =>

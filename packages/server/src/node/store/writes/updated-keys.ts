@@ -8,7 +8,7 @@ const KEYS_MAX = 10_000;
  * The keys that a client's `update` has lately changed by a merge. The `update` of release 0.5.0 asks only that no put has come in between,
  * so it would lose these updates. A record does not tell them from other merges, which that client does not want to wait for.
  */
-export class UpdatedKeys {
+export class RecentlyUpdatedKeys {
   readonly #keys = new BoundedMap<RecordKey, true>(KEYS_MAX);
 
   /** Notes such a merge, and returns the write with the check that it needs. */

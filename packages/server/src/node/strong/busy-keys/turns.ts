@@ -22,7 +22,7 @@ export interface Wish {
   readonly waitMs: number;
 }
 
-export interface Write<Result> extends Wish {
+export interface TurnWrite<Result> extends Wish {
   run(): Promise<Result>;
   /** `undefined` if the write was refused. */
   valuesAfter(result: Result): ValuesAfter | undefined;
@@ -170,7 +170,7 @@ export class Turns {
   }
 
   /** Runs a write at once if its caller has a turn, which ends with it, and otherwise after those who came earlier. */
-  write<Result>(write: Write<Result>): Promise<Result> {
+  write<Result>(write: TurnWrite<Result>): Promise<Result> {
     const { name, keys, waitMs, ifOvertaken } = write;
     if (this.has(name)) return this.#run(write);
     const place = this.#afterWrite(name)?.place ?? ++this.#arrivals;
@@ -184,7 +184,7 @@ export class Turns {
     });
   }
 
-  async #run<Result>(write: Write<Result>): Promise<Result> {
+  async #run<Result>(write: TurnWrite<Result>): Promise<Result> {
     const { name, keys } = write;
     const [arrivedBefore, turn] = [this.#arrivals, name === undefined ? undefined : this.#turns.get(name)];
     turn?.cancelTimer();

@@ -3,7 +3,7 @@ import { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
-import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { RegisterState } from '@meridian/core/consensus/paxos/register';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import type { SimulatedDisk, SimulatedStore } from '../../../../../../test/simulation/ports/simulated-store.ts';
@@ -40,7 +40,7 @@ export interface AcceptorAlone {
     withChosen: (key: RecordKey, register: RegisterState) => RegisterState;
   };
   /** The one question's reply; nothing where it has none. */
-  answer(question: Question, key?: RecordKey): Promise<Reply | undefined>;
+  answer(question: Question, key?: RecordKey): Promise<PaxosReply | undefined>;
   /** What a crash at this moment would leave of a register. */
   durable(key?: RecordKey): RegisterState | undefined;
   /** The same after a stop and a start, before it has heard of anybody. */

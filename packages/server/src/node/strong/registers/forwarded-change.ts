@@ -19,7 +19,7 @@ import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries'
 import type { RegisterAnswer } from './proposer.ts';
 
 /** How a request was decided. */
-export type Counts = Pick<RegisterAnswer, 'store' | 'rounds' | 'asked' | 'answered'>;
+export type DecisionCounts = Pick<RegisterAnswer, 'store' | 'rounds' | 'asked' | 'answered'>;
 
 export function changeCall(
   key: RecordKey,
@@ -52,7 +52,7 @@ export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
 
 export function sentVerdict(
   verdict: Verdict,
-  { store, rounds, asked, answered }: Counts,
+  { store, rounds, asked, answered }: DecisionCounts,
   isEdit: boolean,
 ): EditedChangeResult {
   const { kind, version, timeMs, expiresAtMs, existed, writer, counter } = verdict;
@@ -61,7 +61,7 @@ export function sentVerdict(
   return isEdit ? [...result, counter ?? null] : result;
 }
 
-export function verdictIn(result: EditedChangeResult): readonly [Verdict, Counts] {
+export function verdictIn(result: EditedChangeResult): readonly [Verdict, DecisionCounts] {
   const [store, sent, version, timeMs, expiresAtMs, existed, writer, rounds, asked, answered, seen, counter] = result;
   const kind = sent as VerdictKind;
   return [

@@ -6,7 +6,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { decodeEncodedValue, decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
-import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { KnownValues } from '@meridian/core/protocol/extra-fields';
 import { applyDelta, deltaOf } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../../ports/transport.ts';
@@ -69,7 +69,7 @@ export function valueAtHand(
 }
 
 /** Puts the value back that a replica has left out of its reply. */
-export function withKnownValue(reply: Reply | undefined, base: Uint8Array | undefined): Reply | undefined {
+export function withKnownValue(reply: PaxosReply | undefined, base: Uint8Array | undefined): PaxosReply | undefined {
   if (!base || !reply || !('accepted' in reply) || !reply.accepted) return undefined;
   return { ...reply, accepted: { ballot: reply.accepted.ballot, value: decodeEncodedValue(base) } };
 }
@@ -101,7 +101,7 @@ export async function expanded(
 /** Leaves those values out of the replies that the proposer has, and returns the indexes of these replies. */
 export function leaveOutKnownValues(
   { hashes }: Dependencies,
-  replies: (Reply | undefined)[],
+  replies: (PaxosReply | undefined)[],
   known: KnownValues,
 ): readonly number[] {
   return known.flatMap(([at, isDelta, hash]) => {

@@ -1,5 +1,5 @@
 import type { NamespaceId, NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
-import type { Scope } from '@meridian/core/consensus/paxos/lease-scope';
+import type { LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
 import { END_LEASE, LEASE } from '@meridian/core/protocol/calls';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
@@ -21,7 +21,7 @@ const start = (alone: StoreAlone, Kind: typeof Grants | typeof SharedGrants = Gr
   new Kind({ ...alone, log: recordedLog() }, VIEW as never, new SeededRandom(alone.time.nowMs));
 
 /** Asks for a lease, or renews it, and returns its number. `run` names the reader's process. */
-const ask = async (grants: Grantor, run = 'one', view = 'same', scope: Scope = 'all') =>
+const ask = async (grants: Grantor, run = 'one', view = 'same', scope: LeaseScope = 'all') =>
   (await grants.onLease('eu-1' as NodeName, [LEASE, READER, run, view, [SHOP]], scope))[0] ?? null;
 const readersAt = (grants: Grantor, namespace: NamespaceId) => grants.readersIn(namespace).map(({ id }) => id);
 const release = (grants: Grantor, run: string) =>

@@ -1,5 +1,5 @@
 import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
-import { isSameScope, type Reader, type Scope } from '@meridian/core/consensus/paxos/lease-scope';
+import { isSameScope, type LeaseScope, type Reader } from '@meridian/core/consensus/paxos/lease-scope';
 import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/protocol/calls';
 import type { Random } from '../../../../ports/random.ts';
 import { LEASE_KEPT_MS } from '../../../runtime/limits.ts';
@@ -15,7 +15,7 @@ interface NotedLease {
   readonly namespace: NamespaceId;
   readonly reader: StoreId;
   /** Release 0.7.0 has noted none, and its leases cover all keys. */
-  readonly scope?: Scope;
+  readonly scope?: LeaseScope;
   readonly number: string;
   readonly renewals: number;
   /** Set once a proposer has asked to end the lease. It is then no longer renewed. */
@@ -68,7 +68,7 @@ export class SharedGrants implements Grantor {
       .map(({ reader, scope = 'all' }) => ({ id: reader, scope }));
   }
 
-  async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: Scope): Promise<LeaseResult> {
+  async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: LeaseScope): Promise<LeaseResult> {
     const nowMs = this.#context.clock.monotonicMs();
     if (this.#leases.some((lease) => lease.reader === reader && lease.isEnding))
       this.#pausedUntilMs.set(reader, nowMs + PAUSE_MS);

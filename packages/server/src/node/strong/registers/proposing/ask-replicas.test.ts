@@ -2,7 +2,7 @@ import type { NodeName, RecordKey, StoreId, StoreName } from '@meridian/core/bas
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { encodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
-import type { Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import type { Call } from '@meridian/core/protocol/calls';
 import { describe, expect, it } from 'vitest';
 import { CallFailed } from '../../../cluster/calls.ts';
@@ -18,7 +18,7 @@ const ballot = { round: 3, proposer: proposerIdFor('us-1.a' as StoreId, 'life') 
 const prepare: Question = { kind: 'prepare', ballot, members: [] };
 const accept: Question = { kind: 'accept', ballot, value: writtenValue(3), next: null, members: [], chosen: null };
 const key = (name: string | number) => `exact.1\0${name}` as RecordKey;
-const replyTo = (question: Question): Reply =>
+const replyTo = (question: Question): PaxosReply =>
   question.kind === 'accept'
     ? { kind: 'accepted', ballot: question.ballot, promised: question.ballot }
     : { kind: 'stale-member', member: { name: HERE, id: 'us-1.b' as StoreId } };

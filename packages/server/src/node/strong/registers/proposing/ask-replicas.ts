@@ -1,7 +1,7 @@
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
-import type { Accept, Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { Accept, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import { withReaders } from '@meridian/core/consensus/paxos/readers';
 import {
   type FencedRegisterResult,
@@ -26,10 +26,10 @@ type Dependencies = Pick<
   'calls' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'self' | 'store'
 >;
 
-type Replies = readonly (Reply | undefined)[];
+type Replies = readonly (PaxosReply | undefined)[];
 
 /** One batch of questions, which may go to several replicas. */
-export interface Batch {
+export interface QuestionBatch {
   readonly keys: readonly RecordKey[];
   readonly questions: readonly Question[];
   readonly requestId: string;
@@ -65,7 +65,7 @@ export class AskReplicas {
    * Sends one replica a question for each key, in one call. Returns the replies in the same order, or `undefined` if the call failed.
    * Does not throw.
    */
-  async ask(to: StoreName, batch: Batch): Promise<Replies | undefined> {
+  async ask(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const { keys, questions, timeout } = batch;
     const { timeoutMs } = timeout;
     try {
@@ -89,7 +89,7 @@ export class AskReplicas {
    * Asks only after a large value of the key has arrived. A question that overtook it would find the replica without the value, and have
    * the value sent again, or make the replica refuse it.
    */
-  async #askInTurn(to: StoreName, batch: Batch): Promise<Replies | undefined> {
+  async #askInTurn(to: StoreName, batch: QuestionBatch): Promise<Replies | undefined> {
     const key = batch.keys[0] as RecordKey;
     const short = this.#shortenedFor(to, batch);
     for (let earlier = this.#moving.get(key)?.get(to); earlier; earlier = this.#moving.get(key)?.get(to)) {
@@ -106,7 +106,7 @@ export class AskReplicas {
     return asking;
   }
 
-  #shortenedFor(to: StoreName, { keys, questions }: Batch): Shortened | undefined {
+  #shortenedFor(to: StoreName, { keys, questions }: QuestionBatch): Shortened | undefined {
     const { peers, self } = this.#context;
     if (peers.ofStore(to)?.region === self.region) return undefined;
     if (this.#lastShortened?.of !== questions)
@@ -114,7 +114,7 @@ export class AskReplicas {
     return this.#lastShortened.short;
   }
 
-  async #askPeer(to: StoreName, batch: Batch, short: Shortened | undefined): Promise<Replies> {
+  async #askPeer(to: StoreName, batch: QuestionBatch, short: Shortened | undefined): Promise<Replies> {
     const { keys, questions, requestId, timeout } = batch;
     const { peers, calls, localStore } = this.#context;
     const call: RegisterCall = [REGISTER, keys, this.#encoded(short?.questions ?? questions)];

@@ -1,6 +1,6 @@
 import type { RecordKey, StoreId } from '@meridian/core/base/ids';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
-import type { CacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
+import type { BallotCacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
 import type { AppliedRequest, Proposal, RegisterValue } from '@meridian/core/consensus/paxos/register';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ const MIB = 1024 * 1024;
 const proposer = proposerIdFor('us-1.a' as StoreId, 'life');
 const keyOf = (at: number): RecordKey => `shop.1\0key-${at}` as RecordKey;
 
-function entryOf(round: number, bytes = 1): CacheEntry {
+function entryOf(round: number, bytes = 1): BallotCacheEntry {
   const proposal = { ballot: { round, proposer }, value: writtenValue(1, new Uint8Array(bytes)) };
   return { ballot: { round: round + 1, proposer }, proposal, members: [] };
 }

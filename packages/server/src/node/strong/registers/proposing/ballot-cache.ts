@@ -1,6 +1,6 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { type Ballot, compareBallots } from '@meridian/core/consensus/paxos/ballot';
-import type { CacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
+import type { BallotCacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
 import { AgedMap } from '../../../runtime/aged-map.ts';
 import { CACHE_LIMITS } from '../../../runtime/limits.ts';
 
@@ -11,7 +11,7 @@ const ENTRY_BYTES = 400;
 const REQUEST_BYTES = 160;
 
 interface Held {
-  readonly entry: CacheEntry;
+  readonly entry: BallotCacheEntry;
   readonly bytes: number;
 }
 
@@ -31,7 +31,7 @@ export class BallotCache {
   }
 
   /** Removes and returns the key's cached ballot. It may be used for one accept only, whatever the outcome of that accept. */
-  take(key: RecordKey): CacheEntry | undefined {
+  take(key: RecordKey): BallotCacheEntry | undefined {
     const held = this.#held.take(key);
     this.#bytes -= held?.bytes ?? 0;
     return held?.entry;
@@ -43,14 +43,14 @@ export class BallotCache {
     if (held && compareBallots(held.entry.ballot, ballot) < 0) this.take(key);
   }
 
-  put(key: RecordKey, entry: CacheEntry): void {
+  put(key: RecordKey, entry: BallotCacheEntry): void {
     const bytes = bytesOf(entry);
     this.#bytes += bytes - (this.#held.get(key)?.bytes ?? 0);
     this.#held.put(key, { entry, bytes });
     while (this.#held.size > this.#entriesMax || this.#bytes > BYTES_MAX) this.take(this.#held.oldest as RecordKey);
   }
 
-  proposalOf(key: RecordKey): CacheEntry['proposal'] {
+  proposalOf(key: RecordKey): BallotCacheEntry['proposal'] {
     return this.#held.get(key)?.entry.proposal;
   }
 
@@ -65,7 +65,7 @@ export class BallotCache {
   }
 }
 
-function bytesOf({ proposal }: CacheEntry): number {
+function bytesOf({ proposal }: BallotCacheEntry): number {
   const value = proposal?.value;
   return value ? ENTRY_BYTES + (value.body?.length ?? 0) + value.requests.length * REQUEST_BYTES : ENTRY_BYTES;
 }

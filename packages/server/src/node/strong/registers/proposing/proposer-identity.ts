@@ -1,5 +1,5 @@
 import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/base/ids';
-import { type ProposerId, proposerIdFor, Rounds } from '@meridian/core/consensus/paxos/ballot';
+import { type ProposerId, proposerIdFor, RoundNumbers } from '@meridian/core/consensus/paxos/ballot';
 import { type Floor, highestFloor, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Random } from '../../../../ports/random.ts';
 import type { Store } from '../../../../ports/store.ts';
@@ -10,7 +10,7 @@ const INCARNATION_LENGTH = 16;
 
 /** This node's identity as a Paxos proposer: its proposer id, its counter of rounds, and what it knows of transactions and of other stores' ids. */
 export class ProposerIdentity {
-  readonly rounds = new Rounds();
+  readonly rounds = new RoundNumbers();
   readonly statusCache: StatusCache;
   readonly #store: Store;
   readonly #known: KnownStores;

@@ -1,9 +1,9 @@
 import type { NodeName, RecordKey, RegionName, StoreId, StoreName } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { majorityOf } from '@meridian/core/cluster/placement/quorum';
-import { proposerIdFor, Rounds as RoundNumbers, ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
+import { proposerIdFor, RoundNumbers, ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
 import { floorBallot, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
-import type { Accept, Held, Member, Question, Reply } from '@meridian/core/consensus/paxos/messages';
+import type { Accept, Held, Member, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import { startChanges, startRead } from '@meridian/core/consensus/paxos/proposer';
 import { REGISTERS_MAX } from '@meridian/core/protocol/calls';
 import { describe, expect, it } from 'vitest';
@@ -13,7 +13,7 @@ import { Deadline } from '../../../runtime/deadline.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import { StatusCache } from '../intents/status-cache.ts';
 import { writtenValue } from '../registers.testing.ts';
-import type { AskReplicas, Batch } from './ask-replicas.ts';
+import type { AskReplicas, QuestionBatch } from './ask-replicas.ts';
 import type { Distances } from './distances.ts';
 import { OperationRun, type RunContext } from './operation-run.ts';
 import type { ProposerIdentity } from './proposer-identity.ts';
@@ -75,7 +75,7 @@ class TurnClock implements Clock {
   }
 }
 
-type Answers = (name: string, key: RecordKey, question: Question) => Reply | undefined;
+type Answers = (name: string, key: RecordKey, question: Question) => PaxosReply | undefined;
 
 /** A node whose replicas answer by `answers`, each a turn of the event loop after it was asked. */
 class Bench {
@@ -135,7 +135,7 @@ class Bench {
     );
     const askReplicas = {
       isSlow: () => false,
-      ask: async (name: string, { keys, questions }: Batch) => {
+      ask: async (name: string, { keys, questions }: QuestionBatch) => {
         this.asked.push(`${name}: ${questions[0]?.kind} ${keys.map((one) => one.split('\0')[1]).join()}`);
         if (this.away.has(name)) return undefined;
         await new Promise(this.silent.has(name) ? () => {} : setImmediate);
@@ -246,7 +246,7 @@ describe('reads that begin in one turn of the event loop', () => {
 });
 
 describe('changes that begin in one turn of the event loop', () => {
-  const acceptance = (question: Question): Reply => {
+  const acceptance = (question: Question): PaxosReply => {
     const { ballot: accepted, next } = question as Accept;
     if (question.kind === 'prepare') return { ...written, kind: 'promised', ballot: accepted };
     return { kind: 'accepted', ballot: accepted, promised: next ?? accepted };
@@ -311,7 +311,7 @@ describe('changes that begin in one turn of the event loop', () => {
   });
 
   it('need no further question where one replica refuses and a majority accepts', async () => {
-    const refused: Reply = { kind: 'refused', ballot: ballot(4), promised: ballot(50) };
+    const refused: PaxosReply = { kind: 'refused', ballot: ballot(4), promised: ballot(50) };
     const bench = new Bench((name, of, question) =>
       name === 'eu-1' && of === key('b') ? refused : acceptance(question),
     );
