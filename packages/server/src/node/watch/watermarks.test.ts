@@ -31,7 +31,7 @@ function tracking(situation: Partial<typeof USUAL>) {
       catalog: { all: () => [] },
       status: statusWith(() => ({ isBootstrapped: isOwnBootstrapped })),
       placement: { layout: { regions: [{ name: 'eu' }] } },
-      peers: { all: () => [peer], otherStores: () => [['eu', [peer]]], ofStore: () => peer },
+      peers: { all: () => [peer], otherStores: () => [['eu', [peer]]], ofStore: () => peer, sharingStore: () => [] },
     }),
   );
   watermarks.onTick();
