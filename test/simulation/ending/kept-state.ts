@@ -46,7 +46,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   Peer: 'applied problems slowLinks troubledLinks',
   PeerMessages: '#strangers',
   Peers: '*',
-  PendingComparisons: '#again #comparedStates #lastStates #timeoutsMs',
+  PendingComparisons: '#comparedStates #lastStates #timeoutsMs',
   PromptFlags: '#watchedUntilMs',
   Refusals: '#remembered',
   RegularComparisons: '#seen',

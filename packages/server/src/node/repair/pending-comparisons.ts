@@ -136,6 +136,7 @@ export class PendingComparisons {
   /** Runs all due comparisons concurrently, so that a slow store delays no other. It fails if any of them does. */
   async #compareAll(): Promise<PassEnd> {
     const { peers } = this.#context;
+    this.#forgetFormerStores();
     // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is bootstrapped.
     const again = [...this.#again].filter((name) => peers.ofStore(name)?.isBootstrapped);
     const urgent = new Set([...this.pendingStores(), ...again, ...this.#uncompared(), ...this.#lostClaims.due()]);
@@ -143,6 +144,12 @@ export class PendingComparisons {
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
     const problems = await Promise.all(reachable.map((name) => this.#compare(name, !urgent.has(name))));
     return { problem: problems.find((problem) => problem !== undefined) };
+  }
+
+  #forgetFormerStores(): void {
+    const present = new Set(this.#others().map(({ name }) => name));
+    for (const stores of [this.#pending, this.#again, this.#timeoutsMs])
+      for (const name of stores.keys()) if (!present.has(name)) stores.delete(name);
   }
 
   /**
