@@ -49,7 +49,7 @@ export async function untilLagEnds(cluster: SimulatedCluster, what: string, lagO
     if (lagOf(cluster).length > 0) laggedAtMs = time.nowMs;
     return time.nowMs - laggedAtMs > QUIET_MS;
   };
-  // The traces of transactions are swept in several passes, and each may leave registers that are settled some seconds later.
+  // The markers of transactions are swept in several passes, and each may leave registers that are settled some seconds later.
   const limitAtMs = time.nowMs + recoveryMsOf(cluster);
   const isOnlyUpkeep = (): boolean => time.nowMs >= limitAtMs && lagOf(cluster).every((lag) => lag.endsWith(UNSETTLED));
   const detail = (): string => lagOf(cluster).join(', ');

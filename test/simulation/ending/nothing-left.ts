@@ -7,7 +7,7 @@ import { isKept } from './kept-state.ts';
 import { type ReadField, withPrivateFields } from './private-fields.ts';
 
 const NOTHING_LEFT = 25;
-/** The traces of a transaction whose coordinator has died take longest. */
+/** The markers of a transaction whose coordinator has died take longest. */
 const TIDIED_MS = 30_000;
 /** Periodic work must not be under way at every look, so this is no multiple of its periods. */
 const LOOK_EVERY_MS = 730;

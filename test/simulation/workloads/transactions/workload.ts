@@ -32,7 +32,7 @@ export class TransactionWorkload implements Workload {
 
   async verify(): Promise<void> {
     const { cluster } = this.#run;
-    await until(cluster.time, 'all traces to be tidied', RESOLVED_MS, () =>
+    await until(cluster.time, 'all markers to be removed', RESOLVED_MS, () =>
       cluster.alive.every(({ process }) => process?.node.metrics().rowsWithMarkers === 0),
     );
     await this.#readAll();

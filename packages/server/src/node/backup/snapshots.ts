@@ -54,7 +54,7 @@ interface Led {
 
 /**
  * Coordinates the backups of all stores, so that a restore never contains only part of a transaction. First all stores are held (see
- * `node/store/notes/backup-holds.ts`), then all read their last page, and then all are released. Such a snapshot ends at a *cut*.
+ * `node/store/notes/backup-holds.ts`), then all read their last page, and then all are released. The point at which the copies end is a *cut*.
  * A hold never waits for the target: the pages are uploaded afterwards (`read-ahead.ts`).
  *
  * After its own backup, a node asks the live node whose name sorts first to lead a cut. Nodes need not agree on the leader, because each

@@ -36,7 +36,7 @@ const LOOK_EVERY_MS = 1_000;
 const STUCK_MS = 70_000;
 /** The same while some rows wait for a store that is down. That is one usual pause. */
 const ABSENT_MS = 12_000;
-/** The markers of a transaction are removed within this time. A key that has some for longer is in ever new transactions. */
+/** The markers of a transaction are removed within this time. If a key has markers for longer, new transactions keep using it. */
 const SETTLE_MS = 30_000;
 
 /**

@@ -9,7 +9,7 @@ type Dependencies = Pick<NodeContext, 'clock' | 'clusterClock' | 'log' | 'peers'
 
 /**
  * Maintains this store's expiry promise: a time T such that the store will never prolong a value that had expired by T
- * (`core/replication/expiry-promise.ts`). Pings carry T to the other stores, which need it before they remove an expired record.
+ * (`replication/expiry-promise.ts`). Pings carry T to the other stores, which need it before they remove an expired record.
  *
  * Raising T costs a disk write. So T is raised only when this store has expired records to remove, or when another store has announced a
  * higher T because it has some. An idle cluster writes nothing.

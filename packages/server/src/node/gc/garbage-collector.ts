@@ -84,8 +84,8 @@ interface GcParts {
  * of a shared store, only one does it.
  *
  * Invariants:
- * - A record is removed only when every replica has merged all its writes (`core/replication/gc.ts`), never by age alone.
- * - An expired record also needs every replica's promise not to prolong it (`core/replication/expiry-promise.ts`).
+ * - A record is removed only when every replica has merged all its writes (`replication/gc.ts`), never by age alone.
+ * - An expired record also needs every replica's promise not to prolong it (`replication/expiry-promise.ts`).
  * - A row stays for its namespace's `keepDeletedSeconds` (`KeptRows`).
  * - Nothing is removed while this store is being bootstrapped or the layout is changing.
  *

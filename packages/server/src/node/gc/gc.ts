@@ -63,6 +63,7 @@ export interface Gc {
   readonly throttle: Pick<WriteThrottle, 'holds' | 'placesToLimit' | 'take' | 'giveBack' | 'report' | 'onReport'>;
   /** The keys that were removed lately, for the change feed. */
   readonly removedKeys: Pick<RemovedKeys, 'now' | 'after' | 'noticed'>;
+  /** In a bootstrap: removes what the other replicas have removed. */
   readonly removeAbsent: RemoveAbsent;
   readonly calls: CallHandlers<typeof TOMBSTONES | typeof REMOVED>;
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */

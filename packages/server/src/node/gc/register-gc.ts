@@ -94,7 +94,7 @@ interface RegisterGcParts {
 
 /**
  * Garbage-collects this store's registers (the Paxos state of keys in strong namespaces) that no longer hold a live value. A tombstone is
- * removed only after all replicas of its key have agreed; `core/consensus/paxos/removal.ts` has the rules. An expired value is first
+ * removed only after all replicas of its key have agreed; `consensus/paxos/removal.ts` has the rules. An expired value is first
  * replaced by a tombstone, through consensus.
  */
 export class RegisterGc {

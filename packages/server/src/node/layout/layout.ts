@@ -59,12 +59,14 @@ interface Needs {
 export interface LayoutManager {
   /** What operators ask for, and the move of a namespace to other regions. */
   readonly requests: LayoutService & Pick<LayoutRequests, 'move' | 'status'>;
+  /** Begins a change of the layout, and takes it from phase to phase. */
   readonly changes: Pick<LayoutChanges, 'apply' | 'progress'>;
   readonly agreement: Pick<LayoutAgreement, 'differingNodes'>;
   /** Compares a peer's phase of the layout with this node's, and brings the one that is behind up to date. */
   readonly news: Pick<LayoutNews, 'fitOf' | 'tell' | 'learnFrom'>;
   /** The keys that this store gains by a running change. */
   readonly arrivals: Pick<Arrivals, 'mayLack'>;
+  /** Erases the bytes of deleted records from the store's files. */
   readonly leftoverBytes: Pick<LeftoverBytes, 'eraseNow'>;
   /** How much this store has copied for the running change. */
   copiedHere(): ReturnType<typeof copiedHere>;

@@ -51,6 +51,7 @@ export interface Repair {
   readonly comparison: ComparisonService & Pick<StoreComparison, 'takeRegistersOf'>;
   /** The comparisons that are owed, because the last writes of a lost disk spread in no other way. */
   readonly pending: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
+  /** Lets the remaining stores agree on how many writes of a lost disk they have. */
   readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
   readonly damagedRecords: Pick<DamagedRecords, 'onDamaged'>;
   readonly damagedStore: Pick<DamagedStore, 'beginBootstrap'>;

@@ -78,10 +78,13 @@ export interface Strong {
 
   /** Runs Paxos from this node, without routing. */
   readonly proposer: Pick<Proposer, 'read' | 'change' | 'spread' | 'onLayoutChange'>;
+  /** Finds out which accepted values are chosen. */
   readonly learner: Pick<Learner, 'isOverdue' | 'saveNow'>;
   /** The values that are known to be chosen, although their rows do not say so yet. */
   readonly chosenFlags: Pick<ChosenFlags, 'of' | 'withChosen' | 'onRow' | 'watchPresent' | 'hurry' | 'count'>;
+  /** Writes those flags at once in namespaces that have watchers. */
   readonly promptFlags: Pick<PromptFlags, 'watch'>;
+  /** Tells the other replicas which values are chosen. */
   readonly notices: Pick<ChosenNotices, 'onReturn'>;
   /** The values that this store has accepted, and that are not known to be chosen. */
   readonly unfinished: Pick<UnfinishedProposals, 'hasHandedOver' | 'count'>;
@@ -91,8 +94,11 @@ export interface Strong {
   pendingKeys(): Iterable<RecordKey>;
   /** Whether `pendingKeys` is complete. It is not until the store has been scanned. */
   knowsAllPending(): boolean;
+  /** The current id of each store, so that the votes of lost disks do not count. */
   readonly knownStores: Pick<KnownStores, 'idOf' | 'learn'>;
+  /** The read leases that this store has granted. */
   readonly grants: Pick<Grantor, 'isOverIn'>;
+  /** The read leases that this store holds. */
   readonly heldLeases: Pick<HeldLeases, 'in'>;
   leaseHolders(): readonly LeaseHolders[];
 

@@ -1,3 +1,5 @@
+// The entry of watch/: watchers, and reads that wait. Other folders import only this file.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
 import { WATCH } from '@meridian/core/protocol/calls';

@@ -27,7 +27,7 @@ export interface ListingProgress {
   readonly failed: Set<StoreName>;
   readonly answered: Set<StoreName>;
   /**
-   * Whether stores may leave the tombstones of a strong namespace out of their pages. `core/replication/quorums/listing-proof.ts` says why that is
+   * Whether stores may leave the tombstones of a strong namespace out of their pages. `replication/quorums/listing-proof.ts` says why that is
    * safe.
    */
   isWithoutDeleted: boolean;

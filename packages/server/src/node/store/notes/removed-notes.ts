@@ -23,7 +23,7 @@ const PREFIX = 'removed/';
 
 /**
  * Remembers enough about removed tombstones and expired records that a later write of the same key supersedes them. Each namespace has one
- * summary with a version vector, and a write to a key without a record starts from that vector (`core/replication/gc.ts`). The summary
+ * summary with a version vector, and a write to a key without a record starts from that vector (`replication/gc.ts`). The summary
  * is a metadata entry, which is updated in the transaction that removes the records.
  */
 export class RemovedNotes {

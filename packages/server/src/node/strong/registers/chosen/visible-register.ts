@@ -60,7 +60,7 @@ export class VisibleRegister {
 
   /**
    * Whether a listing may skip this row because it holds a chosen tombstone. The tombstone may be marked as chosen in the row, or only in
-   * this node's memory. `mayBeLeftOut` (core/replication/quorums/listing-proof.ts) explains why skipping is safe.
+   * this node's memory. `mayBeLeftOut` (replication/quorums/listing-proof.ts) explains why skipping is safe.
    */
   isDeleted(key: RecordKey, bytes: Uint8Array): boolean {
     if (!isRegisterBytes(bytes)) return false;
