@@ -53,7 +53,9 @@ export function advisedBy(error: string, { source, wanted, ...rest }: Command): 
   };
   const advised = [...error.matchAll(/"(--(?:at|without-store) [^"]+)"/g)].map(([, flags = '']): Command => {
     const values = flags.split(' ').filter((word) => !word.startsWith('--'));
-    const changed = flags.startsWith('--at') ? { atMs: Date.parse(values.join()) } : { withoutStores: values };
+    const changed = flags.startsWith('--at')
+      ? { atMs: Date.parse(values.join()), ...(flags.endsWith('--allow-missing') && { allowsMissing: true }) }
+      : { withoutStores: values };
     return { ...command, source: { ...source, ...changed } };
   });
   return advised.length === 0 && isWhole ? [command] : advised;

@@ -75,7 +75,19 @@ export function latestMomentRestoresWithoutAnySnapshot(): Promise<void> {
   return keepsLaws({ ...QUICK, loses: 'majority-ahead', isCopiedLast: true, lacksCut: 'first-transfers' });
 }
 
+/** The shop has gone on without the lost transfers, and only copies that belong to no snapshot have them. */
+export function lostTransfersWithoutSnapshotAreOffered(): Promise<void> {
+  return keepsLaws({
+    ...QUICK,
+    loses: 'majority-ahead',
+    isCopiedLast: true,
+    goesOn: true,
+    lacksCut: 'first-transfers',
+  });
+}
+
 export const FOR_CI = [
+  lostTransfersWithoutSnapshotAreOffered,
   copyBeforeFirstTransferIsWhole,
   latestMomentRestoresWithoutEarlierSnapshot,
   latestMomentRestoresWithoutAnySnapshot,

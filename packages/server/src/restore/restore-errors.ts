@@ -59,6 +59,8 @@ export interface Leads {
 export type WayOut =
   | { readonly kind: 'same-moment' }
   | { readonly kind: 'earlier' | 'later' | 'latest'; readonly atMs: number }
+  /** A moment before a loss that only `allowsMissing` restores, because no snapshot of transactions has it. */
+  | { readonly kind: 'earlier-in-part'; readonly atMs: number }
   | { readonly kind: 'without-lost-disks'; readonly stores: readonly string[] };
 
 /** The restore has ended before it changed anything. `cli/backup/backup-reports.ts` has a sentence for each reason. */

@@ -170,7 +170,10 @@ function wayText(way: WayOut): string {
   if (way.kind === 'same-moment') return '';
   if (way.kind === 'without-lost-disks')
     return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for what the cluster had left after the loss, even parts of transactions`;
-  return ` with "--at ${new Date(way.atMs).toISOString()}" for ${MOMENTS[way.kind]}`;
+  const at = `--at ${new Date(way.atMs).toISOString()}`;
+  if (way.kind === 'earlier-in-part')
+    return ` with "${at} --allow-missing" for the last copies before the loss, even parts of transactions`;
+  return ` with "${at}" for ${MOMENTS[way.kind]}`;
 }
 
 function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, flags: ReportFlags): CommandFailure {

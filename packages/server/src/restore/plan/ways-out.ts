@@ -23,6 +23,7 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
 const NOT_THERE = new Set<RestoreRefusal['kind']>(['no-complete-copy', 'not-in-backup']);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
+type OtherTime = Extract<WayOut, { readonly atMs: number }>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
 /** Returns the refusal, or `undefined` if this source works. */
 type Try = (source: BackupSource) => Promise<{ readonly leads?: Leads | undefined } | undefined>;
@@ -99,7 +100,10 @@ async function waysToLeftOut(
     warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
   );
   const way = await (isAfterCut ? withoutLostDisks : earlierTime)(source, leads, tried);
-  return way ? [way] : [];
+  if (way) return [way];
+  if (isAfterCut || doubts.some(({ reason }) => reason === 'no-cut-before-loss')) return [];
+  const inPart = await earlierTime({ ...source, allowsMissing: true }, leads, tried);
+  return inPart ? [{ kind: 'earlier-in-part', atMs: inPart.atMs }] : [];
 }
 
 /** A warning for which `leadsOf` returns any counts as a refusal. */
@@ -131,7 +135,7 @@ async function waysOut(source: BackupSource, leads: Leads | undefined, tried: Tr
   return ways.filter((way) => way !== undefined);
 }
 
-async function earlierTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<WayOut | undefined> {
+async function earlierTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<OtherTime | undefined> {
   const [waiting, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
   for (let atMs = waiting.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = waiting.shift()) {
     if (seen.has(atMs)) continue;
