@@ -33,7 +33,7 @@ it.each([
       clusterClock: { wallMs: () => 200 },
       catalog: { byId: () => (isDropped ? 'dropped' : { mode: 'eventual' }), layout: { epoch: 0 } },
       localStore: { removedFrom: () => removed },
-      peers: { otherStores: () => [] },
+      peers: { otherStores: () => [], sharingStore: () => [] },
     });
     const source = new WatchSource(
       { ...context, store, clock, sleeps: new Sleeps(clock) },

@@ -19,7 +19,7 @@ it('a key with an open proposal is only as fresh as the last version that its ro
         sleeps: new Sleeps(clock),
         log: SILENT_LOG,
         store: { getRow: (of) => store.getRow(of) },
-        peers: { otherStores: () => [] },
+        peers: { otherStores: () => [], sharingStore: () => [] },
         catalog: { byId: () => undefined, layout: {} },
       }),
       stub({

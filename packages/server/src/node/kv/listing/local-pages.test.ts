@@ -21,7 +21,7 @@ function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, counts
       lostKeys: { refuse: vi.fn() },
       clock: { monotonicMs: () => 0 },
       sleeps: { sleptSinceMs: () => 0 },
-      peers: { otherStores: () => [] },
+      peers: { otherStores: () => [], sharingStore: () => [] },
       catalog: {
         byId: () => (isDropped ? 'dropped' : { mode: 'eventual' }),
         layout: { epoch: 6 },

@@ -41,7 +41,7 @@ function readsOf({ acceptor, clock, store, disk }: AcceptorAlone) {
     bootstrap: { isBootstrapped: () => true },
     self: { whoAmI: () => ({}) },
     metrics: { readsLocal: 0 },
-    peers: { otherStores: () => [] },
+    peers: { otherStores: () => [], sharingStore: () => [] },
     localStore: {
       readBytes: async () => {
         const bytes = disk.durableRecord(KEY);
