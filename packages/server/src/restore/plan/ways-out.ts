@@ -23,10 +23,10 @@ const ABOUT_RESULT = new Set<Warning['kind']>([
 const NOT_THERE = new Set<RestoreRefusal['kind']>(['no-complete-copy', 'not-in-backup']);
 
 type Attempt<Result> = (source: BackupSource, observer: Observer) => Promise<Result>;
-type OtherTime = Extract<WayOut, { readonly atMs: number }>;
 type Read = { readonly rows: MergedRows; readonly namespaces?: readonly Pick<NamespaceSize, 'keys'>[] };
+type Refused = Partial<Pick<RestoreRefused, 'leads' | 'refusal'>>;
 /** Returns the refusal, or `undefined` if this source works. */
-type Try = (source: BackupSource) => Promise<{ readonly leads?: Leads | undefined } | undefined>;
+type Try = (source: BackupSource) => Promise<Refused | undefined>;
 
 /** Like `planRestore`, but a refusal has its `waysOut`. */
 export async function planOrAdvise(
@@ -99,11 +99,8 @@ async function waysToLeftOut(
   const tried = trying(attempt, observer, (warning) =>
     warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
   );
-  const way = await (isAfterCut ? withoutLostDisks : earlierTime)(source, leads, tried);
-  if (way) return [way];
-  if (isAfterCut || doubts.some(({ reason }) => reason === 'no-cut-before-loss')) return [];
-  const inPart = await earlierTime({ ...source, allowsMissing: true }, leads, tried);
-  return inPart ? [{ kind: 'earlier-in-part', atMs: inPart.atMs }] : [];
+  const way = await (isAfterCut ? withoutLostDisks(source, leads, tried) : earlierTime(source, leads, tried, true));
+  return way ? [way] : [];
 }
 
 /** A warning for which `leadsOf` returns any counts as a refusal. */
@@ -135,16 +132,28 @@ async function waysOut(source: BackupSource, leads: Leads | undefined, tried: Tr
   return ways.filter((way) => way !== undefined);
 }
 
-async function earlierTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<OtherTime | undefined> {
+/** With `seeksLostWrites`, the search ends at a moment that no cut precedes, because no earlier one that works has its transactions. */
+async function earlierTime(
+  source: BackupSource,
+  leads: Leads | undefined,
+  tried: Try,
+  seeksLostWrites = false,
+): Promise<WayOut | undefined> {
   const [waiting, seen] = [[...(leads?.earlierMs ?? [])], new Set<number>()];
   for (let atMs = waiting.shift(); atMs !== undefined && seen.size < TIMES_MAX; atMs = waiting.shift()) {
     if (seen.has(atMs)) continue;
     seen.add(atMs);
     const refused = await tried({ ...source, atMs });
     if (!refused) return { kind: 'earlier', atMs };
+    if (seeksLostWrites && lacksCut(refused) && !(await tried({ ...source, atMs, allowsMissing: true })))
+      return { kind: 'earlier-in-part', atMs };
     waiting.unshift(...(refused.leads?.earlierMs ?? []));
   }
   return undefined;
+}
+
+function lacksCut({ refusal }: Refused): boolean {
+  return refusal?.kind === 'in-doubt' && refusal.doubts.some(({ reason }) => reason === 'no-cut');
 }
 
 async function laterTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<WayOut | undefined> {
