@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { BUSY, leadCut } from './lead-cut.ts';
+import { BUSY, leadCut, PREPARE_MS } from './lead-cut.ts';
 
 /** Leads a cut of two nodes. The calls in `lost` get no answer, once for each time that they are listed. */
 async function cut(lost: string[], lastCuts: Record<string, string> = {}, callMs = 0) {
@@ -55,4 +55,15 @@ it.each([
     (nodes) => nodes.length >= needed,
   );
   expect(held.join(' ')).toBe(members);
+});
+
+it('waits for a store that needs all its time to catch up', async () => {
+  const held = await leadCut(
+    ['a', 'b'] as NodeName[],
+    async (node, step, timeoutMs) =>
+      node === 'b' && step === 'prepare' && timeoutMs <= PREPARE_MS ? undefined : [true, null],
+    () => 0,
+    (nodes) => nodes.length > 0,
+  );
+  expect(held).toEqual(['a', 'b']);
 });

@@ -52,6 +52,14 @@ describe('a node that never had the data', () => {
       }),
   );
 
+  it('is ready in a new cluster, although one node is silent', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      for (const node of ['us-1', 'eu-1', 'ap-1']) cluster.wipe(node);
+      await restart(cluster, ['eu-1', 'ap-1'], ['us-1']);
+      refuse(cluster, 'eu-1', ['us-1'], SILENT);
+      expect(await isReady(cluster, 'eu-1')).toBe(true);
+    }));
+
   it('is ready if a node with the data accepts it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.wipe('eu-1');

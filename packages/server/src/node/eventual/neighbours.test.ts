@@ -3,7 +3,7 @@ import { AWAY, SLOW, WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import { manualClock, storedKey, stub } from '../store/context.testing.ts';
-import { fetchFrom, withoutLate } from './neighbours.ts';
+import { fetchFrom, mayLagNeighbours, withoutLate } from './neighbours.ts';
 
 const USUAL = { decidingAtMs: 0, lateUntilMs: 0, isChanging: false, isBootstrapped: true, isServing: true };
 
@@ -29,6 +29,23 @@ it.each([
   });
   expect(withoutLate(context, all, [storedKey('a')])).toEqual(all.slice(0, asked));
 });
+
+it.each([true, false])(
+  'the only replica of a region may lag only while its key moves to another store (%s)',
+  (isChanging) => {
+    const own = { store: 'own', region: 'us' };
+    const context = stub<Parameters<typeof mayLagNeighbours>[0]>({
+      self: own,
+      catalog: {
+        hasRegionOfSeveralStores: true,
+        layout: { isChanging },
+        replicas: () => [own],
+        holders: () => (isChanging ? [own, { store: 'former', region: 'us' }] : [own]),
+      },
+    });
+    expect(mayLagNeighbours(context, storedKey('a'))).toBe(isChanging);
+  },
+);
 
 it('counts only the answers of bootstrapped neighbours, and waits for no more than it needs', async () => {
   const all = ['empty', 'away', 'silent', 'well'].map((node) => stub<Peer>({ node, isBootstrapped: node !== 'empty' }));

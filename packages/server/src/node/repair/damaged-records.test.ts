@@ -1,11 +1,11 @@
 import { plainKeyOf } from '@meridian/core/base/ids';
-import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { ballot, proposal, state } from '@meridian/core/consensus/paxos/register.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
 import { newMetrics } from '../store/context.ts';
-import { onStore } from '../store/store.testing.ts';
+import { onStore, type StoreAlone } from '../store/store.testing.ts';
 import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
 import { DamagedRecords } from './damaged-records.ts';
 
@@ -101,7 +101,41 @@ describe('a damaged record', () => {
 
 describe('a damaged register', () => {
   const WHOLE = encodeRegister(state(ballot(1), proposal(1)));
-  const DUE = { row: WHOLE.subarray(0, -1), waitMs: 300_001, isBootstrapped: true, replicas: ['us', 'eu'] };
+  const DUE = {
+    row: WHOLE.subarray(0, -1),
+    waitMs: 300_001,
+    isBootstrapped: true,
+    replicas: ['us', 'eu'],
+    copies: [WHOLE],
+  };
+  const key = storedKey('a');
+
+  /** Reports the row as damaged, and runs the repair after a wait. The other replicas answer with the `copies`, in turn. */
+  async function repair({ store, clock, time }: StoreAlone, given: Partial<typeof DUE>) {
+    const { row, waitMs, isBootstrapped, replicas, copies } = { ...DUE, ...given };
+    const metrics = newMetrics();
+    let calls = 0;
+    const damaged = new DamagedRecords(
+      stub({
+        store,
+        clock,
+        clusterClock: clock,
+        metrics,
+        log: SILENT_LOG,
+        self: { store: 'us' },
+        catalog: { mustHaveSeen: () => replicas.map((name) => ({ store: name })) },
+        peers: { ofStore: () => ({ isBootstrapped }), isLive: () => true },
+        calls: { call: async () => [[key, copies[calls++ % copies.length]]] },
+      }),
+    );
+    await putRow(store, key, row);
+    damaged.onDamaged(key);
+    await time.sleep(waitMs);
+    damaged.onDamaged(key);
+    damaged.job.run();
+    await time.sleep(500);
+    return metrics;
+  }
 
   it.each<[string, Partial<typeof DUE>, number]>([
     ['is replaced after five minutes', {}, 1],
@@ -110,29 +144,14 @@ describe('a damaged register', () => {
     ['stays if it has no other replica', { replicas: ['us'] }, 0],
     ['stays if it was written again meanwhile', { row: WHOLE }, 0],
   ])('%s', (_name, given, recordsReplaced) =>
-    onStore(async ({ store, clock, time }) => {
-      const { row, waitMs, isBootstrapped, replicas } = { ...DUE, ...given };
-      const [key, metrics] = [storedKey('a'), newMetrics()];
-      const damaged = new DamagedRecords(
-        stub({
-          store,
-          clock,
-          clusterClock: clock,
-          metrics,
-          log: SILENT_LOG,
-          self: { store: 'us' },
-          catalog: { mustHaveSeen: () => replicas.map((name) => ({ store: name })) },
-          peers: { ofStore: () => ({ isBootstrapped }), isLive: () => true },
-          calls: { call: async () => [[key, WHOLE]] },
-        }),
-      );
-      await putRow(store, key, row);
-      damaged.onDamaged(key);
-      await time.sleep(waitMs);
-      damaged.onDamaged(key);
-      damaged.job.run();
-      await time.sleep(500);
-      expect(metrics).toMatchObject({ recordsDamaged: 1, recordsReplaced });
-    }),
+    onStore(async (alone) => expect(await repair(alone, given)).toMatchObject({ recordsDamaged: 1, recordsReplaced })),
   );
+
+  it('gets the latest value of any replica, even if another has promised a higher ballot', () =>
+    onStore(async (alone) => {
+      const copies = [state(ballot(5), proposal(1)), state(ballot(2), proposal(2))].map((copy) => encodeRegister(copy));
+      await repair(alone, { replicas: ['us', 'eu', 'ap'], copies });
+      const repaired = decodeRegister((await alone.store.get(key)) as Uint8Array);
+      expect(repaired).toMatchObject({ promised: ballot(5), accepted: { ballot: ballot(2) } });
+    }));
 });

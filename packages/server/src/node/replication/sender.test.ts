@@ -1,7 +1,13 @@
 import type { NodeName, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { FOLLOW, type Message, REPLICATION_BATCH, type ReplicationBatch } from '@meridian/core/protocol/messages';
+import {
+  FOLLOW,
+  type Message,
+  REPLICATION_BATCH,
+  type ReplicationBatch,
+  UNFOLLOW,
+} from '@meridian/core/protocol/messages';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
@@ -172,5 +178,23 @@ describe('sending over a full transport', () => {
       [2, 4, false],
       [4, 5, true],
     ]);
+  });
+});
+
+describe('a follower that ends a stream', () => {
+  it.each([
+    ['gets no more commits', 1, 1],
+    ['still gets them if that was an earlier stream', 0, 2],
+  ])('%s', async (_title, stream, sentUpTo) => {
+    const rows = [row(1)];
+    const { store, sender, batches, run, follow } = shipping(1, rows);
+    follow();
+    await run(100);
+    sender.onUnfollow(US, [UNFOLLOW, ORIGIN, FOLLOWER, stream]);
+    rows.push(row(2));
+    store.sequence = 2 as Sequence;
+    sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], isWhole: true });
+    await run(1_000);
+    expect(batches.map(([, , , , upTo]) => upTo).at(-1)).toBe(sentUpTo);
   });
 });

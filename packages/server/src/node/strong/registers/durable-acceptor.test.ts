@@ -1,4 +1,4 @@
-import type { NodeName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { type NodeName, namespaceIdOf, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { opened } from '@meridian/core/consensus/codec/register-codec.testing';
 import { encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
@@ -9,6 +9,7 @@ import { REGISTER } from '@meridian/core/protocol/calls';
 import { GREETING } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../cluster.testing.ts';
+import { raisedFloor } from '../../store/notes/register-floors.ts';
 import { type AcceptorAlone, KEY, onAcceptor } from './durable-acceptor.testing.ts';
 import { writtenValue } from './registers.testing.ts';
 
@@ -74,6 +75,15 @@ describe('an acceptor', () => {
         committed: null,
       });
       expect(await after.acceptor.promisedRound(KEY)).toBe(7);
+    }));
+
+  it('names a round above which it promises, also for a key whose register was removed', () =>
+    onAcceptor(async (alone) => {
+      const { acceptor, store } = alone;
+      for (const [name, text] of raisedFloor(store, namespaceIdOf(KEY), { round: 40, version: 3 }))
+        await store.setNote(name, text);
+      expect(await alone.answer(prepare(39))).toMatchObject({ kind: 'refused' });
+      expect(await alone.answer(prepare((await acceptor.promisedRound(KEY)) + 1))).toMatchObject({ kind: 'promised' });
     }));
 
   it('writes nothing when a question changes nothing', () =>

@@ -87,6 +87,20 @@ describe('the last proposal of a dead proposer', () => {
     }),
   );
 
+  it('counts in the backlog of its job until it is finished', () =>
+    onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
+      const backlog = () =>
+        cluster
+          .node('eu-1')
+          .metrics()
+          .jobs()
+          .find(({ name }) => name === 'proposals')?.backlog;
+      await dieProposing(clients, cluster, 'key', 'one', ['eu-1']);
+      expect(backlog()).toBe(1);
+      await cluster.settle();
+      expect(backlog()).toBe(0);
+    }));
+
   it('is finished when the proposer comes back and is the only one that has it', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');

@@ -98,6 +98,15 @@ describe.each([
       expect(time.nowMs - grantedAtMs).toBeGreaterThan(PAUSE_MS);
     }));
 
+  it('goes on when a writer ends that of another reader', () =>
+    onLease(async (grants, { time }) => {
+      const number = await ask(grants);
+      const ended = grants.onEnd([END_LEASE, 'ap-1.a' as StoreId, SHOP]);
+      await time.sleep(PING_MS);
+      expect(await ask(grants)).toBe(number);
+      await ended;
+    }));
+
   it('holds up a new disk and a new layout until it has run out', () =>
     onLease(async (grants, { time }) => {
       const [grantedAtMs, saveId] = [time.nowMs, vi.fn(async () => {})];
