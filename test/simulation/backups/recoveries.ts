@@ -185,11 +185,24 @@ class Shop {
     const whole = (namespace: string): WantedRestore => ({ kind: 'namespace', namespace });
     if (this.#plot.isPruned) await pruneBackup(cluster.backups, nowMs, async () => {}, SILENT);
     for (const namespace of ['bank', 'default', 'exact']) await this.#restore(whole(namespace));
+    if (this.#plot.lacksCut === 'first-transfers' && !this.#plot.isPruned) await this.#restoreBeforeTransfers();
     // The rest needs the snapshot of the first backup.
     if (this.#plot.isPruned || this.#plot.lacksCut) return;
     for (const atMs of [notedMs, backedUpMs - DAY_MS]) await this.#restore(whole('bank'), atMs);
     for (const prefix of ['', 'to:'])
       await this.#restore({ kind: 'keys', namespace: 'bank', prefix, replace: false }, backedUpMs);
+  }
+
+  /** Keys from before the first transfer would stand beside those of later ones. */
+  async #restoreBeforeTransfers(): Promise<void> {
+    const { cluster, requests } = this.#operator;
+    const { plan, warnings } = await ask({
+      source: sourceOf(cluster, this.#times.backedUpMs),
+      wanted: { kind: 'keys', namespace: 'bank', prefix: '', replace: false },
+      cluster: { ...callsOf(cluster.members[0]!, cluster, requests), hasKeys: async () => true },
+    });
+    await plan?.rows.close();
+    if (plan && !warnings.includes('may-split')) throw new InvariantBroken(16, 'no word on later transactions');
   }
 
   async #restore(wanted: WantedRestore, atMs?: number): Promise<void> {

@@ -110,7 +110,8 @@ export type Warning =
   /** Writes that the cluster lost with these disks are taken from their last copies. */
   | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
   /** Only some keys are restored of a namespace that has had transactions. */
-  | { readonly kind: 'may-split'; readonly namespace: string }
+  /** With `isOnlyLater`, the namespace had had no transaction at the restored moment. */
+  | { readonly kind: 'may-split'; readonly namespace: string; readonly isOnlyLater?: boolean }
   /** The restore is refused, and the backup is read again to find one that works. */
   | { readonly kind: 'searching' }
   /** The user has accepted these doubts. */

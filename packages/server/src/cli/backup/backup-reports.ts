@@ -67,7 +67,9 @@ export function warningText(warning: Warning): string {
       return `Writes to ${warning.namespace} are left out. ${warning.doubts.map(leftOutText).join(' ')}${advice}`;
     }
     case 'may-split':
-      return `The namespace ${warning.namespace} has had transactions. With --prefix, one may be restored in part.`;
+      return warning.isOnlyLater
+        ? `If ${warning.namespace} has had transactions since that moment, --prefix may undo one in part.`
+        : `The namespace ${warning.namespace} has had transactions. With --prefix, one may be restored in part.`;
     case 'searching':
       return 'The backup is not sure of this moment. It is read again to find what works.';
     case 'in-doubt':

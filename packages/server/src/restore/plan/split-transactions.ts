@@ -9,12 +9,19 @@ import type { PlanContext, WantedRestore } from './plan-restore.ts';
  */
 export async function checkSplit(
   wanted: WantedRestore,
-  { id, name: namespace }: BackupNamespace,
+  { id, name: namespace, definition }: BackupNamespace,
   rows: MergedRows,
   { cluster, observer }: PlanContext,
   isAllowed = false,
 ): Promise<void> {
-  if (!('prefix' in wanted) || !rows.hasTransactions(id)) return;
+  if (!('prefix' in wanted)) return;
+  if (!rows.hasTransactions(id)) {
+    // The backup cannot tell whether the first transaction came after its moment.
+    const isAmongLiveKeys =
+      wanted.kind === 'keys' && definition.mode === 'strong' && (await cluster?.hasKeys(namespace));
+    if (isAmongLiveKeys) await observer.warn({ kind: 'may-split', namespace, isOnlyLater: true });
+    return;
+  }
   if (wanted.prefix === '') {
     if (wanted.kind === 'copy' || (await cluster?.hasKeys(namespace)) === false) return;
     if (cluster && !isAllowed) throw new RestoreRefused({ kind: 'would-split', namespace });
