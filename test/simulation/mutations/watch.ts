@@ -152,9 +152,9 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a node says so if it cannot write flags in time',
     edits: [
       {
-        file: 'packages/server/src/node/watch/watermarks.ts',
-        find: 'records || (isStrong && registers)',
-        replacement: 'records',
+        file: 'packages/server/src/node/wiring/connect-parts.ts',
+        find: 'registers: strong.learner.isOverdue',
+        replacement: 'registers: false',
       },
     ],
     foundBy: seeds('watch-watermarks+plain'),

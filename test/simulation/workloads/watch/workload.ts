@@ -43,10 +43,7 @@ export class WatchWorkload implements Workload {
   readonly #acknowledged = new AcknowledgedWrites();
   readonly #delaysFlags: boolean;
   readonly #isCalm: boolean;
-  /**
-   * Whether `#delayFlags` loses a proposal and its notice on a connection that stays open and carries later pings. TCP cannot do that.
-   * Watermarks hold even so, but freshness is not judged then: a node takes a ping as proof that it has got the notices that were sent before.
-   */
+  /** Whether `#delayFlags` loses a proposal and its notice on a connection that stays open and carries later pings. */
   readonly #losesSilently: boolean;
   #written = 0;
 
@@ -81,7 +78,7 @@ export class WatchWorkload implements Workload {
     for (const watcher of this.#watchers.all) {
       if (this.#isCalm) watcher.sleepMsMax = 5_000;
       watcher.checksWatermarks = isCalm;
-      if (isCalm && !this.#losesSilently) watcher.acknowledged = this.#acknowledged;
+      if (isCalm) watcher.acknowledged = this.#acknowledged;
     }
     if (this.#delaysFlags) await this.#delayFlags();
     else await Promise.all([this.#keepWriting(), this.#isCalm && this.#keepWaiting()]);
