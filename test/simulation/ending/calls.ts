@@ -35,6 +35,7 @@ const plain = (text: string): PutValue => ({ body: Buffer.from(text), contentTyp
 const putOf = (text: string) => ({ kind: 'put', value: plain(text) }) as const;
 const textOf = ({ values }: Pick<ReadAnswer, 'values'>): string => values.map(({ body }) => Buffer.from(body)).join();
 
+export const DELETE = 'a delete';
 /** Keys that a batch writes. */
 const BATCH = ['b1', 'b2', 'b3'];
 
@@ -68,7 +69,7 @@ export const LATER_CALLS: readonly Call[] = [
   { name: 'a batch of reads', trips: { eventual: 0, strong: 1 }, make: readBatch },
   { name: 'a listing', trips: { eventual: 0, strong: 1 }, shortPages: BATCH.length + 1, make: list },
   { name: 'an update', trips: { eventual: 0, strong: 2 }, forwards: 2, make: update },
-  { name: 'a delete', trips: { eventual: 0, strong: 2 }, make: remove },
+  { name: DELETE, trips: { eventual: 0, strong: 2 }, make: remove },
 ];
 
 async function readInSession({ service: { keyValues }, namespace, prefix, options }: Place): Promise<void> {

@@ -5,7 +5,7 @@ import type { Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { RECOVERY_MS } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
-import { type Call, FIRST_CALLS, LATER_CALLS, type Place } from './calls.ts';
+import { type Call, DELETE, FIRST_CALLS, LATER_CALLS, type Place } from './calls.ts';
 
 const WORKS_AGAIN = 24;
 /** What disks and the links within a region may add to a call. */
@@ -51,18 +51,22 @@ class Client {
     return this.#answerOf('the creation of a namespace', creating);
   }
 
-  /** No call may fail, but slow ones are made again. */
+  /**
+   * No call may fail, but slow ones are made again. A delete is repeated only if it was slow itself. Its removal raises the floor at other
+   * stores, and the next create would pay a round trip to learn that.
+   */
   async useUntilQuick(namespace: Namespace): Promise<void> {
     let slow: readonly string[] = [];
     for (const pauseMs of PAUSES_MS) {
       await this.#cluster.time.sleep(pauseMs);
-      slow = await this.#slowCallsIn(namespace, `{end-${this.#member.name}-${pauseMs}}`);
+      const deletes = pauseMs === 0 || slow.some((line) => line.startsWith(DELETE));
+      slow = await this.#slowCallsIn(namespace, `{end-${this.#member.name}-${pauseMs}}`, deletes);
       if (slow.length === 0) return;
     }
     throw this.#broken(`stays slow in ${namespace.name}: ${slow.join(', ')}`);
   }
 
-  async #slowCallsIn(namespace: Namespace, prefix: string): Promise<readonly string[]> {
+  async #slowCallsIn(namespace: Namespace, prefix: string, deletes: boolean): Promise<readonly string[]> {
     const { members, pageBytesMax, time } = this.#cluster;
     const { service } = this.#member.process!.node;
     const options = (level?: Level) => this.#options(level ?? namespace.mode);
@@ -85,7 +89,7 @@ class Client {
     };
     await makeAll(FIRST_CALLS);
     await time.sleep(REPLICATED_MS);
-    await makeAll(LATER_CALLS);
+    await makeAll(LATER_CALLS.filter(({ name }) => deletes || name !== DELETE));
     return slow;
   }
 
