@@ -159,6 +159,7 @@ const RACES: Readonly<Record<string, () => Promise<void>>> = {
     const acme = us.tenant('acme');
     expect(await Promise.all([us.signUp('acme', 'us'), eu.signUp('other', 'eu')])).toEqual([true, true]);
     expect(await eu.signUp('acme', 'eu')).toBe(false);
+    await expect(eu.moveTenant('acmee', 'ap')).rejects.toThrow('NAMESPACE_NOT_FOUND');
     await eu.nearby.put('plan', 'gold', acme);
     let isMoving = true;
     const move = eu.moveTenant('acme', 'ap').finally(() => {
