@@ -12,7 +12,7 @@ export const KEPT: Readonly<Record<string, string>> = {
 
   // The layout, the namespaces and the store.
   Catalog: '*',
-  ChunkList: '*',
+  ChunkList: '#chunks',
   CurrentPlacement: '*',
   LayoutConnections: '#leaving',
   Losses: '#known #open',

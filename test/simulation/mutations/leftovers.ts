@@ -53,4 +53,9 @@ export const LEFTOVER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('leftovers', 'nodeLeavesLayout'),
   },
+  'chunks-outlive-namespace': {
+    rule: 'a node keeps no chunks of a namespace that it has purged',
+    edits: [{ file: `${NODE}/node.ts`, find: 'context.storeChunks.onDrop(id);', replacement: '' }],
+    foundBy: scenario('leftovers', 'namespaceIsPurged'),
+  },
 };

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual, doesNotReject } from 'node:assert';
 import { DECIDED, REQUEST } from '@meridian/core/protocol/messages';
-import { onCluster } from '@meridian/server/node/cluster.testing';
+import { onCluster, optionsOf } from '@meridian/server/node/cluster.testing';
 import { changeTo } from '@meridian/server/node/layout/rebalance/changing-cluster.testing';
 import { inBank, put, transact } from '@meridian/server/node/strong/transactions/transactions.testing';
 import { checkNothingIsLeft, hasIntent } from '../ending/nothing-left.ts';
@@ -36,6 +36,25 @@ export function nodeLeavesLayout(): Promise<void> {
     await cluster.settle();
     await doesNotReject(checkNothingIsLeft(cluster.simulated));
   });
+}
+
+/** The purge makes the chunks stale, and the background scan no longer visits their namespace. */
+export function namespaceIsPurged(): Promise<void> {
+  return onCluster(
+    { us: 1 },
+    async (cluster) => {
+      const { namespaces, drops, status } = cluster.node('us-1').service;
+      await namespaces.put('old', {}, optionsOf());
+      for (let at = 0; at < 20; at++) await cluster.put('us-1', `key-${at}`, 'value', { in: 'old' });
+      await cluster.settle();
+      await drops.drop('old', optionsOf());
+      await cluster.time.sleep(20_000);
+      deepStrictEqual(drops.restorable(), []);
+      deepStrictEqual((await status.health()).jobs.find(({ name }) => name === 'scan')?.backlog, 0);
+      await doesNotReject(checkNothingIsLeft(cluster.simulated));
+    },
+    ({ simulated }) => Object.assign(simulated, { dropRetentionMs: 1_000 }),
+  );
 }
 
 export const FOR_CI = [nodeLeavesLayout];

@@ -57,7 +57,10 @@ export class MeridianNode {
     catalog.listen({
       onLayoutChange: (running) => peerMessages.onPeersChange(layout.follow(running)),
       onPlacementChange: (namespace) => this.#onPlacementChange(namespace),
-      onDrop: (id) => lifecycle.isStarted && purge.add(id),
+      onDrop: (id) => {
+        context.storeChunks.onDrop(id);
+        if (lifecycle.isStarted) purge.add(id);
+      },
       onAccessChange: (definition) => this.#parts.closedAccess?.learn(definition),
     });
     // Listen before the catalog is read, because another node of this store may commit meanwhile.

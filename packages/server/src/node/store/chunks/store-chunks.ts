@@ -119,6 +119,11 @@ export class StoreChunks {
     this.#namespaces.clear();
   }
 
+  /** Discards the chunks of a namespace whose data is purged. No scan visits them any more, so those that are stale would stay so. */
+  onDrop(id: NamespaceId): void {
+    this.#namespaces.delete(id);
+  }
+
   /** How many chunks wait for a scan. */
   get staleCount(): number {
     let count = 0;
