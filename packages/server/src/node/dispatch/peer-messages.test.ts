@@ -1,36 +1,98 @@
-import type { NodeName } from '@meridian/core/base/ids';
-import { FOLLOW, GREETING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { FETCH, MERGE } from '@meridian/core/protocol/calls';
+import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import * as wire from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { expect, it } from 'vitest';
-import { PeerMessages } from './peer-messages.ts';
+import { layoutOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
+import { changeTo, heldAt, startNew } from '../layout/rebalance/changing-cluster.testing.ts';
 
-const USUAL = { isInLayout: true, isShutOut: false, placesOtherwise: false, fit: 'fits' };
+const TWO_REGIONS = { us: 1, eu: 1 };
+/** No node gets to this number by itself. */
+const STREAM = 999;
 
-/** Sends three kinds of messages, and returns what the parts of the node were asked to do. */
-function handledWith(changes: Partial<typeof USUAL>): readonly string[] {
-  const facts = { ...USUAL, ...changes };
-  const handled: string[] = [];
-  const part = new Proxy(
-    { fitOf: () => facts.fit, onReturn() {} },
-    { get: (own, name: string) => Reflect.get(own, name) ?? (async () => handled.push(name)) },
-  );
-  const context = { log: part, peers: { onMessage: () => facts.isInLayout && facts } };
-  const handlers = {
-    [GREETING]: () => handled.push('onGreeting'),
-    [FOLLOW]: () => handled.push('onFollow'),
-    [REPLICATION_BATCH]: () => handled.push('onChanges'),
-  };
-  const messages = new PeerMessages(context as never, { layoutNews: part, notices: part } as never, handlers as never);
-  for (const kind of [GREETING, FOLLOW, REPLICATION_BATCH]) messages.onMessage('eu-1' as NodeName, [kind] as never);
-  return handled;
+function deliver(cluster: TestCluster, from: string, message: wire.Message): void {
+  expect(cluster.simulated.network.send(cluster.member(from).name, cluster.member('us-1').name, message)).toBe(true);
 }
 
-it.each([
-  ['replicates with a peer', {}, ['onGreeting', 'onFollow', 'onChanges']],
-  ['ignores a node outside the layout', { isInLayout: false }, []],
-  ['takes only heartbeats from a disk whose loss was accepted', { isShutOut: true }, ['onGreeting']],
-  ['exchanges no data with a node whose cluster file differs', { placesOtherwise: true }, ['onGreeting']],
-  ['sends the layout, and no stream, to a node that is behind', { fit: 'behind' }, ['onGreeting', 'tell', 'onChanges']],
-  ['first learns the layout of a node that is ahead', { fit: 'ahead' }, ['onGreeting', 'learnFrom', 'onChanges']],
-])('%s', (_title, changes, handled) => {
-  expect(handledWith(changes)).toEqual(handled);
-});
+/** Lets `from` ask us-1 for all its records. Returns how us-1 reacts. */
+async function askForStream(cluster: TestCluster, from: string, epoch = 0) {
+  const follow = [wire.FOLLOW, cluster.storeId('us-1'), cluster.storeId(from), 0, 0, true, STREAM];
+  const message = withExtras(wire.checkMessage(follow), [[EXTRA.epoch, epoch]]);
+  const sent: wire.Message[] = [];
+  cluster.simulated.network.inspect = (sender, to, one) => sender === 'us-1' && to === from && sent.push(one);
+  deliver(cluster, from, message);
+  await cluster.time.sleep(1_500);
+  return {
+    streams: sent.some(
+      (one) => one[KIND] === wire.REPLICATION_BATCH && one[wire.REPLICATION_BATCH_FIELD.stream] === STREAM,
+    ),
+    answersPings: sent.some((one) => one[KIND] === wire.PONG),
+    sendsRows: sent.some((one) => carries(one, MERGE)),
+    fetchesRows: sent.some((one) => carries(one, FETCH)),
+  };
+}
+
+it('streams to a peer that asks for it', () =>
+  onCluster(TWO_REGIONS, async (cluster) => {
+    const reaction = await askForStream(cluster, 'eu-1');
+    expect(reaction).toEqual({ streams: true, answersPings: true, sendsRows: false, fetchesRows: false });
+  }));
+
+it('ignores a node outside the layout', () =>
+  onCluster(TWO_REGIONS, async (cluster) => {
+    await startNew(cluster, layoutOf({ ...TWO_REGIONS, ap: 1 }).regions);
+    await cluster.time.sleep(1_000);
+    expect(await askForStream(cluster, 'ap-1')).toMatchObject({ streams: false, answersPings: false });
+    expect(cluster.simulated.log.join('\n')).not.toContain('could not be handled');
+  }));
+
+it('takes only heartbeats from a disk whose loss was accepted', () =>
+  onCluster({ us: 1, eu: 2 }, async (cluster) => {
+    const lost = cluster.disk('eu-1');
+    for (const node of ['eu-1', 'eu-2']) cluster.wipe(node);
+    for (const node of ['eu-1', 'eu-2']) await cluster.start(node);
+    await cluster.settle();
+    await cluster.node('us-1').service.layout.acceptLoss(optionsOf());
+    cluster.simulated.replaceDisk(cluster.member('eu-1'), lost);
+    await cluster.start('eu-1');
+    await cluster.time.sleep(2_000);
+    expect(await askForStream(cluster, 'eu-1')).toMatchObject({ streams: false, answersPings: true });
+  }));
+
+it('exchanges no data with a node whose cluster file differs', () =>
+  onCluster(TWO_REGIONS, async (cluster) => {
+    const held: wire.ReplicationBatch[] = [];
+    let stream = 0;
+    cluster.passes = (from, _to, message) => {
+      if (from === 'us-1' && message[KIND] === wire.FOLLOW) [, , , , , , stream] = message;
+      return from === 'us-1' || message[KIND] !== wire.REPLICATION_BATCH || !held.push(message);
+    };
+    await cluster.put('eu-1', 'key', 'value');
+    await cluster.time.sleep(200);
+    cluster.crash('eu-1');
+    cluster.changeClusterFile((region) => ({
+      ...region,
+      stores: region.stores.map((store) => ({ ...store, capacity: 2 })),
+    }));
+    await cluster.start('eu-1');
+    await cluster.time.sleep(2_000);
+    cluster.passes = () => true;
+    expect(held).toHaveLength(1);
+    // A sender that does not know yet that the files differ would send this on the present stream.
+    deliver(cluster, 'eu-1', wire.checkMessage(held[0]!.with(wire.REPLICATION_BATCH_FIELD.stream, stream)));
+    expect(await askForStream(cluster, 'eu-1')).toMatchObject({ streams: false, answersPings: true });
+    expect(heldAt(cluster, 'us-1')).toBe(0);
+  }));
+
+it('sends the layout, and no stream, to a node that is behind', () =>
+  onCluster({ ...TWO_REGIONS, ap: 1 }, async (cluster) => {
+    await changeTo(cluster, TWO_REGIONS);
+    await cluster.settle();
+    expect(await askForStream(cluster, 'eu-1', 1)).toMatchObject({ streams: false, sendsRows: true });
+  }));
+
+it('first learns the layout of a node that is ahead', () =>
+  onCluster(TWO_REGIONS, async (cluster) => {
+    expect(await askForStream(cluster, 'eu-1', 1)).toMatchObject({ streams: false, fetchesRows: true });
+  }));
