@@ -10,6 +10,7 @@ import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { ALL_NAMESPACES } from '../cluster/targets.ts';
 import { Trace } from '../cluster/trace.ts';
 import { untilLagEnds } from '../cluster/waits.ts';
+import { endRun } from '../ending/end-run.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
 import { inVirtualTime, restoreSimulated, wallMsOf } from './simulated-restore.ts';
@@ -111,6 +112,7 @@ class MonthsRun {
       await inVirtualTime(cluster, this.#compareWith(answers, atMs));
     }
     await inVirtualTime(cluster, this.#undo());
+    await inVirtualTime(cluster, endRun(cluster, this.#random));
   }
 
   async #live(): Promise<void> {

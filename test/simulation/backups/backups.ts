@@ -13,6 +13,7 @@ import { Requests } from '../cluster/requests.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace } from '../cluster/targets.ts';
 import { Trace } from '../cluster/trace.ts';
+import { endRun } from '../ending/end-run.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { EPOCH_MS, VirtualTime } from '../ports/virtual-time.ts';
 import { inVirtualTime, readSimulated, restoreSimulated } from './simulated-restore.ts';
@@ -120,6 +121,7 @@ class BackupRun {
     this.counts.packs = [...this.#cluster.backups.objects.keys()].filter((name) => name.endsWith('.tar')).length;
     await this.#checkMoments();
     await this.#checkRestore();
+    await inVirtualTime(this.#cluster, endRun(this.#cluster, this.#random));
   }
 
   /** One object of the latest backup fails. The other stores have all keys of the namespaces that are in every region. */

@@ -54,6 +54,7 @@ async function restoreOverChanged(operator: Operator, source: BackupSource): Pro
   }
   await restoreAndJudge(operator, source, { kind: 'namespace', namespace: 'customers' });
   await ensureKeys(operator, ['customers']);
+  await operator.end();
 }
 
 async function rebuild(former: Operator, source: BackupSource, seed: number): Promise<void> {
@@ -84,6 +85,7 @@ async function rebuild(former: Operator, source: BackupSource, seed: number): Pr
   if (random.chance(0.8)) await intrude();
   await followAdvice(operator, source, { kind: 'all', resumes: random.chance(0.3) }, REFUSALS_MAX);
   await ensureKeys(operator, NAMES);
+  await operator.end();
 }
 
 /** Restores everything, and adds the first flags that a refusal names. */

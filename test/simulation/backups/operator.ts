@@ -8,6 +8,7 @@ import { Requests } from '../cluster/requests.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { Trace } from '../cluster/trace.ts';
 import { RECOVERY_MS, silenceIn, until, untilLagEnds } from '../cluster/waits.ts';
+import { endRun } from '../ending/end-run.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
 import { Application } from './application.ts';
@@ -107,6 +108,12 @@ export class Operator {
   async settle(): Promise<void> {
     await this.heal();
     await this.run(untilLagEnds(this.cluster, 'the lag to end:'));
+  }
+
+  /** The last step of a run. */
+  end(): Promise<void> {
+    this.tell('the last checks begin');
+    return this.run(endRun(this.cluster, this.random));
   }
 
   /** Makes a backup by hand while the application writes. Returns how many stores were not copied. */

@@ -62,6 +62,7 @@ async function play(operator: Operator, seed: number): Promise<void> {
   for (let left = EARLIER_MOMENTS; left > 0; left--) await operator.check(false, random.pick(operator.moments));
   await operator.judge.check({ kind: 'all' }, false, Math.min(...operator.moments) - 1);
   await (seed % 8 >= 6 ? slowBucket(operator) : restoreAndRead(operator));
+  await operator.end();
 }
 
 /** Carries a restore out, and judges what clients then read. */

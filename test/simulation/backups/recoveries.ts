@@ -80,11 +80,13 @@ export async function playRecovery(plot: Plot, seed = 1): Promise<Outcome> {
 
 async function play(plot: Plot, seed: number): Promise<void> {
   // The operator of a multiple of three has two stores in us-east.
-  const shop = new Shop(new Operator(3 * seed + (plot.loses === 'only-replica' ? 0 : 1)), plot);
+  const operator = new Operator(3 * seed + (plot.loses === 'only-replica' ? 0 : 1));
+  const shop = new Shop(operator, plot);
   await shop.open();
   await shop.loseDisks();
   await shop.goOn();
   await shop.judge();
+  await operator.end();
 }
 
 class Shop {

@@ -11,6 +11,7 @@ import { Requests } from '../cluster/requests.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, STRONG_NAMESPACES } from '../cluster/targets.ts';
 import { Trace } from '../cluster/trace.ts';
+import { endRun } from '../ending/end-run.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
 import { inVirtualTime, restoreAt } from './simulated-restore.ts';
@@ -90,6 +91,7 @@ class RestoresRun {
     await this.#restoreCounters(false);
     await run(this.#expectSums(this.#way === 'missing keys' ? this.#sums : backedUp));
     await this.#restoreOrders();
+    await run(endRun(this.#cluster, this.#random));
   }
 
   async #begin(): Promise<void> {

@@ -63,8 +63,9 @@ export const KEPT: Readonly<Record<string, string>> = {
   Views: '*',
 
   // Backups and watermarks, by their target or kind.
+  AllStores: '#schedules',
   BackupMaintenance: '#missing #unseen',
-  Backups: '#copies #renewals',
+  Backups: '#copies #renewals #scheduled #schedules',
   BackupSnapshots: '#led',
   DueCopies: '#due',
   StoredCuts: '#cuts',

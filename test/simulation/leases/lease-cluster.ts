@@ -8,7 +8,10 @@ import type { AnswerHead, ReadAnswer } from '@meridian/server/node/service/key-v
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { optionsOf, type Regions, TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Process } from '../cluster/member.ts';
+import { endRun } from '../ending/end-run.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
 
 const NAMESPACE = 'flags';
@@ -114,6 +117,18 @@ export class LeaseCluster extends TestCluster {
     await this.time.run(() => isDone);
     await played;
     return this.result;
+  }
+
+  /** The last step of a story. A run that has failed is not checked further. */
+  async end(seed: number): Promise<void> {
+    if (this.result.failure !== undefined) return;
+    this.#troubles = [];
+    try {
+      await endRun(this.simulated, new SeededRandom(seed));
+    } catch (error) {
+      if (!(error instanceof InvariantBroken)) throw error;
+      this.#fail(error.message);
+    }
   }
 
   /** Returns whether it was answered. */

@@ -165,5 +165,6 @@ export function runSeed(seed: number): Promise<LeaseRun> {
     await cluster.read(READER);
     await scene?.(cluster, cluster.trouble(toReader(WRITER, 'news'), toReader(GRANTOR, 'news')));
     for (let reads = 0; reads < 2; reads++) await cluster.read(READER);
+    await cluster.end(seed);
   });
 }

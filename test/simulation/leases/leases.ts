@@ -55,6 +55,7 @@ export function runWith(seed: number, { localReads, write, prepare, moreFaults =
     await acceptLossOfTwoDisks(cluster);
     cluster.trouble({ from: 'us-1', to: 'ap-1', kind: 'accepts' });
     if (!(await cluster.write('us-1'))) result.failure ??= 'a write waits for ever for a reader that renews its lease';
+    await cluster.end(seed);
   });
 }
 

@@ -7,8 +7,7 @@ import { checkResidency } from '../cluster/residency.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { Trace } from '../cluster/trace.ts';
 import { RECOVERY_MS, until, untilLagEnds } from '../cluster/waits.ts';
-import { checkEverythingWorks } from '../ending/everything-works.ts';
-import { checkNothingIsLeft } from '../ending/nothing-left.ts';
+import { checkQuietCluster } from '../ending/end-run.ts';
 import { countUses } from '../exemptions.ts';
 import { FAULTS } from '../faults/table.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
@@ -124,8 +123,7 @@ class Runner implements Run {
     await Promise.all(this.workloads.map((workload) => workload.verify()));
     for (const workload of this.workloads) await workload.conclude?.();
 
-    await checkEverythingWorks(this.cluster, this.#random.fork());
-    await checkNothingIsLeft(this.cluster);
+    await checkQuietCluster(this.cluster, this.#random.fork());
   }
 
   async #setUp(): Promise<void> {

@@ -2,6 +2,7 @@ import { ok } from 'node:assert';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { codeOf, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { add, transact } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { RECOVERY_MS, until } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { lock, STRONG, unlock, update } from '../scenarios/busy-clients.testing.ts';
 import { Watcher } from '../scenarios/watcher.testing.ts';
@@ -82,6 +83,7 @@ export class Clients {
   readonly answers: Answer[] = [];
   isOver = false;
   readonly #operations: readonly string[];
+  readonly #watchers: Watcher[] = [];
 
   constructor(operations: readonly string[]) {
     this.#operations = operations;
@@ -89,10 +91,17 @@ export class Clients {
 
   async start(cluster: TestCluster, node: string, isHealthy: boolean, random: SeededRandom): Promise<void> {
     const watcher = new Watcher(cluster, PLACED.in);
+    this.#watchers.push(watcher);
     if (isHealthy && this.#operations.includes('watched put')) await watcher.connect(node);
     for (const [operation, send] of Object.entries(isHealthy ? { ...OF_ALL, ...OF_HEALTHY } : OF_ALL))
       if (this.#operations.includes(operation))
         void this.#repeat({ cluster, node, watcher, random: random.fork(), name: operation }, send, isHealthy);
+  }
+
+  /** Waits for the last answers, and closes the watches. */
+  async leave({ time }: TestCluster): Promise<void> {
+    await until(time, 'clients to finish', RECOVERY_MS, () => this.answers.every(({ ms }) => Number.isFinite(ms)));
+    for (const watcher of this.#watchers) watcher.leave();
   }
 
   async #repeat(client: Client, send: (client: Client) => Promise<unknown>, isHealthy: boolean): Promise<void> {

@@ -10,6 +10,8 @@ import {
   type TestCluster,
 } from '../../../packages/server/src/node/cluster.testing.ts';
 import { withDemoDelays } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
+import { endRun } from '../ending/end-run.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { type Answer, Clients, OPERATIONS } from './clients.ts';
 import { type Begin, cutLinks, killNode, type Part, TROUBLES, type Trouble } from './troubles.ts';
@@ -41,7 +43,11 @@ interface Plan {
   readonly healthy: readonly NodeName[];
 }
 
-type Played = Record<keyof typeof WATCHED_MS, readonly Answer[]> & { readonly isNamed: boolean };
+type Played = Record<keyof typeof WATCHED_MS, readonly Answer[]> & {
+  readonly isNamed: boolean;
+  /** What the last checks have found. */
+  readonly atEnd: readonly string[];
+};
 
 export interface TwinRuns {
   readonly plan: string;
@@ -62,6 +68,8 @@ export async function runSeed(seed: number): Promise<TwinRuns> {
     ...worseThan(slow.during, [dead.during, slow.before]).map((line) => `worse than if it were dead: ${line}`),
     ...worseThan(slow.after, [dead.during, slow.before], 0).map((line) => `afterwards: ${line}`),
     ...(trouble.isSevere && !slow.isNamed ? ['the status does not name it'] : []),
+    ...slow.atEnd,
+    ...(isUnharmed ? [] : dead.atEnd.map((line) => `if it is dead: ${line}`)),
   ];
   const { node, links } = plan.part;
   const about = `${trouble.about} at ${links.length === 1 ? links[0]?.join(' and ') : node} in ${JSON.stringify(plan.regions)}`;
@@ -109,16 +117,30 @@ async function play(
     const isNamed = await isNamedBy(cluster, healthy.at(-1) as NodeName, part.node);
     await end();
     cluster.simulated.log.push(`${Math.round(time.nowMs)} the trouble ends`);
-    played = { before, during, after: await answersOf(GRACE_MS.ended, WATCHED_MS.after), isNamed };
+    const after = await answersOf(GRACE_MS.ended, WATCHED_MS.after);
     clients.isOver = true;
     await time.sleep(GRACE_MS.ended);
     story.push(
       ...cluster.simulated.log,
       ...clients.answers.filter((one) => hasFailed(one) || one.ms > 1_000).map(lineOf),
     );
+    // An answer that comes during the last checks is too late.
+    const answers = structuredClone({ before, during, after });
+    played = { ...answers, isNamed, atEnd: await findingsAtEnd(cluster, clients, random) };
   };
   await onCluster(regions, run, prepare);
   return played as Played;
+}
+
+async function findingsAtEnd(cluster: TestCluster, clients: Clients, random: SeededRandom): Promise<string[]> {
+  try {
+    await clients.leave(cluster);
+    await endRun(cluster.simulated, random);
+    return [];
+  } catch (error) {
+    if (error instanceof InvariantBroken) return [error.message];
+    throw error;
+  }
 }
 
 async function createNamespaces(cluster: TestCluster, regions: Regions): Promise<void> {
