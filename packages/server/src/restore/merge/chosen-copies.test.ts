@@ -41,3 +41,14 @@ it.each([
   const notes = new Set([`${segmentsOf('us.a' as StoreId)}${forkMs}.0/forked`]);
   expect(forkedAmong([forked, other], { segments: [], packed: [], notes })).toHaveLength(count);
 });
+
+it.each([
+  [9, 1],
+  [10, 0],
+])('takes no date from a clock that was ahead: beside a copy of %i, %i copies are in doubt', (otherMs, count) => {
+  const point = { store: 'us', id: 'us.a', atMs: 30, segments: [{ atMs: 900 }, { atMs: 10 }, { atMs: 30 }] };
+  const forked = copyOf('us', { point, beganAtMs: 900, first: { start: { atMs: 899 } } });
+  const notes = new Set([`${segmentsOf('us.a' as StoreId)}900.0/forked`]);
+  const copies = [forked, copyOf('eu', { summary: {} }, otherMs)];
+  expect(forkedAmong(copies, { segments: [], packed: [], notes })).toHaveLength(count);
+});

@@ -6,6 +6,7 @@ import { forksOf } from '../../node/backup/copy-notes.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import { lossesKnownTo } from '../losses/lost-disks.ts';
 import { storesOf } from '../points/coverage.ts';
+import type { StorePoint } from '../points/restore-point.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /* Which copies must not be merged with the others. That shows only once they were read. */
@@ -105,8 +106,13 @@ export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing
   return copies.filter(({ first, point, beganAtMs }) => {
     const forks = forksOf(point.id, listing).filter((copy) => copy <= beganAtMs);
     if (!first || forks.length === 0) return false;
-    const putBackByMs = Math.min(Math.max(...forks), first.start.atMs);
+    const putBackByMs = believable(Math.min(Math.max(...forks), first.start.atMs), point);
     // No disk remembers the segments of release 0.6.0, so beside a copy of that release, the note proves nothing.
     return copies.some((other) => other.summary && other.point.store !== point.store && other.point.atMs < putBackByMs);
   });
+}
+
+/** A time from before a copy began. If it lies after the copy's end, a clock was ahead, and the first date that fits takes its place. */
+function believable(beforeMs: number, { atMs: endMs, segments }: StorePoint): number {
+  return beforeMs <= endMs ? beforeMs : (segments.find(({ atMs }) => atMs <= endMs)?.atMs ?? endMs);
 }
