@@ -220,9 +220,9 @@ export class Judge {
       areConcurrent(put, write) &&
       [write, ...write.saw].some((one) => followsExpiry(put, one));
     const mayInclude = (put: Write) => put.isPart && put.met.has(write) && isAheadOfStore(put);
+    const editsField = ({ sets, facts }: Write) => sets !== undefined || facts[0]?.by !== undefined;
     const isContestedRemoval = (one: Write) =>
-      !!one.sets?.[1] &&
-      one.sets.some((field) => this.#writes.some((other) => other.sets?.includes(field) && areConcurrent(one, other)));
+      !!one.sets?.[1] && this.#writes.some((other) => editsField(other) && areConcurrent(one, other));
     const restoresObject = (put: Write) =>
       put.body &&
       areConcurrent(put, write) &&

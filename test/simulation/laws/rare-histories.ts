@@ -28,6 +28,11 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     merge a=v4 at 1`,
   ],
   [
+    'a write-back against the removal of an object that an increment has kept',
+    `nested: put b=v0 at 0; heal; read at 2 client 1; clear at 2; add at 1; heal; merge b=v8 at 0;
+    save a=v14 at 0 client 1`,
+  ],
+  [
     'a second delete of a counter whose TTL came after the first',
     `limiter: hit at 1 sending to 2 rank 1; hit at 0 sending to 1 rank 1; send at 2 to 0; delete at 0;
     hit at 1 to 2`,
