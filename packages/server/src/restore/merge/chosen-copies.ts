@@ -112,7 +112,10 @@ export function forkedAmong(copies: readonly StoreCopy[], listing: BackupListing
   });
 }
 
-/** A time from before a copy began. If it lies after the copy's end, a clock was ahead, and the first date that fits takes its place. */
+/**
+ * `beforeMs` should be a time before the copy began. If it is later than the copy's end, a clock was ahead. Then this returns the date of
+ * the first segment that is not later than that end.
+ */
 function believable(beforeMs: number, { atMs: endMs, segments }: StorePoint): number {
   return beforeMs <= endMs ? beforeMs : (segments.find(({ atMs }) => atMs <= endMs)?.atMs ?? endMs);
 }
