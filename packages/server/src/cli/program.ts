@@ -9,6 +9,7 @@ import { addDemoCommand } from './demo/demo-command.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT, EXIT_CODES_HELP, exitCodeOf } from './exit-codes.ts';
 import { failureText } from './failure-text.ts';
+import { groupCommands, HELP_LAYOUT } from './help.ts';
 import { addEditCommands } from './keys/edit-commands.ts';
 import { addKeyCommands } from './keys/key-commands.ts';
 import { addTransactionCommand } from './keys/transaction-command.ts';
@@ -56,6 +57,7 @@ export function program(dependencies: Dependencies, isJson = false): Command {
       getErrHasColors: () => styleFor(dependencies.stderr, dependencies.env)('bold', '') !== '',
     })
     .configureHelp({
+      ...HELP_LAYOUT,
       minWidthToWrap: 20,
       styleTitle: (text) => styleFor(dependencies.stdout, dependencies.env)('bold', text),
       styleCommandText: (text) => styleFor(dependencies.stdout, dependencies.env)('cyan', text),
@@ -81,6 +83,7 @@ export function program(dependencies: Dependencies, isJson = false): Command {
   addTokenCommands(root, dependencies);
   addRoleCommands(root, dependencies);
   addBackupCommands(root, dependencies);
+  groupCommands(root);
   return root;
 }
 

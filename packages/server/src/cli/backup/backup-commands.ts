@@ -11,7 +11,7 @@ const repeated = (value: string, before: readonly string[] = []): readonly strin
 export function addBackupCommands(root: Command, dependencies: Dependencies): void {
   const group = root
     .command('backup')
-    .summary('back up the cluster, and restore what was lost')
+    .summary('create, verify and restore backups')
     .description(
       'Copies all stores to a folder or a bucket, while the cluster runs, and restores keys, namespaces or everything.',
     )

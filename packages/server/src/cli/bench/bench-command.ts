@@ -14,7 +14,7 @@ ${Object.entries(WORKLOADS)
 export function addBenchCommand(root: Command, dependencies: Dependencies): void {
   const command = root
     .command('bench')
-    .summary('measure throughput and latency with the workloads of YCSB')
+    .summary('measure throughput and latency with YCSB workloads')
     .description(
       'Measures throughput and latency with a workload of YCSB. It works in a new namespace of its own, and removes that afterwards. Other clients of the cluster feel the load. The exit code is 1 if an operation fails.',
     )

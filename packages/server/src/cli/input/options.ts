@@ -30,57 +30,78 @@ export function addSettings(command: Command, settings: readonly SettingName[]):
   return command;
 }
 
-/** Which node a command connects to, and how it logs in. */
-const CONNECTION = ['endpoint', 'tokenFile', 'caFile', 'certificateFile', 'certificateKeyFile'] as const;
+/** The headings in `--help` of the options that many commands share. */
+export const REQUEST_OPTIONS = 'Request options:';
+export const CONNECTION_OPTIONS = 'Connection options:';
+
+/** Which node a command connects to, how it logs in, and how long it waits. */
+const CONNECTION = ['endpoint', 'tokenFile', 'caFile', 'certificateFile', 'certificateKeyFile', 'timeoutMs'] as const;
+
+function addSharedSettings(command: Command, ofRequest: readonly SettingName[] = []): Command {
+  for (const setting of CONNECTION) command.addOption(settingOption(setting).helpGroup(CONNECTION_OPTIONS));
+  for (const setting of ofRequest) command.addOption(settingOption(setting).helpGroup(REQUEST_OPTIONS));
+  return command;
+}
+
+function requestOption(flags: string, description: string): Option {
+  return new Option(flags, description).helpGroup(REQUEST_OPTIONS);
+}
 
 export function addClientOptions(command: Command): Command {
-  return addSettings(command, [...CONNECTION, 'timeoutMs']).option('--json', 'print data as JSON');
+  return addSharedSettings(command).option('--json', 'print data as JSON');
 }
 
 /** For commands about keys. */
 export function addKeyOptions(command: Command): Command {
-  return addSessionOption(addSettings(command, [...CONNECTION, 'namespace', 'consistency', 'timeoutMs']));
+  return addSessionOption(addSharedSettings(command, ['namespace', 'consistency']));
 }
 
 /** A transaction has no choice of consistency. */
 export function addTransactionOptions(command: Command): Command {
-  return addSessionOption(addSettings(command, [...CONNECTION, 'namespace', 'timeoutMs']));
+  return addSessionOption(addSharedSettings(command, ['namespace']));
 }
 
 function addSessionOption(command: Command): Command {
-  return command.option(
-    '--session <FILE>',
-    "keep the session's token in FILE, so that later commands see what earlier ones wrote and read",
+  return command.addOption(
+    requestOption(
+      '--session <FILE>',
+      "keep the session's token in FILE, so that later commands see what earlier ones wrote and read",
+    ),
   );
 }
 
 export function addWatchOptions(command: Command): Command {
-  return addSettings(command, [...CONNECTION, 'namespace', 'timeoutMs']);
+  return addSharedSettings(command, ['namespace']);
 }
 
 /** For commands whose answers have receipts. Answers to batches have none. */
 export function addReceiptOption(command: Command): Command {
-  return command.option(
-    '--receipt',
-    'print to stderr which node served the request, how many replicas answered, and how long it took',
+  return command.addOption(
+    requestOption(
+      '--receipt',
+      'print to stderr which node served the request, how many replicas answered, and how long it took',
+    ),
   );
 }
 
 /** For commands about one key at a time. */
 export function addExplainOption(command: Command): Command {
-  return addReceiptOption(command).option(
-    '--explain',
-    'print to stderr a timeline of the nodes that the request waited for',
+  return addReceiptOption(command).addOption(
+    requestOption('--explain', 'print to stderr a timeline of the nodes that the request waited for'),
   );
 }
 
 /** For commands that write one key. */
 export function addWriteOptions(command: Command): Command {
   return addExplainOption(addKeyOptions(command))
-    .option('--if-match <TAG>', 'fail unless the value has this entity tag, or any value for * (exit code 4)')
-    .option(
-      '--idempotency-key <TEXT>',
-      'apply the write only once, even if it is sent again with this TEXT within an hour',
+    .addOption(
+      requestOption('--if-match <TAG>', 'fail unless the value has this entity tag, or any value for * (exit code 4)'),
+    )
+    .addOption(
+      requestOption(
+        '--idempotency-key <TEXT>',
+        'apply the write only once, even if it is sent again with this TEXT within an hour',
+      ),
     );
 }
 

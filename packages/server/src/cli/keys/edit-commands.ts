@@ -32,7 +32,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
     root
       .command('touch')
       .argument('<KEY>')
-      .summary('change how long a value lives')
+      .summary('change the TTL of a key')
       .description('Changes the TTL of a value, counted from now, and nothing else.'),
   )
     .option('--ttl <SECONDS>', 'expire the value after this time: seconds, or 5m, 12h, 7d')

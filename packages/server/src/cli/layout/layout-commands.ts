@@ -5,7 +5,7 @@ import { addClientOptions, examples } from '../input/options.ts';
 export function addLayoutCommands(root: Command, dependencies: Dependencies): void {
   const group = root
     .command('layout')
-    .summary('show and change the stores of the cluster, and retire lost ones')
+    .summary('add, remove, rebalance and retire stores')
     .description(
       'Shows the layout that the nodes agreed on, says what another one would move, changes to it, and retires stores that are lost.',
     )

@@ -43,7 +43,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
   addClientOptions(
     root
       .command('erase')
-      .summary('drop the bytes of deleted and expired keys from all disks')
+      .summary('purge deleted and expired data from all disks')
       .description(
         'Makes every node remove its deleted and expired keys, with their ledger entries, and the old values of replaced fields, and rewrite the files of its store. It reports each node, and says what it cannot reach. Ends with exit code 1 unless all nodes have done it.',
       ),
@@ -59,7 +59,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
   addClientOptions(
     upgrade
       .command('finish')
-      .summary('turn on what the previous release does not know')
+      .summary('enable the features of the new release')
       .description(
         'Turns on the features that the previous release does not know. Run it once all nodes run the new version. After that, no node can go back to the previous release.',
       ),

@@ -6,7 +6,7 @@ export function addRedisCheckCommand(root: Command, dependencies: Dependencies):
   root
     .command('redis-check')
     .argument('<SERVER>', 'HOST:PORT, or a URL such as rediss://user:password@host:6380')
-    .summary('say what of the use of a Redis server would work')
+    .summary('check a Redis workload for compatibility')
     .description(
       'Reads which commands a Redis server has counted since its start, and says which of them would work on Meridian. It also looks at the types and sizes of up to 100,000 keys, and at eviction. It changes nothing, and ends with exit code 1 if something would not work, or if the counts do not tell. The variable REDISCLI_AUTH can have the password.',
     )

@@ -15,7 +15,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
   root
     .command('init')
     .argument('[FOLDER]', 'where to write the files', '.')
-    .summary('make the files of a new, secure cluster')
+    .summary('generate the configuration of a new, secure cluster')
     .description(
       'Writes the files of a new cluster with access control. With --host, each node gets a folder with its certificate, its settings and a systemd unit, and all links are encrypted. Without it, the cluster has one node on this machine, and the token of its administrator is printed. Fails if one of the files exists.',
     )
@@ -49,7 +49,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
   root
     .command('add-node')
     .argument('<REGION[/ZONE]=HOST...>', 'the machines of the new nodes')
-    .summary('add nodes to the files of a cluster')
+    .summary('add nodes to the cluster configuration')
     .description(
       'Adds nodes to the cluster file that "init --host" has written, and makes their folders. It keeps a copy of the former file.',
     )
@@ -65,7 +65,7 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
 
   root
     .command('render')
-    .summary("rebuild the nodes' folders from the files of a cluster")
+    .summary('regenerate node directories from the cluster configuration')
     .description(
       'Rebuilds the folder of every node from the files at the top of the folder that "init --host" has written. It renews certificates that end within 90 days or no longer fit the address, and records which stores have joined or left. It can be repeated.',
     )

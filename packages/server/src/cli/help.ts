@@ -1,0 +1,43 @@
+import { type Command, Help, type HelpConfiguration } from 'commander';
+import { CONNECTION_OPTIONS, REQUEST_OPTIONS } from './input/options.ts';
+
+/** The top-level commands by task, in the order of `--help`. */
+const TASKS: Readonly<Record<string, readonly string[]>> = {
+  'Get started:': ['demo', 'wan', 'help'],
+  'Read and write keys:': ['get', 'put', 'delete', 'list', 'watch', 'increment', 'merge', 'touch', 'transaction'],
+  'Manage data:': ['namespace', 'import', 'export', 'backup', 'erase', 'redis-check'],
+  'Set up a cluster:': ['init', 'add-node', 'render', 'secret', 'serve'],
+  'Operate a cluster:': ['status', 'doctor', 'layout', 'upgrade', 'bench'],
+  'Control access:': ['token', 'role'],
+};
+
+/** Headings that are not listed here, such as that of a command's own options, come first. */
+const HEADINGS = [...Object.keys(TASKS), REQUEST_OPTIONS, CONNECTION_OPTIONS];
+const COMMANDS = Object.values(TASKS).flat();
+const LAST_OPTIONS = ['json', 'help'];
+
+const standard = new Help();
+
+/** Orders and shortens the lists of `--help`. Commander would print everything in the order of its definition. */
+export const HELP_LAYOUT: HelpConfiguration = {
+  groupItems: (all, visible, groupOf) =>
+    new Map(inOrder([...standard.groupItems(all, visible, groupOf)], HEADINGS, ([heading]) => heading)),
+  visibleCommands: (command) =>
+    inOrder(standard.visibleCommands(command), command.parent ? [] : COMMANDS, (one) => one.name()),
+  visibleOptions: (command) => inOrder(standard.visibleOptions(command), LAST_OPTIONS, (option) => option.name()),
+  // With their arguments, the top-level commands would take half of each line.
+  subcommandTerm: (command) =>
+    command.parent?.parent ? standard.subcommandTerm(command) : [command.name(), ...command.aliases()].join('|'),
+};
+
+/** Call this after all commands have been added. */
+export function groupCommands(root: Command): void {
+  for (const command of standard.visibleCommands(root))
+    for (const [heading, names] of Object.entries(TASKS))
+      if (names.includes(command.name())) command.helpGroup(heading);
+}
+
+/** Items that `order` does not name come first, and keep their order. */
+function inOrder<Item>(items: readonly Item[], order: readonly string[], nameOf: (item: Item) => string): Item[] {
+  return items.toSorted((one, other) => order.indexOf(nameOf(one)) - order.indexOf(nameOf(other)));
+}
