@@ -5,12 +5,20 @@ const textOf = (page: string): string => readFileSync(new URL(`../../${page}`, i
 const tablesIn = (text: string): string[][] =>
   (text.match(/(^\|.*\n)+/gm) ?? []).map((table) => table.trim().split('\n'));
 
-it('has in the README only rows of the benchmarks, under the same headings', () => {
-  const costs = /^## What it costs\n(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
-  const measured = tablesIn(textOf('docs/reference/benchmarks.md'));
-  expect(tablesIn(costs)).not.toEqual([]);
-  for (const table of tablesIn(costs))
-    expect(measured.find(([heading]) => heading === table[0])).toEqual(expect.arrayContaining(table));
+const measuredTables = tablesIn(textOf('docs/reference/benchmarks.md'));
+const [[heading, , defaultMode, ...versusEtcd] = []] = tablesIn(
+  /^## Performance\n(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '',
+);
+
+it('compares with etcd in the README only by rows of the benchmarks, under the same heading', () => {
+  expect(versusEtcd).not.toEqual([]);
+  expect(measuredTables.find(([first]) => first === heading)).toEqual(expect.arrayContaining(versusEtcd));
+});
+
+it('gives in the README the measured latency of the default mode', () => {
+  const eventual = measuredTables.flat().find((row) => row.startsWith('| `eventual` |'));
+  expect(eventual).toBeDefined();
+  expect(defaultMode?.match(/[\d.]+/g)).toEqual(eventual?.match(/[\d.]+/g));
 });
 
 it('compares in the sentences of the README only rates that share a row of the benchmarks', () => {

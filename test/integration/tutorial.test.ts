@@ -7,8 +7,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { assert, expect, it, onTestFinished } from 'vitest';
-import { type Demo, REGIONS, startDemo } from '../support/demo.ts';
+import { startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
+import { patternOf, withPortsOf } from '../support/page-examples.ts';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 
@@ -35,15 +36,6 @@ function stepsOf(page: string): Step[] {
   expect(rest, 'a block that this test would leave out').not.toContain('```');
   return blocks.map(([, commands = '', shown]) => ({ commands, shown }));
 }
-
-/** `...` stands for any text within a line, and columns may have any width. */
-function patternOf(shown: string): RegExp {
-  const parts = shown.split('...').map((part) => part.replace(/[^\w\s]/g, '\\$&').replace(/ {2,}/g, ' +'));
-  return new RegExp(`^${parts.join('.+')}$`);
-}
-
-const withPortsOf = (demo: Demo, script: string): string =>
-  REGIONS.reduce((all, region, at) => all.replaceAll(`http://127.0.0.1:${8001 + at}`, demo.urls[region]), script);
 
 async function expectOutput(script: string, shown: string | undefined, folder: string): Promise<void> {
   const shell = spawn('sh', ['-ec', `exec 2>&1\n${script}`], {
