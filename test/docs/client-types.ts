@@ -33,6 +33,9 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   RestoreCounts: ['restoreRecords'],
 };
 
+/** Types of the client that are models which no operation refers to. */
+const MODELS = ['MetricsSummary'];
+
 const HEAD = `/**
  * The answers of the administration, generated from the schemas of the routes: \`npm run client-types\`. Fields that nodes of the
  * oldest supported release do not send are optional.
@@ -48,6 +51,10 @@ export async function clientTypes(): Promise<string> {
     const about = aboutOf(schema);
     return `${about}export interface ${name} ${typeOf(schema, answerOf(released, operation, list))}\n`;
   });
+  for (const name of MODELS) {
+    const [schema, before] = [today, released].map((api) => withoutReferences(api.components?.schemas?.[name], api));
+    types.push(`export interface ${name} ${typeOf(schema as Schema, before)}\n`);
+  }
   return `${HEAD}\n${types.join('\n')}`;
 }
 

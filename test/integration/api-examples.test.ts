@@ -130,11 +130,29 @@ describe('the examples that name no first step', () => {
   });
 });
 
+it('summarizes the examples in a short metrics response', async () => {
+  const { demo, examples } = await newDemo();
+  const client = demo.client('us-east');
+  const { operationsTotal } = await client.metricsSummary();
+  for (const id of ['putValue', 'getValue']) await examples.send(id);
+  await expect(client.increment('example:cart:ada')).rejects.toMatchObject({ code: 'WRONG_TYPE' });
+  await eventually(async () => (await client.metricsSummary()).keys === 1, { what: 'the counted key' });
+  const body = await examples.send('getMetrics');
+  expect(body.length).toBeLessThan(1_000);
+  const summary = JSON.parse(body);
+  expect(summary).toMatchObject({
+    node: 'us-east-1',
+    operationsTotal: operationsTotal + 3,
+    lastMinute: { failed: 0, errors: { WRONG_TYPE: 1 } },
+  });
+});
+
 const OF_KEYS = ['getValue', 'watch'].flatMap((id) => [id, `${id}InNamespace`]).flatMap((id) => [id, `${id}Head`]);
 /** In this order, each call finds what its description asks for. */
 const IN_ORDER = [
   ...OF_KEYS,
-  ...['deleteValue', 'deleteValueInNamespace', 'transactionInNamespace', 'dropNamespace', 'restoreNamespace'],
+  ...['deleteValue', 'deleteValueInNamespace'],
+  ...['transactionInNamespace', 'dropNamespace', 'restoreNamespace'],
 ];
 const FILLED_IN = ['transaction', 'startBackup', 'restoreFromLedger', 'putLayout', 'retireStore'];
 const OF_ACCESS = ['putRole', 'deleteRole', 'restoreAccess', 'createToken', 'revokeToken'];

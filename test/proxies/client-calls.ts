@@ -113,7 +113,13 @@ export async function callsOfOperators(client: MeridianClient, folder: string): 
   expect(await client.isReady(30_000)).toBe(true);
   expect(await client.regions()).toHaveLength(3);
   // The client refuses each of these answers unless it has the fields of a node's.
-  await Promise.all([client.busiestKeys(), client.slowRequests(), client.machine(), client.history()]);
+  await Promise.all([
+    client.busiestKeys(),
+    client.slowRequests(),
+    client.machine(),
+    client.history(),
+    client.metricsSummary(),
+  ]);
   await Promise.all([client.erasure(), client.backups(), client.layoutChange(), client.wan({ heal: true })]);
   expect(await client.metrics()).toBeTypeOf('object');
   expect(await client.sendTestAlert()).toContain('no alerts.webhook');

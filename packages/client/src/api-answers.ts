@@ -601,3 +601,38 @@ export interface RestoreCounts {
   /** Keys that were left out, because they include changes that have not arrived from another store and would count twice. */
   readonly postponed?: number;
 }
+
+export interface MetricsSummary {
+  readonly node: string;
+  readonly region: string;
+  readonly uptimeSeconds: number;
+  /** Key operations since the node started. */
+  readonly operationsTotal: number;
+  readonly lastMinute: {
+    /** The time covered: 60 to 70 seconds, or less after a start. */
+    readonly seconds: number;
+    /** Completed key operations, including those with an error. */
+    readonly operations: number;
+    readonly operationsPerSecond: number;
+    /** Null without operations. Percentiles are rounded up to a histogram bucket, and are at most 10000. */
+    readonly latencyMs: {
+      readonly mean: number | null;
+      readonly p50: number | null;
+      readonly p95: number | null;
+      readonly p99: number | null;
+    };
+    /** Operations with a status of 500 or above. */
+    readonly failed: number;
+    /** Requests rejected by a rate limit or overload. Not counted as operations. */
+    readonly refused: number;
+    /** Operations by error code, including client errors. */
+    readonly errors: Readonly<Record<string, number>>;
+  };
+  /** The highest current lag to each region. Null if unknown. */
+  readonly replicationLagMs: Readonly<Record<string, number | null>>;
+  readonly unreachablePeers: readonly string[];
+  readonly keys: number | null;
+  readonly dataBytes: number | null;
+  /** Resident memory of the process. */
+  readonly memoryBytes: number;
+}

@@ -42,6 +42,7 @@ export class ClusterClient {
       planLayout: 1,
       layoutChange: 0,
       metrics: 0,
+      metricsSummary: 0,
       backups: 0,
       changes: 2,
       namespaceId: 1,
@@ -362,6 +363,12 @@ export class ClusterClient {
 
   async metrics(): Promise<unknown> {
     return this.#requests.ask('GET', path`/admin/metrics`);
+  }
+
+  /** The node's rates, latency, errors, lag, keys and memory. Nodes up to 0.8.0 reject it with `INVALID_PARAMETER`. */
+  async metricsSummary(): Promise<Api.MetricsSummary> {
+    const answer = await this.#requests.ask('GET', path`/admin/metrics`, undefined, { query: { format: 'summary' } });
+    return this.#requests.withList<Api.MetricsSummary>(answer, 'unreachablePeers');
   }
 
   /**

@@ -15,7 +15,7 @@ const BASIC_ENDPOINTS = [
   ['DELETE', '/kv/{key}', '204', 'meridian-session'],
   ['POST', '/replicate/', '200', '"applied": 0'],
   ['POST', '/replicate/sync', '200', '"partitionsCompared"'],
-  ['GET', '/admin/metrics', '200', 'meridian_'],
+  ['GET', '/admin/metrics', '200', '"operationsPerSecond"'],
   ['POST', '/admin/rebalance', '200', 'No data would move'],
   ['GET', '/admin/regions', '200', '"ap-northeast"'],
 ] as const;

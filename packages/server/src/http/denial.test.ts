@@ -243,7 +243,10 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'POST /replicate/sync': [{ path: '/replicate/sync', body: { namespace: 'vault' }, tells: false }],
   'GET /replicate/changes': [{ path: '/replicate/changes' }, { path: '/replicate/changes?namespace=vault' }],
   'GET /metrics': [{ path: '/metrics', tells: false }],
-  'GET /admin/metrics': [{ path: '/admin/metrics', tells: false }],
+  'GET /admin/metrics': [
+    { path: '/admin/metrics', tells: false },
+    { path: '/admin/metrics?format=summary', tells: false },
+  ],
   'GET /admin/history': [{ path: '/admin/history', tells: false }],
   'GET /admin/regions': [{ path: '/admin/regions', tells: false }],
   'GET /admin/requests': [{ path: '/admin/requests', tells: false }],

@@ -26,7 +26,7 @@ export interface MetricsSource {
   /** In the Prometheus format. */
   text(): Promise<string>;
   readonly contentType: string;
-  json(): Promise<unknown>;
+  json(format: 'series' | 'summary'): Promise<unknown>;
 }
 
 /** A change to the emulated links of this node. */

@@ -102,7 +102,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
     metrics: {
       contentType: 'text/plain; version=0.0.4',
       text: async () => 'meridian_up 1\n',
-      json: async () => [{ name: 'meridian_up' }],
+      json: async (format) => (format === 'summary' ? { keys: 1 } : [{ name: 'meridian_up' }]),
     },
     machine: QUIET_MACHINE,
     history: {

@@ -18,6 +18,7 @@ import { type ClusterFile, type ClusterNode, findNode, linkRttMs } from '../conf
 import { layoutOf, nodesOfOtherCache } from '../config/cluster-layout.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { linkName } from '../config/wan-places.ts';
+import type { MetricsSummary } from '../http/routes/metrics.ts';
 import { createHttpServer } from '../http/server.ts';
 import { leaveFormerCluster } from '../node/layout/layout.ts';
 import { MeridianNode } from '../node/node.ts';
@@ -25,6 +26,7 @@ import type { AlertMetrics } from '../observability/alerts/figure-memory.ts';
 import { History } from '../observability/history/history.ts';
 import { openLog } from '../observability/log.ts';
 import { Metrics } from '../observability/metrics.ts';
+import { metricsSummary } from '../observability/metrics-summary.ts';
 import type { Log } from '../ports/log.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import { adapterProblems } from './adapter-problems.ts';
@@ -228,6 +230,7 @@ export async function assembleNode(options: NodeStart) {
       refused: Object.values(refusals()).reduce((sum, count) => sum + count, 0),
     }),
   });
+  const summary = (): MetricsSummary => metricsSummary({ node, region }, meridian.metrics(), history.lastMinute());
   const machine = openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds: () => meridian.tokenEnds() });
   if (machine.precautions().hasUnencryptedLinks)
     log.warn({}, 'data may go to other nodes unencrypted: use --peer-tls require, unless the network encrypts it');
@@ -237,7 +240,11 @@ export async function assembleNode(options: NodeStart) {
     access: meridian.access,
     isCutOff: meridian.isCutOff,
     requestLimits: meridian.requestLimits,
-    metrics,
+    metrics: {
+      contentType: metrics.contentType,
+      text: () => metrics.text(),
+      json: async (format) => (format === 'summary' ? summary() : metrics.json()),
+    },
     history,
     compressor,
     wan,

@@ -54,6 +54,12 @@ describe('/metrics and /admin', () => {
     expect((await get('/admin/metrics')).json()).toEqual([{ name: 'meridian_up' }]);
   });
 
+  it('return an indented summary on request, and reject other formats', async () => {
+    expect((await get('/admin/metrics?format=summary')).payload).toBe('{\n  "keys": 1\n}\n');
+    expect((await get('/admin/metrics?format=series')).payload).toBe('[{"name":"meridian_up"}]');
+    expect((await get('/admin/metrics?format=short')).json()).toMatchObject({ status: 400, parameter: 'format' });
+  });
+
   it("return the node's history under its name", async () => {
     expect((await get('/admin/history')).json()).toMatchObject({ node: 'us-east-1', events: [{ kind: 'change' }] });
   });

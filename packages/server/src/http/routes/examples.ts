@@ -91,6 +91,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   replicate: { body: { records: [] } },
   syncRegions: { body: { namespace: 'default' } },
 
+  getMetrics: { parameters: { format: 'summary' } },
   getRing: { parameters: { key: 'example:cart:ada' } },
   rebalance: { body: { dryRun: true } },
   // With an `If-Match` here, one click would remove the other stores of a larger demo.

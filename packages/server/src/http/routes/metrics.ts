@@ -1,13 +1,56 @@
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
 import { optionsOf, serviceOf } from '../request/call.ts';
-import { jsonHandler, routeHandler } from '../response/handler.ts';
-import { commonHeaders, send } from '../response/send.ts';
+import { routeHandler } from '../response/handler.ts';
+import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { NoQuery } from './schemas.ts';
+import { Figure, mapOf, model, NoQuery, nullable, oneOf, strictObject } from './schemas.ts';
 
 const tags = ['Administration'];
+
+const LatencySummary = model(
+  'LatencySummary',
+  { mean: Figure, p50: Figure, p95: Figure, p99: Figure },
+  { description: 'Null without operations. Percentiles are rounded up to a histogram bucket, and are at most 10000.' },
+);
+const RecentActivity = model('RecentActivity', {
+  seconds: Type.Integer({ description: 'The time covered: 60 to 70 seconds, or less after a start.' }),
+  operations: Type.Integer({ description: 'Completed key operations, including those with an error.' }),
+  operationsPerSecond: Type.Number(),
+  latencyMs: LatencySummary,
+  failed: Type.Integer({ description: 'Operations with a status of 500 or above.' }),
+  refused: Type.Integer({ description: 'Requests rejected by a rate limit or overload. Not counted as operations.' }),
+  errors: mapOf(Type.Integer(), {
+    title: 'ErrorCounts',
+    description: 'Operations by error code, including client errors.',
+  }),
+});
+export const MetricsSummary = model('MetricsSummary', {
+  node: Type.String(),
+  region: Type.String(),
+  uptimeSeconds: Type.Integer(),
+  operationsTotal: Type.Integer({ description: 'Key operations since the node started.' }),
+  lastMinute: RecentActivity,
+  replicationLagMs: mapOf(Figure, {
+    title: 'CurrentLagByRegion',
+    description: 'The highest current lag to each region. Null if unknown.',
+  }),
+  unreachablePeers: Type.Array(Type.String()),
+  keys: nullable(Type.Integer({ description: 'Keys with a value in this store. Null until counted after a start.' })),
+  dataBytes: nullable(Type.Integer({ description: 'The size of these keys and their values.' })),
+  memoryBytes: Type.Integer({ description: 'Resident memory of the process.' }),
+});
+export type MetricsSummary = Static<typeof MetricsSummary>;
+
+const MetricsQuery = strictObject({
+  format: Type.Optional(
+    oneOf(['series', 'summary'], {
+      description:
+        '`summary` returns rates, latency, errors, lag, keys and memory. `series`, the default, returns every metric.',
+    }),
+  ),
+});
 
 export function metricsRoutes(app: App, http: HttpContext): void {
   app.route({
@@ -34,13 +77,21 @@ export function metricsRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getMetrics',
-      summary: 'Read metrics as JSON',
-      querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('All metrics.', Type.Unknown()) }),
+      summary: 'Read metrics as JSON, or a short summary',
+      querystring: MetricsQuery,
+      // A union would change the return type of this call in generated clients.
+      response: responses({
+        200: jsonAnswer('All metrics, or a `MetricsSummary` with `format=summary`.', Type.Unknown()),
+      }),
     },
-    handler: jsonHandler(http, async (service, options) => {
-      service.permit('monitor', options);
-      return { body: await http.metrics.json() };
+    handler: routeHandler(http, async (_, request, reply) => {
+      serviceOf(http, request).permit('monitor', optionsOf(http, request));
+      const { format = 'series' } = request.query as Static<typeof MetricsQuery>;
+      const body = await http.metrics.json(format);
+      // The summary is indented, because people read it in a terminal.
+      const text = binaryText(format === 'summary' ? `${JSON.stringify(body, null, 2)}\n` : JSON.stringify(body));
+      http.unsent.admit(reply.raw, text.length);
+      send(http, reply.raw, 200, commonHeaders(request.id, JSON_TYPE), text);
     }),
   });
 }

@@ -41,15 +41,20 @@ const FORMATS: Readonly<Record<string, string>> = { integer: 'int64', number: 'd
 
 /**
  * Replaces each schema in the operations that has a `title` with a `$ref`, and returns the extracted schemas by their titles.
+ * @param unreferenced models to publish although no operation refers to them
  * @throws Error if two different schemas have the same name
  */
-export function extractModels(operations: readonly OpenApiOperation[]): Record<string, Schema> {
+export function extractModels(
+  operations: readonly OpenApiOperation[],
+  unreferenced: readonly object[] = [],
+): Record<string, Schema> {
   const models = new Map<string, Model>();
   for (const { parameters = [], requestBody, responses } of operations) {
     for (const parameter of parameters) parameter.schema = described(asBoolean(parameter.schema), models);
     for (const body of [requestBody, ...Object.values(responses)])
       for (const media of Object.values(body?.content ?? {})) media.schema = described(media.schema, models);
   }
+  for (const schema of unreferenced) described(schema, models);
   const names = [...models.keys()].sort();
   return Object.fromEntries(names.map((name) => [name, withSharedDescription(models.get(name) as Model)]));
 }

@@ -10,6 +10,7 @@ import { allowNoBody } from '../request/body-parser.ts';
 import { routeHandler } from '../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
 import { addExample } from './examples.ts';
+import { MetricsSummary } from './metrics.ts';
 import { extractModels, type OpenApiOperation } from './openapi-models.ts';
 import { NoQuery, strictObject } from './schemas.ts';
 
@@ -71,7 +72,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
       for (const answer of operations.flatMap(({ responses }) => Object.values(responses)))
         answer.headers = { ...answer.headers, 'Meridian-Warning': { $ref: '#/components/headers/Warning' } };
       for (const operation of operations) addExample(operation);
-      const components = { ...document.openapiObject.components, schemas: extractModels(operations) };
+      const components = { ...document.openapiObject.components, schemas: extractModels(operations, [MetricsSummary]) };
       return { ...document.openapiObject, components } as typeof document.openapiObject;
     },
   });

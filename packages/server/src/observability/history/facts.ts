@@ -83,3 +83,8 @@ export function newsOf(before: Facts | undefined, now: Facts): readonly News[] {
   );
   return [...changed.map(([, { kind, text }]) => ({ kind, text })), ...ended];
 }
+
+/** A lag of 0 to an unreachable peer counts as unknown: it only means that no change is waiting, and not that the peer is up to date. */
+export function knownLagMs({ reachable, lagMs }: WatchedFigures['peers'][number]): number | null {
+  return lagMs === 0 && !reachable ? null : lagMs;
+}

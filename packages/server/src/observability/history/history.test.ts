@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { metricsSummary } from '../metrics-summary.ts';
 import { OperationTimes } from '../operation-times.ts';
 import type { WatchedFigures } from './facts.ts';
 import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX, History } from './history.ts';
@@ -54,7 +55,9 @@ function started() {
     nowMs = untilMs;
   };
   const texts = () => history.read().events.map(({ text }) => text);
-  return { history, meter, node, pass, texts };
+  const summary = () =>
+    metricsSummary({ node: 'us-1', region: 'us' }, node.figures as unknown as WatchedFigures, history.lastMinute());
+  return { history, meter, node, pass, texts, summary };
 }
 
 describe('the history of a node', () => {
@@ -133,4 +136,62 @@ it.each([
   for (const { pass } of [running, starting]) pass(1, change);
   expect(running.history.read().events.slice(0, -1)).toMatchObject([{ kind, text }]);
   expect(starting.texts().includes(text)).toBe(kind === 'problem');
+});
+
+describe('the metrics summary', () => {
+  it('includes operations at once, and keeps them for a minute', () => {
+    const { meter, node, pass, summary } = started();
+    const idle = {
+      operations: 0,
+      operationsPerSecond: 0,
+      latencyMs: { mean: null, p50: null, p95: null, p99: null },
+      failed: 0,
+      refused: 0,
+      errors: {},
+    };
+    expect(summary().lastMinute).toEqual({ ...idle, seconds: 0 });
+    pass(8);
+    meter.operation('get', 'eventual', 'ok', 0.7, 90);
+    meter.operation('create', 'eventual', 'KEY_EXISTS', 4, 8);
+    meter.operation('put', 'quorum', 'QUORUM_UNAVAILABLE', 200, 2);
+    node.refused = 5;
+    expect(summary().lastMinute).toEqual({
+      seconds: 8,
+      operations: 100,
+      operationsPerSecond: 12.5,
+      latencyMs: { mean: 4.95, p50: 1, p95: 5, p99: 250 },
+      failed: 2,
+      refused: 5,
+      errors: { KEY_EXISTS: 8, QUORUM_UNAVAILABLE: 2 },
+    });
+    pass(60);
+    expect(summary().lastMinute).toMatchObject({ seconds: 68, operations: 100 });
+    pass(2);
+    expect(summary().lastMinute).toEqual({ ...idle, seconds: 60 });
+    expect(summary().operationsTotal).toBe(100);
+  });
+
+  it('has the highest lag per region, and does not show an unreachable region as up to date', () => {
+    const { pass, summary } = started();
+    const peers = [
+      { node: 'eu-1', region: 'eu', reachable: false, lagMs: 900 },
+      { node: 'eu-2', region: 'eu', reachable: true, lagMs: 40 },
+      { node: 'ap-1', region: 'ap', reachable: false, lagMs: 0 },
+      { node: 'sa-1', region: 'sa', reachable: true, lagMs: 0 },
+    ];
+    pass(0, { peers });
+    expect(summary()).toMatchObject({
+      replicationLagMs: { eu: 900, ap: null, sa: 0 },
+      unreachablePeers: ['eu-1', 'ap-1'],
+    });
+  });
+
+  it('adds up the namespaces once all are counted', () => {
+    const { pass, summary } = started();
+    const counted = { keys: 2, bytes: 30 };
+    pass(0, { namespaces: [counted, { keys: null, bytes: null }] });
+    expect(summary()).toMatchObject({ keys: null, dataBytes: null });
+    pass(0, { namespaces: [counted, { keys: 1, bytes: 5 }] });
+    expect(summary()).toMatchObject({ keys: 3, dataBytes: 35 });
+  });
 });

@@ -1,7 +1,7 @@
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { HistoryEvent, HistoryPeriod, HistorySource, NodeHistory } from '../../ports/history.ts';
 import type { Log } from '../../ports/log.ts';
-import { type Facts, factsOf, type News, newsOf, type WatchedFigures } from './facts.ts';
+import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedFigures } from './facts.ts';
 import { figuresBetween, type HistoryCounters } from './period.ts';
 
 /** The interval at which the node's state is polled. A condition that begins and ends between two polls produces no event. */
@@ -12,6 +12,15 @@ const LOOKS_IN_PERIOD = 10;
 export const HISTORY_PERIODS_MAX = 360;
 /** Only this many recent events are kept, which is more than anybody reads on a page. For older ones, there is the log. */
 export const HISTORY_EVENTS_MAX = 200;
+/** Six complete periods and the running one always cover the last minute. */
+const RECENT_PERIODS = 7;
+
+/** Two readings of the counters, `lengthMs` apart. */
+export interface RecentCounters {
+  readonly before: HistoryCounters;
+  readonly now: HistoryCounters;
+  readonly lengthMs: number;
+}
 
 export interface HistoryParts {
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs' | 'timer'>;
@@ -27,6 +36,7 @@ export class History implements HistorySource {
   readonly #parts: HistoryParts;
   readonly #periods: HistoryPeriod[] = [];
   readonly #events: HistoryEvent[] = [];
+  readonly #recent: RunningPeriod[] = [];
   #facts: Facts | undefined;
   #cancelTimer: CancelTimer | undefined;
 
@@ -47,6 +57,13 @@ export class History implements HistorySource {
     return { nowMs: this.#parts.clock.wallMs(), periods: [...this.#periods], events: this.#events.toReversed() };
   }
 
+  /** The counters now and 60 to 70 seconds ago, or at the start if that was later. */
+  lastMinute(): RecentCounters {
+    const [now, nowMs] = [this.#parts.counts(), this.#parts.clock.monotonicMs()];
+    const { counts, beganAtMs } = this.#recent[0] ?? { counts: now, beganAtMs: nowMs };
+    return { before: counts, now, lengthMs: nowMs - beganAtMs };
+  }
+
   #lookLater(running: RunningPeriod): void {
     this.#cancelTimer = this.#parts.clock.timer(LOOK_EVERY_MS, () => {
       try {
@@ -64,10 +81,9 @@ export class History implements HistorySource {
     const facts = factsOf(figures);
     for (const news of newsOf(this.#facts, facts)) this.#tell(news);
     this.#facts = facts;
-    for (const { region, reachable, lagMs } of figures.peers) {
-      // Ignore a lag of 0 to an unreachable peer: it only means that no change is waiting, and not that the peer is up to date.
-      if (lagMs === null || (lagMs === 0 && !reachable)) continue;
-      running.lagMs.set(region, Math.max(lagMs, running.lagMs.get(region) ?? 0));
+    for (const peer of figures.peers) {
+      const lagMs = knownLagMs(peer);
+      if (lagMs !== null) running.lagMs.set(peer.region, Math.max(lagMs, running.lagMs.get(peer.region) ?? 0));
     }
     running.looks += 1;
   }
@@ -87,7 +103,10 @@ export class History implements HistorySource {
 
   #newPeriod(): RunningPeriod {
     const { clock, counts } = this.#parts;
-    return { beganAtMs: clock.monotonicMs(), counts: counts(), looks: 0, lagMs: new Map() };
+    const period: RunningPeriod = { beganAtMs: clock.monotonicMs(), counts: counts(), looks: 0, lagMs: new Map() };
+    this.#recent.push(period);
+    if (this.#recent.length > RECENT_PERIODS) this.#recent.shift();
+    return period;
   }
 
   #tell(news: News): void {

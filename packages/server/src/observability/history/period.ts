@@ -22,15 +22,20 @@ export function figuresBetween(
   before: HistoryCounters,
   now: HistoryCounters,
 ): Omit<HistoryPeriod, 'endMs' | 'lengthMs' | 'lagMs'> {
-  const buckets = now.buckets.map((count, at) => count - (before.buckets[at] ?? 0));
+  const buckets = bucketsBetween(before, now);
   const operations = buckets.reduce((sum, count) => sum + count, 0);
   return {
     operations,
     failed: failedIn(now) - failedIn(before),
     refused: now.refused - before.refused,
     meanMs: operations === 0 ? null : Number(((now.sumMs - before.sumMs) / operations).toFixed(2)),
-    p99Ms: operations === 0 ? null : boundAt(0.99 * operations, buckets),
+    p99Ms: percentileMs(0.99, buckets),
   };
+}
+
+/** The latency histogram of the operations between two readings. */
+export function bucketsBetween(before: HistoryCounters, now: HistoryCounters): readonly number[] {
+  return now.buckets.map((count, at) => count - (before.buckets[at] ?? 0));
 }
 
 function failedIn({ outcomes }: HistoryCounters): number {
@@ -38,10 +43,12 @@ function failedIn({ outcomes }: HistoryCounters): number {
 }
 
 /**
- * Returns the upper bound of the bucket that contains the operation of this rank. Interpolating within the bucket would look precise, but
- * can give twice the true latency.
+ * Returns the upper bound of the bucket that contains the percentile, or `null` for an empty histogram. Interpolating within the bucket
+ * would look precise, but can give twice the true latency.
  */
-function boundAt(rank: number, buckets: readonly number[]): number {
+export function percentileMs(fraction: number, buckets: readonly number[]): number | null {
+  const rank = fraction * buckets.reduce((sum, count) => sum + count, 0);
+  if (rank === 0) return null;
   let counted = 0;
   const bound = BUCKETS_MS.find((_bound, at) => {
     counted += buckets[at] ?? 0;
