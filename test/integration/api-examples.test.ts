@@ -151,7 +151,7 @@ const OF_KEYS = ['getValue', 'watch'].flatMap((id) => [id, `${id}InNamespace`]).
 /** In this order, each call finds what its description asks for. */
 const IN_ORDER = [
   ...OF_KEYS,
-  ...['deleteValue', 'deleteValueInNamespace'],
+  ...['deleteValue', 'deleteValueInNamespace', 'createValue', 'createValueInNamespace'],
   ...['transactionInNamespace', 'dropNamespace', 'restoreNamespace'],
 ];
 const FILLED_IN = ['transaction', 'startBackup', 'restoreFromLedger', 'putLayout', 'retireStore'];

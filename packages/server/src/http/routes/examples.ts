@@ -26,16 +26,20 @@ const TRANSACTION = {
 const GRANTS = [{ verbs: ['read', 'list'], namespace: 'default', prefix: 'example:' }];
 const DEMO_REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
 
-const WRITE_KEY = 'Write the key with `PUT` first.';
+const WRITE_KEY = 'Create the key with `POST` or `PUT` first.';
 const SECURE_DEMO = 'Start the demo with `--secure`, and give the token of its administrator to "Authorize".';
 
-/** The calls that exist with and without a namespace. Each of the two has its own keys, so that both can create and delete them. */
+/** The calls that exist with and without a namespace. Each of the two has one key of its own to create, get, update and delete. */
 function keyExamples(suffix: string, user: string, namespace: { ns?: string }): Record<string, Example> {
   const key = `example:cart:${user}`;
   const ofKey = { ...namespace, key };
   const value = { items: { tea: 2 } };
   const examples: Record<string, Example> = {
-    createValue: { parameters: namespace, body: { key: `example:user:${user}`, value: { name: user } } },
+    createValue: {
+      parameters: namespace,
+      body: { key, value: { items: { tea: 1 } } },
+      first: 'If the key exists already, remove it with `DELETE` first.',
+    },
     putValue: { parameters: ofKey, body: { value }, otherBodies: { '*/*': 'Any bytes' } },
     getValue: { parameters: ofKey, first: WRITE_KEY },
     patchValue: {

@@ -1,7 +1,4 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import fastifySwagger from '@fastify/swagger';
-import fastifySwaggerUi from '@fastify/swagger-ui';
 import type { FastifySchema } from 'fastify';
 import type { TObject, TSchema } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
@@ -9,23 +6,11 @@ import { binaryText } from '../json/writer.ts';
 import { allowNoBody } from '../request/body-parser.ts';
 import { routeHandler } from '../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
+import { installDocsPage } from './docs-page.ts';
 import { addExample } from './examples.ts';
 import { MetricsSummary } from './metrics.ts';
 import { extractModels, type OpenApiOperation } from './openapi-models.ts';
 import { NoQuery, strictObject } from './schemas.ts';
-
-/**
- * Allows only the page's own scripts and styles, so it works without the internet. `upgrade-insecure-requests` is left out
- * because it would break the page over plain HTTP.
- */
-const DOCS_POLICY =
-  "default-src 'self'; base-uri 'self'; object-src 'none'; frame-ancestors 'none'; img-src 'self' data:; script-src 'self'; style-src 'self' 'unsafe-inline'";
-
-/** The page's files in a bundle (bin/bundle-server.mjs). */
-const BUNDLED_PAGE = join(import.meta.dirname, 'swagger-ui');
-
-/** Hides the bar at the top, which only opens the descriptions of other servers. */
-const DOCS_STYLE = '.swagger-ui .topbar { display: none }';
 
 /** Must be called before any route is declared, because it collects their schemas. */
 export async function installOpenApi(app: App, version: string): Promise<void> {
@@ -76,15 +61,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
       return { ...document.openapiObject, components } as typeof document.openapiObject;
     },
   });
-  await app.register(fastifySwaggerUi, {
-    // The logo is part of the hidden bar.
-    logo: { type: 'image/svg+xml', content: '' },
-    ...(existsSync(BUNDLED_PAGE) ? { baseDir: BUNDLED_PAGE } : {}),
-    theme: { title: 'Meridian API', css: [{ filename: 'meridian.css', content: DOCS_STYLE }] },
-    routePrefix: '/docs',
-    staticCSP: DOCS_POLICY,
-    uiConfig: { deepLinking: true, validatorUrl: null },
-  });
+  await installDocsPage(app);
 }
 
 interface Described {

@@ -31,14 +31,14 @@ import { openApiRoute } from './openapi.ts';
 import { replicationRoutes } from './replicate.ts';
 import { startPageRoute } from './start-page.ts';
 
-/** Adds all routes. Each is declared in its own file, e.g. `kv/put.ts`. `/docs` lists them in this order, so a write comes first. */
+/** Adds all routes. Each is declared in its own file, e.g. `kv/put.ts`. `/docs` lists them in this order, grouped by path, so that their examples work from top to bottom. */
 export function declareRoutes(app: App, http: HttpContext): void {
   for (const base of ['', '/namespaces/:ns'] as const) {
-    putValueRoute(app, http, base);
+    createValueRoute(app, http, base);
     getValueRoute(app, http, base);
+    putValueRoute(app, http, base);
     patchValueRoute(app, http, base);
     deleteValueRoute(app, http, base);
-    createValueRoute(app, http, base);
     listKeysRoute(app, http, base);
     deletePrefixRoute(app, http, base);
     batchRoute(app, http, base);
