@@ -1,7 +1,7 @@
 # The image for nodes and for the command line. See docs/operations/docker.md.
 # It must build with the classic builder too, so it uses nothing that only BuildKit has.
 
-# The same version as the package `node` in package.json, which the tests use.
+# The same version as in packages/runtime/package.json, which the tests use.
 ARG NODE_VERSION=26.15.1
 
 FROM node:${NODE_VERSION}-bookworm-slim AS bundle
@@ -11,7 +11,7 @@ COPY packages/client/package.json packages/client/
 COPY packages/console/package.json packages/console/
 COPY packages/core/package.json packages/core/
 COPY packages/server/package.json packages/server/
-# Install scripts are not needed: native code comes in separate packages, and the image has Node.
+# The image has Node, so packages/runtime is left out. No package needs its install script.
 RUN npm ci --omit=dev --ignore-scripts --loglevel=error
 COPY tsconfig.base.json ./
 COPY bin bin/

@@ -1,17 +1,33 @@
 // Builds what the npm package contains: the server, the client as JavaScript with its types, and `meridian/testing`.
 import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
-import './bundle-server.mjs';
+import { linkNode } from './link-node.mjs';
+import { thisMachine, whyUnsupported } from './platform.mjs';
+
+// Other unsupported systems can still build the client, for an install from a git URL.
+if (process.platform === 'win32') {
+  console.error(whyUnsupported(thisMachine()));
+  process.exit(1);
+}
+await import('./bundle-server.mjs');
 
 const root = dirname(import.meta.dirname);
+// For the scripts that run after an install. The build itself needs only Node 20, so a failure is left to `setup.mjs`.
+linkNode(root);
 const server = join(root, 'packages/server');
 await writeTesting(join(server, 'dist/testing'));
 
 rmSync(join(root, 'packages/client/dist'), { recursive: true, force: true });
-// `make lint` checks the types. Here a mistake in them must not keep a checkout from running.
-execFileSync('tsc', ['-p', 'packages/client/tsconfig.build.json', '--noCheck'], { cwd: root, stdio: 'inherit' });
+const tsc = join(root, 'node_modules/.bin/tsc');
+if (existsSync(tsc)) {
+  // `make lint` checks the types. Here a mistake in them must not keep a checkout from running.
+  execFileSync(tsc, ['-p', 'packages/client/tsconfig.build.json', '--noCheck'], { cwd: root, stdio: 'inherit' });
+} else {
+  console.error('The development packages are not installed, so the client is built without type declarations.');
+  await bundleInto('packages/client/src/index.ts', join(root, 'packages/client/dist/client/src/index.js'), 'esm');
+}
 // Jest loads only CommonJS by default.
 await bundleInto('packages/client/src/index.ts', join(root, 'packages/client/dist/client.cjs'), 'cjs');
 

@@ -37,9 +37,9 @@ export function noticesOf(files) {
   // A minified file, such as that of `glob`, already contains its package's dependencies, so the bundler never sees them.
   const inlined = new Set(files.filter((file) => /\.min\.[cm]?js$/.test(file)).flatMap(packageFolderOf));
   for (const folder of inlined) for (const dependency of dependenciesOf(folder)) inlined.add(dependency);
-  const entries = [...folders.union(inlined)].map(entryFor).sort((a, b) => (a.title < b.title ? -1 : 1));
-  const sections = [...Map.groupBy(entries, ({ text }) => text)].map(([text, sharing]) => {
-    const titles = new Set(sharing.map(({ title }) => title));
+  const entries = [...new Set([...folders, ...inlined])].map(entryFor).sort((a, b) => (a.title < b.title ? -1 : 1));
+  const sections = [...new Set(entries.map(({ text }) => text))].map((text) => {
+    const titles = new Set(entries.filter((entry) => entry.text === text).map(({ title }) => title));
     return ['='.repeat(80), ...titles, '', text].join('\n');
   });
   return `${[INTRODUCTION, ...sections].join('\n\n')}\n`;

@@ -12,9 +12,9 @@ const FORMS = [
   /^((export|override) )?\w+ := /,
   /^export \w+$/,
   /^(ifeq \(.*\)|endif)$/,
-  /^(\.PHONY|\.stamp-install|[a-z][a-z-]*):( [\w.$()-]+)*$/,
+  /^(\.PHONY|[a-z][a-z-]*):( [\w.$()-]+)*$/,
 ];
-const FUNCTIONS = ['if', 'value', 'wildcard'];
+const FUNCTIONS = ['if', 'value'];
 
 it('the Makefile has only forms that GNU Make 3.81 reads', () => {
   expect(lines.filter((line) => !FORMS.some((form) => form.test(line)))).toEqual([]);
@@ -23,4 +23,8 @@ it('the Makefile has only forms that GNU Make 3.81 reads', () => {
 it('the Makefile calls only functions that GNU Make 3.81 has', () => {
   const called = lines.flatMap((line) => [...line.matchAll(/\$[({]([\w-]+) /g)].map(([, name]) => name));
   expect(new Set(called)).toEqual(new Set(FUNCTIONS));
+});
+
+it('every target has a description for "make help"', () => {
+  expect(lines.filter((line, at) => /^[a-z-]+:/.test(line) && !lines[at - 1]?.startsWith('## '))).toEqual([]);
 });

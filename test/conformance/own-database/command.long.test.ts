@@ -61,6 +61,6 @@ it.each(['SIGINT', 'SIGHUP'] as const)('drops its schemas after %s', async (sign
 });
 
 it('keeps a $ in a URL that is an argument of make', async () => {
-  const words = ['--old-file=.stamp-install', 'conformance', `STORE_URL=${server.url('mi$sing')}`];
+  const words = ['--old-file=setup', 'conformance', `STORE_URL=${server.url('mi$sing')}`];
   await expect(promisify(execFile)('make', words, { cwd: ROOT })).rejects.toThrow('database "mi$sing" does not exist');
 });
