@@ -3,6 +3,7 @@ import { defineConfig } from 'vitest/config';
 import { NotRunReporter } from './test/tiers/not-run-reporter.ts';
 import { ProgressReporter } from './test/tiers/progress-reporter.ts';
 import { SlowFirst } from './test/tiers/slow-first.ts';
+import { SummaryReporter } from './test/tiers/summary-reporter.ts';
 import { ALL_FILES, LIBRARIES, LONG_FILES, TAGS } from './test/tiers/tiers.ts';
 
 // The folder or the suffix of a test file says how it runs. Its tag says when: see test/tiers.
@@ -80,7 +81,7 @@ export default defineConfig({
     maxWorkers: 3,
     execArgv: FEWER_COLLECTIONS,
     sequence: { sequencer: SlowFirst },
-    reporters: [new ProgressReporter(), 'minimal', new NotRunReporter()],
+    reporters: [new ProgressReporter(), new SummaryReporter(), new NotRunReporter()],
     coverage: {
       include: ['packages/*/src/**/*.ts'],
       exclude: ['**/*.testing.ts'],

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { CachedStore } from '@meridian/server/adapters/cache/cached-store';
 import type { Clock } from '@meridian/server/ports/clock';
 import type { Log } from '@meridian/server/ports/log';

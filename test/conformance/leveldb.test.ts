@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { cp, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,7 +28,7 @@ describeStore(
   { isExclusive: true, propertyRuns: runs(30) },
 );
 
-describe('with a tiny log', { tags: 'ci' }, () => {
+describe('with a tiny log', () => {
   describeStore(
     'leveldb',
     async () => {

@@ -52,7 +52,7 @@ async function tierPasses(): Promise<boolean> {
     case 'coverage':
       return quick('--coverage').finally(() => console.log(COVERAGE_REPORTS));
     case 'ci':
-      return vitest(chosenOf(ciTests()));
+      return vitest(chosenOf(ciTests()), [], { TEST_TIER: 'ci' });
     case 'long':
       return vitest(chosenOf({ files: filesMatching(LONG_FILES) }));
     case 'release':

@@ -1,5 +1,9 @@
+import { relative } from 'node:path';
 import type { Reporter, TestCase, TestModule, TestSpecification } from 'vitest/node';
+import { readExpectedTimes, recordTimes, shareDone } from './expected-times.ts';
+import { ROOT } from './tiers.ts';
 
+const TIER = process.env.TEST_TIER ?? '';
 const { isTTY } = process.stderr;
 /** A terminal has one line that changes. A log gets a new line each time. */
 const EVERY_MS = isTTY ? 1_000 : 20_000;
@@ -7,18 +11,36 @@ const CLEAR_LINE = isTTY ? '\r\u001b[K' : '';
 
 /** Says how far a run is. It must come before the reporters that print, so that it can clear its line for them. */
 export class ProgressReporter implements Reporter {
-  #counts = { files: 0, passed: 0, failed: 0 };
+  #counts = { passed: 0, failed: 0 };
+  readonly #startedAtMs = new Map<string, number>();
+  readonly #secondsTaken = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
 
   onTestRunStart(all: readonly TestSpecification[]): void {
     const startedAtMs = performance.now();
-    this.#counts = { files: 0, passed: 0, failed: 0 };
+    this.#counts = { passed: 0, failed: 0 };
+    this.#startedAtMs.clear();
+    this.#secondsTaken.clear();
+    const paths = all.map(({ moduleId }) => relative(ROOT, moduleId));
+    const times = readExpectedTimes(TIER);
     this.#timer = setInterval(() => {
-      const { files, passed, failed } = this.#counts;
+      const { passed, failed } = this.#counts;
+      const files = paths.map((path) => ({
+        path,
+        runningSeconds: this.#secondsOf(path),
+        isDone: this.#secondsTaken.has(path),
+      }));
+      const done = times
+        ? `about ${Math.floor(100 * shareDone(times, files))}% done`
+        : `${this.#secondsTaken.size} of ${all.length} files`;
       const seconds = Math.round((performance.now() - startedAtMs) / 1000);
-      const line = `${seconds} s: ${files} of ${all.length} files, ${passed} tests passed, ${failed} failed`;
+      const line = `${seconds} s: ${done}, ${passed} tests passed, ${failed} failed`;
       process.stderr.write(`${CLEAR_LINE}${line}${isTTY ? '' : '\n'}`);
     }, EVERY_MS).unref();
+  }
+
+  onTestModuleQueued(module: TestModule): void {
+    this.#startedAtMs.set(module.relativeModuleId, performance.now());
   }
 
   onTestCaseResult(test: TestCase): void {
@@ -33,12 +55,18 @@ export class ProgressReporter implements Reporter {
   }
 
   onTestModuleEnd(module: TestModule): void {
-    this.#counts.files += 1;
+    this.#secondsTaken.set(module.relativeModuleId, this.#secondsOf(module.relativeModuleId));
     if (!module.ok()) process.stderr.write(CLEAR_LINE);
   }
 
   onTestRunEnd(): void {
     clearInterval(this.#timer);
     process.stderr.write(CLEAR_LINE);
+    if (TIER && process.env.RECORD_TIMES === '1') recordTimes(TIER, this.#secondsTaken);
+  }
+
+  #secondsOf(path: string): number {
+    const nowMs = performance.now();
+    return (nowMs - (this.#startedAtMs.get(path) ?? nowMs)) / 1000;
   }
 }

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { inUsualForm } from '../../../test/support/usual-form.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { afterEach, expect, it, vi } from 'vitest';
 import type { MeridianClient } from './client.ts';
 import type { Schema } from './standard-schema.ts';

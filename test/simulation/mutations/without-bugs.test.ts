@@ -3,8 +3,17 @@ import { failureOf, importRunSeed, kindOf, replayCommand } from '../kinds.ts';
 import { knownSeeds } from './known-seeds.ts';
 import { MUTATIONS } from './table.ts';
 
-/** Of each kind, `make test` has the run that finds most bugs, if those are at least this many. CI has the others. */
-const QUICK_FROM_BUGS = 5;
+/** Of each of these kinds, `make test` has the run that finds most bugs. CI has all other runs. */
+const MAIN_KINDS = [
+  'eventual+usual-faults+plain',
+  'registers+hot-key+usual-faults+plain',
+  'transactions+lossy-calls+many-stores+plain',
+  'mixed+usual-faults+long-splits',
+  'watch+usual-faults+plain',
+  'leases',
+  'laws',
+  'backups',
+];
 
 const seeds = knownSeeds();
 const finds = Object.entries(MUTATIONS).flatMap(([bug, { foundBy }]) =>
@@ -16,13 +25,17 @@ it('each planted bug that needs a seed has a recorded one', () => {
   expect(unrecorded, 'Run "make bug-seeds MISSING=1".').toEqual([]);
 });
 
+it('each main kind has a run', () => {
+  expect(finds.map(({ kind }) => kind)).toEqual(expect.arrayContaining(MAIN_KINDS));
+});
+
 // A run that notices a planted bug is likely to notice a real one of that kind. So the tests use these seeds.
 describe('a run that finds planted bugs passes without them', () => {
   const runs = [...Map.groupBy(finds, ({ kind, seed }) => replayCommand(kind, seed)).values()]
     .map((found) => ({ ...found[0]!, bugs: found.length }))
     .sort((one, other) => other.bugs - one.bugs);
-  for (const { kind, seed, bugs } of runs) {
-    const isQuick = bugs >= QUICK_FROM_BUGS && runs.find((best) => best.kind === kind)?.seed === seed;
+  for (const { kind, seed } of runs) {
+    const isQuick = MAIN_KINDS.includes(kind) && runs.find((best) => best.kind === kind)?.seed === seed;
     it(replayCommand(kind, seed), { tags: isQuick ? [] : 'ci' }, async () => {
       const { module, names } = kindOf(kind);
       const outcome = await (await importRunSeed(module))(seed, names);

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 // Frankfurt's write is chosen by Frankfurt and Washington, so it returns 25 ms before it reaches Tokyo. What does a write in Tokyo cost then?
 
 import type { MeridianClient } from '@meridian/client';

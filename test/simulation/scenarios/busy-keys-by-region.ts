@@ -246,13 +246,3 @@ export function keyMeetsInWashingtonUntilTheUpgradeIsFinished(): Promise<void> {
     cluster.member('eu-1').protocol = USED_KEYS_SINCE - 1;
   });
 }
-
-export const FOR_CI = [
-  regionJoinsAndLeavesUpdates,
-  regionJoinsAndLeavesTransactions,
-  transactionTakesItsOtherKeysAlong,
-  regionWithoutAReplicaCountsAsAUser,
-  nodesOfOneRegionMeetAtOneOfThem,
-  washingtonLeavesTheKeyToTokyo,
-  keyStaysUsableWhenItsRegionDies,
-];

@@ -258,16 +258,3 @@ export function waitersMoveOnWhenTheirNodeStops(): Promise<void> {
     await next;
   });
 }
-
-export const FOR_CI = [
-  plainWritesOfOneKeyShareRounds,
-  twentyClientsUpdateOneKey,
-  refusedCreatesDoNotHoldUpRenewals,
-  busyNamespacesInOtherPlacesLeaveEachOtherAlone,
-  fiveRegionsBeginToWriteOneKey,
-  incrementsCountOnceWhileKeyBecomesHot,
-  transactionsReadInOppositeOrders,
-  transactionsOnlyReadACommonKey,
-  watcherMovesBesideBusyKeys,
-  turnWithoutAWriteHoldsUpOthersOnce,
-];

@@ -179,5 +179,3 @@ export function firstWriteOnNewDiskWaitsForPeers(): Promise<void> {
   };
   return onCluster({ ...THREE_REGIONS, sa: 2 }, play, withNewDefaults);
 }
-
-export const FOR_CI = [newDiskOfShrunkClusterLosesNoWrite, firstWriteOnNewDiskWaitsForPeers];

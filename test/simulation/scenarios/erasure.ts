@@ -205,5 +205,3 @@ export function erasureEndsAfterRestarts(): Promise<void> {
     deepStrictEqual(await erase(cluster), [0, 0, 0]);
   });
 }
-
-export const FOR_CI = [erasureEndsAfterRestarts];

@@ -172,8 +172,6 @@ export function aStoreThatIsBootstrapped(): Promise<void> {
   });
 }
 
-export const FOR_CI = [aReplicaThatIsCutOff, aStoreThatIsBootstrapped, aRegionWithoutAReplica];
-
 export function aRegionWithoutAReplica(): Promise<void> {
   const regions: Regions = { ...THREE_REGIONS, sa: 1 };
   return onStrongCluster(regions, { placement: THREE_REGIONS as Record<string, number> }, async (clients, cluster) => {

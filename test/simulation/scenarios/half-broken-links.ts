@@ -146,9 +146,3 @@ export function badlyLinkedNodePutsOffUnfinishedProposal(): Promise<void> {
     equal(cluster.node('us-3').metrics().unsettled, 0);
   });
 }
-
-export const FOR_CI = [
-  busyKeysMeetAwayFromBadLink,
-  badlyLinkedNodePutsOffUnfinishedProposal,
-  badlyLinkedNodeWaitsForMeetingNode,
-];

@@ -111,5 +111,3 @@ export function leaseBeginsDuringWrite(): Promise<void> {
     await writing;
   });
 }
-
-export const FOR_CI = [formerHomeMissesWrite, homeMissesTransaction, intentOfAnotherRegion, leaseBeginsDuringWrite];

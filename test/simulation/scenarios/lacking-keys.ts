@@ -117,5 +117,3 @@ class Shop {
     return this.operator.requests.options('strong');
   }
 }
-
-export const FOR_CI = [missedKeyIsRestored, removedKeyStaysInDoubt, removedKeyStaysInDoubtAfterRestart];

@@ -29,5 +29,3 @@ export function incrementShowsUntilItsSiblingArrives(): Promise<void> {
   };
   return playExample({ regions: THREE_REGIONS, steps });
 }
-
-export const FOR_CI = [incrementShowsUntilItsSiblingArrives];

@@ -206,5 +206,3 @@ export function aLateWriteLeavesItsBatch(): Promise<void> {
     WAYS.filter(({ mode }) => mode === 'strong'),
   );
 }
-
-export const FOR_CI = [aSlowWriteIsTakenWhileItsSenderWaits, aWriteArrivesAfterASilence, aWriteArrivesAfterItsTimeout];

@@ -84,5 +84,3 @@ export function strongNamespaceMovesUnderWrites(): Promise<void> {
       deepStrictEqual(await cluster.get('eu-1', key, strong), ['value'], `${key} is lost in the move`);
   });
 }
-
-export const FOR_CI = [newReplicaLosesDiskBeforeCleaning];

@@ -56,5 +56,3 @@ export function namespaceIsPurged(): Promise<void> {
     ({ simulated }) => Object.assign(simulated, { dropRetentionMs: 1_000 }),
   );
 }
-
-export const FOR_CI = [nodeLeavesLayout];

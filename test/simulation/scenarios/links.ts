@@ -345,13 +345,3 @@ export function unusedNamespacesCostNoTraffic(): Promise<void> {
     deepStrictEqual(cluster.node('eu-1').metrics().readsByLease, 1);
   });
 }
-
-export const FOR_CI = [
-  unusedNamespacesCostNoTraffic,
-  newDiskGetsDataOnceFromEachRegion,
-  missedLargeValueCrossesOnce,
-  abandonedValueLeavesLinksAlone,
-  largeValueReachesSharedStoreOnce,
-  largeStrongValueCrossesOnce,
-  oneWayCutFailsNoStrongWrite,
-];

@@ -187,5 +187,3 @@ export function lostDisksTurnUpInTime(): Promise<void> {
     await expectHealth(cluster, 'ok');
   });
 }
-
-export const FOR_CI = [largerRegionComesBackEmpty, lostDisksTurnUpInTime, halfOfTheReplicasComeBackEmpty];

@@ -60,5 +60,3 @@ export function conditionalRetryIsRecognized(): Promise<void> {
     deepStrictEqual(again.head.etag, removed.head.etag);
   });
 }
-
-export const FOR_CI = [conditionalRetryIsRecognized, eachOrderCountsOnce];

@@ -185,9 +185,3 @@ export function answersToOfferAreLost(): Promise<void> {
     deepStrictEqual([code, await cluster.get('us-1', 'key', BANK)], ['OUTCOME_UNKNOWN', ['2']]);
   });
 }
-
-export const FOR_CI = [
-  oneTripWithSeveralStoresInARegion,
-  newKeyBelowFloorWithARegionDown,
-  oneTripWithTwoOfFiveReplicasNear,
-];

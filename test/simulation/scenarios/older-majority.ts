@@ -162,5 +162,3 @@ export function allDisksComeBackOlder(): Promise<void> {
     await expectHealth(cluster, 'ok');
   });
 }
-
-export const FOR_CI = [idsHaveChangedSinceTheCopies, survivorComesLate, oneIsOlderAndOneEmpty];

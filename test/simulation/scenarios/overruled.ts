@@ -99,5 +99,3 @@ export function searchForConflictsEndsItsPages(): Promise<void> {
     deepStrictEqual(await conflictsIn(cluster, 'default', first.cursor), { keys: ['z'], cursor: undefined });
   });
 }
-
-export const FOR_CI = [searchForConflictsEndsItsPages];

@@ -85,20 +85,3 @@ export function lostTransfersWithoutSnapshotAreOffered(): Promise<void> {
     lacksCut: 'first-transfers',
   });
 }
-
-export const FOR_CI = [
-  lostTransfersWithoutSnapshotAreOffered,
-  copyBeforeFirstTransferIsWhole,
-  latestMomentRestoresWithoutEarlierSnapshot,
-  latestMomentRestoresWithoutAnySnapshot,
-  rewrittenAccountsHideNoLostTransfers,
-  rewrittenAccountsShowNoHarmlessLoss,
-  snapshotBeforeLossIsFoundAmongPacks,
-  latestMomentRestoresBesideLostWrites,
-  latestMomentRestoresAfterUncopiedTransfers,
-  halfTransferIsToldAfterPruning,
-  snapshotKnowsNoLaterLoss,
-  restoreJoinsNoHalfTransfers,
-  restoreForgetsHarmlessLoss,
-  slowOperatorIsToldTheTime,
-];

@@ -402,13 +402,3 @@ export function aNewDiskNeedsOnlyTheStoresWithItsKeys(): Promise<void> {
       deepStrictEqual(await cluster.get('us-1', `key-${at}`, { in: 'exact', level: 'strong' }), ['kept']);
   });
 }
-
-export const FOR_CI = [
-  everyNodeGetsItsTurn,
-  aMoveLosesNoUpdate,
-  aNodeLeavesAndNoUpdateIsLost,
-  aRestartLosesNoUpdate,
-  aZoneIsLost,
-  everyNodeRestartsInTurn,
-  aNewDiskNeedsOnlyTheStoresWithItsKeys,
-];

@@ -58,5 +58,3 @@ export function namespaceMovesAwayFromItsMeetingNode(): Promise<void> {
   };
   return inBank(play, { placement: REGIONS }, withCentreOutside, REGIONS);
 }
-
-export const FOR_CI = [clientOutsideTakesPartInBusyKey];

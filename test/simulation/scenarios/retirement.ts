@@ -181,5 +181,3 @@ export function secondDiskIsLostAfterRegisterWasRemoved(): Promise<void> {
       deepStrictEqual(await cluster.get(node, 'key', LOCKS), [], `a deleted key is back at ${node}`);
   });
 }
-
-export const FOR_CI = [secondDiskIsLostAfterRegisterWasRemoved, retiredStoreHasLastCopyOfChosenValue];

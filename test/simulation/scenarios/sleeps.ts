@@ -108,5 +108,3 @@ export function leaseIsGrantedDuringSleep(): Promise<void> {
     ok(knowsLease('us-2'), 'us-2 votes without knowing of a lease that its store has granted');
   });
 }
-
-export const FOR_CI = [watchersNodeHasSlept];

@@ -165,11 +165,3 @@ export async function ageWithStoreDown(): Promise<void> {
   });
   deepStrictEqual(balance, 2);
 }
-
-export const FOR_CI = [
-  cutWithSlowTarget,
-  cutThatIsNotStored,
-  requestBehindACut,
-  restartBeforeFirstCut,
-  ageWithStoreDown,
-];

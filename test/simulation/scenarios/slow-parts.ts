@@ -278,16 +278,3 @@ export function linkThatDropsOnlyFullFragmentsIsNamed(): Promise<void> {
     cluster.simulated.streamLimits = STREAM_LIMITS;
   });
 }
-
-export const FOR_CI = [
-  busyTransactionsRecoverFromHiccup,
-  countsStayExactBesideSlowDecider,
-  transactionsOfTwoRegionsRecoverFromHiccup,
-  busyKeysCoolDownWithoutConflict,
-  busyKeysMoveBackWithoutConflict,
-  refusedTransactionWaitsForNoSlowReplica,
-  refusedWriteWaitsForNoSlowReplica,
-  busyKeyRecoversFromHiccup,
-  slowDiskLeavesBusyKeysAlone,
-  lossyLinkBetweenReadersHoldsUpNoWrite,
-];

@@ -105,12 +105,3 @@ export const smallWritesPassALargeValue = () => passLargeValue(TWO_REGIONS);
 export const smallWritesPassWhileCatchingUp = () => passLargeValue(TWO_REGIONS, true);
 export const smallWritesPassToASecondReplica = () => passLargeValue({ us: 1, eu: 2 });
 export const smallWritesPassBetweenSharedStores = () => passLargeValue({ us: { sharing: 2 }, eu: { sharing: 2 } });
-
-export const FOR_CI = [
-  changesAtASharedStoreCostLittle,
-  changesOfSeveralReplicasCostLittle,
-  smallWritesPassBetweenSharedStores,
-  smallWritesPassToASecondReplica,
-  changesOfThreeRegionsCostLittle,
-  firstConcurrentChangesCostLittle,
-];

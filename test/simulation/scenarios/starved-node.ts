@@ -40,5 +40,3 @@ async function transferBesidePauses(cluster: TestCluster, pauseMs: number): Prom
   const slowestMs = Math.max(...(await Promise.all(times)));
   ok(slowestMs < 1_200, `beside pauses of ${pauseMs} ms, a transfer has taken ${slowestMs} ms`);
 }
-
-export const FOR_CI = [starvedNodeLeavesBusyKeysAlone];

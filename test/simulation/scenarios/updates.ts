@@ -45,5 +45,3 @@ export function updatedKeyStaysSmall(): Promise<void> {
 export function updatedKeyStaysSmallWhereLastWriterWins(): Promise<void> {
   return staysSmall('lww');
 }
-
-export const FOR_CI = [updatedKeyStaysSmallWhereLastWriterWins, updatedKeyStaysSmall];

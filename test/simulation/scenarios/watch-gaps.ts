@@ -116,5 +116,3 @@ function beginAtRestartedNode(mode: 'eventual' | 'strong'): Promise<void> {
     deepStrictEqual(watcher.keys, new Set(['before', 'meanwhile']), 'a watcher is ready without all keys');
   });
 }
-
-export const FOR_CI = [replicaLagsWhenReadBeginsToWait];

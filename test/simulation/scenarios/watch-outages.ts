@@ -56,5 +56,3 @@ export function replicaCannotWrite(): Promise<void> {
     }
   });
 }
-
-export const FOR_CI = [replicaCannotWrite];

@@ -330,5 +330,3 @@ export async function waitAtLaggingNode(): Promise<void> {
       deepStrictEqual([await wait('key', tag), await wait('young', youngTag)], ['newest', '']);
     });
 }
-
-export const FOR_CI = [busyKeyIsFresh];

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { randomBytes } from 'node:crypto';
 import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { beforeEach, describe, expect, it } from 'vitest';

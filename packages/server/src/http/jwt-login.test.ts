@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ISSUER, type IssuerKey, KeyServer, newKey, ruleWith, sign } from '../adapters/jwt/issuer.testing.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { once } from 'node:events';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { pause } from './connection/turns.testing.ts';
@@ -289,7 +291,7 @@ describe('a client that leaves', () => {
   it.each([
     ['closes the connection', (wire: RawClient) => wire.socket.destroy()],
     ['ends', (wire: RawClient) => wire.socket.end()],
-  ])('%s: its deletion by prefix stops after the page that is under way', { tags: 'ci' }, async (_how, leave) => {
+  ])('%s: its deletion by prefix stops after the page that is under way', async (_how, leave) => {
     await listen();
     const keys = Array.from({ length: 1_001 }, (_none, at) => `cart:${at}`);
     const value = { body: Buffer.from('1'), contentType: 'application/json' };
@@ -341,7 +343,7 @@ describe('connections', () => {
     return wires;
   }
 
-  it('are closed when they have been idle for too long, a little later than announced', { tags: 'ci' }, async () => {
+  it('are closed when they have been idle for too long, a little later than announced', async () => {
     await listen({ idleTimeoutMs: 1_000 });
     for (const [, put] of READERS) {
       const wire = await client()
@@ -359,7 +361,7 @@ describe('connections', () => {
     await client().closed();
   });
 
-  it('are closed for new ones if they are idle', { tags: 'ci' }, async () => {
+  it('are closed for new ones if they are idle', async () => {
     await listen({ connectionsMax: 2 });
     const idle = [];
     for (const [, put] of READERS)
@@ -379,7 +381,7 @@ describe('connections', () => {
     }
   });
 
-  it('are limited for each address, and do not count after they are closed', { tags: 'ci' }, async () => {
+  it('are limited for each address, and do not count after they are closed', async () => {
     await listen({ connectionsPerAddressMax: 1 });
     const [first] = await keepBusy(1);
     await client().closed();

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

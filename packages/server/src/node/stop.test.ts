@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from './cluster.testing.ts';
 import { onStrongCluster } from './strong/registers/strong-cluster.testing.ts';

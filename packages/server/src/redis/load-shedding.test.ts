@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { OVERDUE } from '../admission/request-queue.ts';

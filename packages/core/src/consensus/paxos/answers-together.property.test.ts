@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId, StoreName } from '../../base/ids.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { constants, gunzipSync, gzip, gzipSync } from 'node:zlib';
 import { describe, expect, it, vi } from 'vitest';
 import * as newer from './object-coding.ts';

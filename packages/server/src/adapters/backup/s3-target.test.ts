@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -53,7 +55,7 @@ it('repeats a request after passing failures, with growing pauses', async () => 
   expect(times.slice(1).map((time, at) => time - times[at]! > 95 * 2 ** at)).toEqual([true, true, true]);
 });
 
-it('gives up after five tries, also with a server that is silent or stops in an answer', { tags: 'ci' }, async () => {
+it('gives up after five tries, also with a server that is silent or stops in an answer', async () => {
   const tries = { slow: 0, silent: 0, stopping: 0 };
   const target = await answering((request, response) => {
     const name = request.url?.split(/[/?]/)[3] as keyof typeof tries;
@@ -78,7 +80,7 @@ it('gives up after five tries, also with a server that is silent or stops in an 
   expect(tries).toEqual({ slow: 5, silent: 5, stopping: 5 });
 });
 
-it('reads an object with the largest possible record', { tags: 'ci' }, async () => {
+it('reads an object with the largest possible record', async () => {
   const bytes = RECORD_BYTES_MAX + 9 * 1024 * 1024;
   const target = await answering((_, response) => response.end(Buffer.alloc(bytes)));
   expect((await target.read('b')).length).toBe(bytes);

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { readFile } from 'node:fs/promises';
 import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -39,7 +41,7 @@ describe('the compressor', () => {
     expect(await compressor.compress(LARGE, 'zstd')).toBeInstanceOf(Uint8Array);
   });
 
-  it('takes none of the threads that read and sync files', { tags: 'ci' }, async () => {
+  it('takes none of the threads that read and sync files', async () => {
     const frame = frameOf(LARGE);
     let done = 0;
     const jobs = Array.from({ length: 12 }, async () => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { randomBytes } from 'node:crypto';
 import { cp, mkdtemp, readdir, rename, rm, truncate, unlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -247,7 +249,7 @@ describe('an embedded store', () => {
     await store.close();
   });
 
-  it('takes writes as long as there is room, however many rows LevelDB has still to take', { tags: 'ci' }, async () => {
+  it('takes writes as long as there is room, however many rows LevelDB has still to take', async () => {
     // Room for some thousand rows by the most that each may take; on the disk they take next to nothing.
     disk.free = 128 * MEBIBYTE;
     const limits = { rowsMax: 1_000_000, segmentBytes: 8 * MEBIBYTE };
@@ -418,7 +420,7 @@ describe('an embedded store', () => {
     await again.close();
   });
 
-  it('can be read and takes removals while the disk has no room to open LevelDB anew', { tags: 'ci' }, async () => {
+  it('can be read and takes removals while the disk has no room to open LevelDB anew', async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 3 } });
     await putAndFlush(store, ['a', 'b', 'c']);
     const written = vi.spyOn(Batch.prototype, 'write').mockRejectedValueOnce(new Error('No space left on device'));
@@ -497,7 +499,7 @@ describe('an embedded store', () => {
     await again.close();
   });
 
-  it('finishes scans before it closes', { tags: 'ci' }, async () => {
+  it('finishes scans before it closes', async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 100 } });
     await Promise.all(Array.from({ length: 2_000 }, (_none, at) => put(store, `k${at}`)));
     await store.close();
@@ -547,7 +549,7 @@ describe('an embedded store', () => {
   it.each([
     [MEBIBYTE, { rowsMax: 100, bytesMax: 2 * MEBIBYTE }],
     [20, { rowsMax: 2, bytesMax: MEBIBYTE }],
-  ])('reads no more records of %i bytes than a page of changes needs', { tags: 'ci' }, async (bytes, limits) => {
+  ])('reads no more records of %i bytes than a page of changes needs', async (bytes, limits) => {
     const store = await open();
     for (let at = 0; at < 20; at++) await put(store, `k${at}`, bytes);
     await store.close();
@@ -561,7 +563,6 @@ describe('an embedded store', () => {
 
   it.each([false, true])(
     'fails a page if LevelDB leaves out rows that it cannot read (reverse: %s)',
-    { tags: 'ci' },
     async (isReverse) => {
       // LevelDB writes small files for a small disk.
       disk.free = 512 * MEBIBYTE;
@@ -644,7 +645,7 @@ describe('an embedded store', () => {
     await store.close();
   });
 
-  it('does not depend on the log of LevelDB, of which damage goes unnoticed', { tags: 'ci' }, async () => {
+  it('does not depend on the log of LevelDB, of which damage goes unnoticed', async () => {
     const store = await open({ limits: { ...SMALL, rowsMax: 100 } });
     for (let at = 0; at < 1_000; at++) await put(store, `k${at}`, 100);
     await store.close();

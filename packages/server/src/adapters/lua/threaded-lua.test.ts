@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Script, ScriptEngine, ScriptHost } from '../../ports/scripts.ts';
 import { inThreadLua } from './in-thread-lua.testing.ts';
@@ -101,7 +103,7 @@ describe('Lua in threads', () => {
     expect(ends).toEqual(['time', ':1\r\n']);
   });
 
-  it('runs the scripts of others while one owner has many that do not end', { tags: 'ci' }, async () => {
+  it('runs the scripts of others while one owner has many that do not end', async () => {
     const [engine, owner] = [new ThreadedLua(), {}];
     const stuck = Array.from({ length: 2 * LONG_THREADS_MAX }, () => run(engine, PATTERN, { owner }));
     expect(await run(engine, 'return 1')).toBe(':1\r\n');
@@ -110,7 +112,7 @@ describe('Lua in threads', () => {
     expect(new Set(await Promise.all(stuck))).toEqual(new Set(['busy']));
   });
 
-  it('has a thread for a namespace while the clients of another hold all', { tags: 'ci' }, async () => {
+  it('has a thread for a namespace while the clients of another hold all', async () => {
     const [engine, reply] = [new ThreadedLua(), Promise.withResolvers<string>()];
     const call = vi.fn(() => reply.promise);
     const long = "for _ = 1, 1e5 do end return redis.call('x')";

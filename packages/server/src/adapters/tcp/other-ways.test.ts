@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -128,20 +130,16 @@ describe('a node whose connection goes silent', () => {
     expect(a.listener.events).toContain('down b');
   });
 
-  it.each(['without', 'with'])(
-    'goes through a third node %s TLS, until the link is back',
-    { tags: 'ci' },
-    async (tls) => {
-      const { a, b, firewall, passes } = await start(tls === 'with' ? withTls() : undefined);
-      const detours = () => [a.transport.detourTo(B), b.transport.detourTo(A)];
-      firewall.close();
-      await Promise.all([passes('urgent'), passes('bulk')]);
-      await expect.poll(detours).toEqual([C, C]);
-      firewall.open();
-      await expect.poll(detours).toEqual([undefined, undefined]);
-      await passes('bulk');
-    },
-  );
+  it.each(['without', 'with'])('goes through a third node %s TLS, until the link is back', async (tls) => {
+    const { a, b, firewall, passes } = await start(tls === 'with' ? withTls() : undefined);
+    const detours = () => [a.transport.detourTo(B), b.transport.detourTo(A)];
+    firewall.close();
+    await Promise.all([passes('urgent'), passes('bulk')]);
+    await expect.poll(detours).toEqual([C, C]);
+    firewall.open();
+    await expect.poll(detours).toEqual([undefined, undefined]);
+    await passes('bulk');
+  });
 
   it.each([A, B, C])('takes no detour that the cluster file of %s forbids', async (strict) => {
     const { a, b, firewall } = await start((node) => (node === strict ? { relayRegions: ['a', 'b'] } : {}));
@@ -155,7 +153,7 @@ describe('a link that drops only large packets', () => {
   it.each([
     ['out', 'bulk'],
     ['back', 'urgent'],
-  ] as const)('is avoided until it is fixed (%s, %s)', { tags: 'ci' }, async (direction, lane) => {
+  ] as const)('is avoided until it is fixed (%s, %s)', async (direction, lane) => {
     const { a, firewall, passesLarge } = await start();
     firewall.narrow[direction] = true;
     await passesLarge(direction, lane);

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { connect, createServer, type Socket } from 'node:net';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { ANSWER_FIELD } from '@meridian/core/protocol/messages';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { existsSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { StoreId } from '@meridian/core/base/ids';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { EventEmitter } from 'node:events';
 import { expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 // The client's `update` against a node of a simulated cluster, while another region writes.
 
 import { MeridianClient } from '@meridian/client/client';
@@ -174,7 +176,7 @@ describe('an update beside a concurrent write', () => {
     expect((await client().get('key'))?.siblings).toHaveLength(2);
   });
 
-  it('goes on at the limit of siblings, and keeps the loser of a field', { tags: 'ci' }, async () => {
+  it('goes on at the limit of siblings, and keeps the loser of a field', async () => {
     const ids = Array.from({ length: 100 }, (_none, id) => id);
     await client().batch(ids.map((id) => ({ op: 'put', key: 'key', value: { id }, context: '' })));
     for (const round of [1, 2, 3]) {
@@ -260,7 +262,7 @@ describe('an update during which a write arrives', () => {
     expect([runs, await client().get('key')]).toMatchObject([5, { value: { visits: 0 }, conflict: false }]);
   });
 
-  it('gets through on a key that has no room for more siblings', { tags: 'ci' }, async () => {
+  it('gets through on a key that has no room for more siblings', async () => {
     await client().batch(
       Array.from({ length: 100 }, (_none, value) => ({ op: 'put', key: 'key', value, context: '' })),
     );

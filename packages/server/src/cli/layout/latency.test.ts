@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { worldRttMs } from '@meridian/core/cluster/placement/placement-cost.testing';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ServedNode } from '../served-node.testing.ts';

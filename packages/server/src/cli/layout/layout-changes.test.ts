@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { EventEmitter } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -120,7 +122,7 @@ step 6 of 6: deleting what has moved
     });
   });
 
-  it('evens out the stores if it gets no file', { tags: 'ci' }, async () => {
+  it('evens out the stores if it gets no file', async () => {
     await node.reset({ regions: { us: 6 } });
     await node.putNamespace('shop', { placement: { us: 2 } });
     await onCluster(async (cluster) => {

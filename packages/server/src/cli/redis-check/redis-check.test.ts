@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';

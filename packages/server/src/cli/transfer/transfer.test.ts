@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { execFileSync } from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import {
@@ -395,7 +397,7 @@ describe('rows', () => {
     );
   });
 
-  it('are split at line ends, wherever the stream is split', { tags: 'ci' }, async () => {
+  it('are split at line ends, wherever the stream is split', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.string({ unit: 'binary' }).map((text) => text.replaceAll(/[\r\n]/g, ''))),
@@ -432,7 +434,7 @@ describe('rows', () => {
     );
   });
 
-  it('are grouped into limited chunks, in order, without duplicate keys', { tags: 'ci' }, async () => {
+  it('are grouped into limited chunks, in order, without duplicate keys', async () => {
     const texts = Array.from({ length: 1_700 }, (_, at) =>
       JSON.stringify({ key: `k${at % 600}`, value: 'x'.repeat(at % 9 === 0 ? 300_000 : 10) }),
     );

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from '../http.testing.ts';
@@ -167,7 +169,7 @@ describe('pipelined requests', () => {
     expect(begun().length).toBeLessThan(50);
   });
 
-  it('are read from the socket while earlier ones are answered, even thousands of them', { tags: 'ci' }, async () => {
+  it('are read from the socket while earlier ones are answered, even thousands of them', async () => {
     await listen();
     const open = shut();
     const wire = send(LARGE_REMOVE.repeat(15_000));
@@ -178,7 +180,7 @@ describe('pipelined requests', () => {
     await expect.poll(() => begun().length).toBeGreaterThan(1000);
   });
 
-  it('are all answered, with and without bodies', { tags: 'ci' }, async () => {
+  it('are all answered, with and without bodies', async () => {
     await listen();
     const large = 'x'.repeat(100_000);
     const round = (at: number) =>
@@ -204,7 +206,7 @@ describe('pipelined requests', () => {
     await expect.poll(wire.statuses).toEqual([201, 100, 201, 200]);
   });
 
-  it('do not time out because this node did not read them', { tags: 'ci' }, async () => {
+  it('do not time out because this node did not read them', async () => {
     await listen({ headersTimeoutMs: 300, requestTimeoutMs: 600 });
     const open = shut();
     const large = 'x'.repeat(1_000_000);

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
@@ -98,7 +100,7 @@ describe('a token that was created while the cluster runs', () => {
       expect(accepting(cluster, later.secret)).toEqual(NODES);
     }));
 
-  it('stops at a node that was down, before the node has all other changes', { tags: 'ci' }, () =>
+  it('stops at a node that was down, before the node has all other changes', () =>
     onClosed(async (cluster) => {
       const { token, secret } = await admin(cluster).access.createToken('shop', ['writer'], null, optionsOf());
       cluster.crash('ap-1');
@@ -109,8 +111,7 @@ describe('a token that was created while the cluster runs', () => {
       await cluster.time.sleep(REVOKED_MS_MAX);
       expect(await cluster.get('ap-1', 'k1999'), 'the test needs more changes').toEqual([]);
       expect(accepting(cluster, secret)).toEqual([]);
-    }),
-  );
+    }));
 
   it('stops at a node that was suspended', () =>
     onClosed(async (cluster) => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it } from 'vitest';
 import { BackupTargetError } from '../../ports/backup-target.ts';
@@ -44,7 +46,7 @@ async function writeFor(cluster: TestCluster, seconds: number, pauseMs = 25) {
 }
 
 describe.each(['embedded', 'shared'])('the backup of a store that is %s', (engine) => {
-  it('keeps up with a writer that is faster than it can read', { tags: 'ci' }, () =>
+  it('keeps up with a writer that is faster than it can read', () =>
     onCluster(
       { us: 1 },
       async (cluster) => {
@@ -54,8 +56,7 @@ describe.each(['embedded', 'shared'])('the backup of a store that is %s', (engin
         expect(writeMs).toBeLessThan(1_100);
       },
       every(2_000, engine),
-    ),
-  );
+    ));
 
   it.each<[string, (cluster: TestCluster) => void]>([
     ['is slow', (cluster) => slowTarget(cluster, 2_000)],

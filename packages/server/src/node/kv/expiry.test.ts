@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { RecordKey } from '@meridian/core/base/ids';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { holdsValue } from '@meridian/core/record/view/key-parts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { CHOSEN, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
@@ -153,7 +155,7 @@ describe('a dropped namespace', () => {
       await expectWhole(cluster);
     }));
 
-  it('is restored completely or not at all, however close to the end of its retention', { tags: 'ci' }, () =>
+  it('is restored completely or not at all, however close to the end of its retention', () =>
     onDroppingCluster(async (cluster) => {
       const ends = new Set<string>();
       for (let race = 0; race < 12; race++) {
@@ -170,8 +172,7 @@ describe('a dropped namespace', () => {
         expect([code, ...left]).toEqual(code === 'no error' ? [code, 3, 3, 3] : ['NAMESPACE_NOT_FOUND', 0, 0, 0]);
       }
       expect(ends.size).toBe(2);
-    }),
-  );
+    }));
 
   it('can be restored by its id after a newer namespace of the same name was dropped', () =>
     onDroppingCluster(async (cluster) => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
   COMMITTED,
@@ -35,7 +37,7 @@ function followerOf(cluster: TestCluster, origin: string): () => string {
 }
 
 describe('two nodes on one store', () => {
-  it('are one replica: each shows at once what was written through the other', { tags: 'ci' }, () =>
+  it('are one replica: each shows at once what was written through the other', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       const written = await cluster.put('eu-1', 'key', 'one');
       expect(await cluster.get('eu-2', 'key')).toEqual(['one']);
@@ -43,31 +45,26 @@ describe('two nodes on one store', () => {
       const read = await cluster.node('eu-2').service.keyValues.get('default', 'key', options);
       expect(read.head.receipt.node).toBe('eu-2');
       expect(read.head.receipt.store).toBe(written.head.receipt.store);
-    }),
-  );
+    }));
 
-  it(
-    'know that they have missed no commit while the database is away, as long as they reach each other',
-    { tags: 'ci' },
-    () =>
-      onCluster(ONE_SHARED, async (cluster) => {
-        const unheardMs = () => {
-          const { store, clock } = cluster.member('eu-1').process ?? {};
-          return (clock?.monotonicMs() ?? 0) - (store?.shared?.caughtUpAsOfMs ?? 0);
-        };
-        await cluster.put('eu-2', 'key', 'one');
-        database(cluster).stop();
-        await cluster.time.sleep(10_000);
-        expect(unheardMs()).toBeLessThan(2_000);
-        cluster.split('eu-1', 'eu-2');
-        await cluster.time.sleep(5_000);
-        expect(unheardMs()).toBeGreaterThan(4_000);
-        cluster.heal();
-        database(cluster).isDown = false;
-        await cluster.time.sleep(8_000);
-        expect(unheardMs()).toBeLessThan(2_000);
-      }),
-  );
+  it('know that they have missed no commit while the database is away, as long as they reach each other', () =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      const unheardMs = () => {
+        const { store, clock } = cluster.member('eu-1').process ?? {};
+        return (clock?.monotonicMs() ?? 0) - (store?.shared?.caughtUpAsOfMs ?? 0);
+      };
+      await cluster.put('eu-2', 'key', 'one');
+      database(cluster).stop();
+      await cluster.time.sleep(10_000);
+      expect(unheardMs()).toBeLessThan(2_000);
+      cluster.split('eu-1', 'eu-2');
+      await cluster.time.sleep(5_000);
+      expect(unheardMs()).toBeGreaterThan(4_000);
+      cluster.heal();
+      database(cluster).isDown = false;
+      await cluster.time.sleep(8_000);
+      expect(unheardMs()).toBeLessThan(2_000);
+    }));
 
   /** Writes one key after another until the database takes one again, while it hears nothing from other regions for a time. */
   async function expectOrderAfter(cluster: TestCluster, recover: () => unknown): Promise<void> {
@@ -81,36 +78,31 @@ describe('two nodes on one store', () => {
     expect(await cluster.get('eu-2', `key-${last - 1}`)).toEqual(['value']);
   }
 
-  it('show no later write before one that went to another region while the database was away', { tags: 'ci' }, () =>
+  it('show no later write before one that went to another region while the database was away', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       database(cluster).stop();
       await cluster.time.sleep(3_000);
       await expectOrderAfter(cluster, () => {
         database(cluster).isDown = false;
       });
-    }),
-  );
+    }));
 
-  it(
-    'show no later write before one that went to another region after the database refused it as full',
-    { tags: 'ci' },
-    () =>
-      onCluster(ONE_SHARED, async (cluster) => {
-        for (const node of ['eu-1', 'eu-2']) {
-          const { store } = cluster.member(node).process!;
-          const update = store.update.bind(store);
-          vi.spyOn(store, 'update').mockImplementation((keys, decide) =>
-            keys.some((key) => key.endsWith('key-1')) ? Promise.reject(new StoreFullError()) : update(keys, decide),
-          );
-        }
-        await expectOrderAfter(cluster, () => {
-          vi.restoreAllMocks();
-          return cluster.time.sleep(1_500);
-        });
-      }),
-  );
+  it('show no later write before one that went to another region after the database refused it as full', () =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      for (const node of ['eu-1', 'eu-2']) {
+        const { store } = cluster.member(node).process!;
+        const update = store.update.bind(store);
+        vi.spyOn(store, 'update').mockImplementation((keys, decide) =>
+          keys.some((key) => key.endsWith('key-1')) ? Promise.reject(new StoreFullError()) : update(keys, decide),
+        );
+      }
+      await expectOrderAfter(cluster, () => {
+        vi.restoreAllMocks();
+        return cluster.time.sleep(1_500);
+      });
+    }));
 
-  it('receive and send each change once, not twice', { tags: 'ci' }, () =>
+  it('receive and send each change once, not twice', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       const before = ['eu-1', 'eu-2'].map((node) => [merged(cluster, node), sent(cluster, node)]);
       for (let at = 0; at < 20; at++) await cluster.put('us-1', `key-${at}`, 'from us');
@@ -123,10 +115,9 @@ describe('two nodes on one store', () => {
       // To us and to ap.
       expect(rows(1)).toBe(40);
       for (const node of ['us-1', 'ap-1']) expect(await cluster.get(node, 'eu-19')).toEqual(['from eu']);
-    }),
-  );
+    }));
 
-  it('read the long index of another store once, not twice', { tags: 'ci' }, () =>
+  it('read the long index of another store once, not twice', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       for (const node of ['eu-1', 'eu-2']) cluster.split('us-1', node);
       for (let at = 0; at < 40; at++) await cluster.put('us-1', `key-${at}`, 'value');
@@ -150,8 +141,7 @@ describe('two nodes on one store', () => {
       await cluster.time.sleep(20_000);
       expect(await cluster.get('eu-1', 'key-39')).toEqual(['value']);
       expect(sent(cluster, 'us-1') - before).toBe(40);
-    }),
-  );
+    }));
 
   it.each(['eu-1', 'eu-2'])('go on with all links within seconds after %s has died', (dead) =>
     onCluster(ONE_SHARED, async (cluster) => {
@@ -179,7 +169,7 @@ describe('two nodes on one store', () => {
       expect(cluster.storeId('eu-2')).toBe(former);
     }));
 
-  it('keep the store id if one starts while the other writes, and the database answers slowly', { tags: 'ci' }, () =>
+  it('keep the store id if one starts while the other writes, and the database answers slowly', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'key', 'one');
       await cluster.settle();
@@ -199,8 +189,7 @@ describe('two nodes on one store', () => {
       });
       await cluster.time.sleep(5_000);
       expect(cluster.storeId('eu-1')).toBe(former);
-    }),
-  );
+    }));
 
   it('do not confirm the store id to each other if both start and reach nobody else', () =>
     onCluster(ONE_SHARED, async (cluster) => {
@@ -217,29 +206,25 @@ describe('two nodes on one store', () => {
       expect(cluster.storeId('eu-2')).toBe(cluster.storeId('eu-1'));
     }));
 
-  it(
-    'give the store a new id and get lost writes back after a fail-over to a standby that lagged',
-    { tags: 'ci' },
-    () =>
-      onCluster(ONE_SHARED, async (cluster) => {
-        await cluster.put('eu-1', 'old', 'kept');
-        await cluster.settle();
-        const former = cluster.storeId('eu-1');
-        await cluster.put('eu-2', 'young', 'one');
-        await cluster.time.sleep(100);
-        const { sequence } = database(cluster).state;
-        database(cluster).failOver();
-        expect(database(cluster).state.sequence).toBeLessThan(sequence);
-        await cluster.settle();
-        expect(cluster.storeId('eu-1')).not.toBe(former);
-        expect(cluster.storeId('eu-2')).toBe(cluster.storeId('eu-1'));
-        for (const node of ['eu-1', 'eu-2', 'us-1']) {
-          expect(await cluster.get(node, 'young')).toEqual(['one']);
-          expect(await cluster.get(node, 'old')).toEqual(['kept']);
-          expect(cluster.node(node).metrics().isFilled).toBe(true);
-        }
-      }),
-  );
+  it('give the store a new id and get lost writes back after a fail-over to a standby that lagged', () =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      await cluster.put('eu-1', 'old', 'kept');
+      await cluster.settle();
+      const former = cluster.storeId('eu-1');
+      await cluster.put('eu-2', 'young', 'one');
+      await cluster.time.sleep(100);
+      const { sequence } = database(cluster).state;
+      database(cluster).failOver();
+      expect(database(cluster).state.sequence).toBeLessThan(sequence);
+      await cluster.settle();
+      expect(cluster.storeId('eu-1')).not.toBe(former);
+      expect(cluster.storeId('eu-2')).toBe(cluster.storeId('eu-1'));
+      for (const node of ['eu-1', 'eu-2', 'us-1']) {
+        expect(await cluster.get(node, 'young')).toEqual(['one']);
+        expect(await cluster.get(node, 'old')).toEqual(['kept']);
+        expect(cluster.node(node).metrics().isFilled).toBe(true);
+      }
+    }));
 
   it.each([500, 700, 1_000, 1_500, 5_000])(
     'get back writes that only one region has, if that is reached %i ms after a start on a restored database',
@@ -344,7 +329,7 @@ describe('two nodes on one store', () => {
       }),
   );
 
-  it('notice a lost transaction of which the node that writes next was only told', { tags: 'ci' }, () =>
+  it('notice a lost transaction of which the node that writes next was only told', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'old', 'kept');
       await cluster.settle();
@@ -359,8 +344,7 @@ describe('two nodes on one store', () => {
       expect(await cluster.get('eu-1', 'young')).toEqual(['one']);
       for (const node of ['us-1', 'ap-1'])
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
-    }),
-  );
+    }));
 
   it('notice a lost transaction of which the node that writes next was not told', () =>
     onCluster(ONE_SHARED, async (cluster) => {
@@ -384,7 +368,7 @@ describe('two nodes on one store', () => {
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
     }));
 
-  it('notice a lost transaction of a node that the one which writes next cannot reach', { tags: 'ci' }, () =>
+  it('notice a lost transaction of a node that the one which writes next cannot reach', () =>
     onCluster(ONE_SHARED, async (cluster) => {
       await cluster.put('eu-1', 'old', 'kept');
       for (const node of ['eu-1', 'us-1', 'ap-1']) cluster.split('eu-2', node);
@@ -398,8 +382,7 @@ describe('two nodes on one store', () => {
       await cluster.settle();
       for (const node of ['eu-1', 'us-1', 'ap-1'])
         expect(await cluster.get(node, 'other')).toEqual(written === 'no error' ? ['acknowledged'] : []);
-    }),
-  );
+    }));
 
   it('go on writing if the other does not answer which transactions it knows', () =>
     onCluster(ONE_SHARED, async (cluster) => {
@@ -431,7 +414,6 @@ describe('two nodes on one store', () => {
     ['it has asked anew while it waited for its turn', true],
   ])(
     'claim nothing that neither has taken in, of what waited for one while the other followed, where %s',
-    { tags: 'ci' },
     (_how, asksAnew) =>
       onCluster(ONE_SHARED, async (cluster) => {
         const { time, simulated } = cluster;
@@ -580,7 +562,7 @@ describe('a database that is away', () => {
       database(cluster).isDown = false;
     }));
 
-  it('counts in no majority, so requests that need it are refused at once', { tags: 'ci' }, () =>
+  it('counts in no majority, so requests that need it are refused at once', () =>
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 2 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('two', { placement: { us: 1, eu: 1 } }, optionsOf());
       await cluster
@@ -600,28 +582,24 @@ describe('a database that is away', () => {
       expect(cluster.time.nowMs - askedAtMs).toBeLessThan(1_000);
       expect(await cluster.get('us-1', 'key', { in: 'two' })).toEqual([]);
       database(cluster).isDown = false;
-    }),
-  );
+    }));
 
-  it.each(['quorum', 'strong'] as const)(
-    'is waited for at level %s where it has the only replica',
-    { tags: 'ci' },
-    (level) =>
-      onCluster(ONE_SHARED, async (cluster) => {
-        const mode = level === 'strong' ? 'strong' : 'eventual';
-        await cluster.node('eu-1').service.namespaces.put('here', { mode, placement: { eu: 1 } }, optionsOf());
-        await cluster.settle();
-        await cluster.put('eu-1', 'key', 'one', { in: 'here' });
-        for (const node of ['eu-1', 'eu-2', 'us-1']) {
-          database(cluster).isDown = true;
-          await cluster.time.sleep(2_500);
-          cluster.time.at(1_000, () => {
-            database(cluster).isDown = false;
-          });
-          const asked = { in: 'here', level, timeoutMs: 5_000 } as const;
-          expect(await cluster.get(node, 'key', asked)).toEqual(['one']);
-        }
-      }),
+  it.each(['quorum', 'strong'] as const)('is waited for at level %s where it has the only replica', (level) =>
+    onCluster(ONE_SHARED, async (cluster) => {
+      const mode = level === 'strong' ? 'strong' : 'eventual';
+      await cluster.node('eu-1').service.namespaces.put('here', { mode, placement: { eu: 1 } }, optionsOf());
+      await cluster.settle();
+      await cluster.put('eu-1', 'key', 'one', { in: 'here' });
+      for (const node of ['eu-1', 'eu-2', 'us-1']) {
+        database(cluster).isDown = true;
+        await cluster.time.sleep(2_500);
+        cluster.time.at(1_000, () => {
+          database(cluster).isDown = false;
+        });
+        const asked = { in: 'here', level, timeoutMs: 5_000 } as const;
+        expect(await cluster.get(node, 'key', asked)).toEqual(['one']);
+      }
+    }),
   );
 
   it('refuses writes if no other region has the key', () =>

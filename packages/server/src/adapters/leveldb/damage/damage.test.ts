@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { existsSync } from 'node:fs';
 import { cp, mkdtemp, open as openFile, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -189,7 +191,7 @@ describe('a store that was damaged while it was closed', () => {
     expect(store.sequence).toBe(crashed.sequence);
   });
 
-  it('keeps the commits around a damaged one, and notes that any key may be lost', { tags: 'ci' }, async () => {
+  it('keeps the commits around a damaged one, and notes that any key may be lost', async () => {
     const store = await open();
     for (const key of KEYS.slice(0, 3)) await write(store, [key], () => 'later');
     await cp(path, `${path}-crashed`, { recursive: true });
@@ -319,7 +321,7 @@ describe('a store that is damaged while it is open', () => {
     expect(missing.length).toBeLessThan(100);
   });
 
-  it('takes no compaction for damage', { tags: 'ci' }, async () => {
+  it('takes no compaction for damage', async () => {
     const errors: unknown[] = [];
     const store = await open({ monitorLimits: SOON, onError: (error) => errors.push(error) });
     for (let round = 0; round < 3; round++) {
@@ -334,22 +336,18 @@ it.each([
   [PROTOCOL_VERSION_MIN, 7],
   [15, 8],
   [PROTOCOL_VERSION, 9],
-])(
-  'a store that needs version %i keeps format %i through later writes and a salvage',
-  { tags: 'ci' },
-  async (version, format) => {
-    const store = await open();
-    await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);
-    await store.close();
-    // A compaction that ends while the store closes leaves its old tables behind, so the largest one may be unused.
-    for (const name of await readdir(inRows()))
-      if (TABLE.test(name) && (await blocksOf(name)).length > 4) await zeroBlock(name);
-    const salvaged = await expectSalvaged();
-    await write(salvaged.store, KEYS, textOf);
-    await salvaged.store.close();
-    expect(await storedFormat()).toBe(format);
-  },
-);
+])('a store that needs version %i keeps format %i through later writes and a salvage', async (version, format) => {
+  const store = await open();
+  await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);
+  await store.close();
+  // A compaction that ends while the store closes leaves its old tables behind, so the largest one may be unused.
+  for (const name of await readdir(inRows()))
+    if (TABLE.test(name) && (await blocksOf(name)).length > 4) await zeroBlock(name);
+  const salvaged = await expectSalvaged();
+  await write(salvaged.store, KEYS, textOf);
+  await salvaged.store.close();
+  expect(await storedFormat()).toBe(format);
+});
 
 it('a report of damage that cannot be read still keeps a store closed', async () => {
   await writeFile(join(path, 'leveldb', 'damage.json'), '[{"name":');

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { cp, mkdtemp, open as openFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { pause } from '../turns.testing.ts';
@@ -29,7 +31,7 @@ const requests = fc.array(fc.oneof({ weight: 4, arbitrary: plain }, { weight: 1,
   maxLength: 6,
 });
 
-it('answers each request once and in order, however its bytes are split', { tags: 'ci' }, async () => {
+it('answers each request once and in order, however its bytes are split', async () => {
   const ways = new Set<boolean>();
   started = await startPlainFirst((request, response, body) => {
     ways.add(request instanceof PlainRequest);

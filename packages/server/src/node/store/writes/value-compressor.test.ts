@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { tmpdir } from 'node:os';
 import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { WRITE, type WriteCall } from '@meridian/core/protocol/calls';
@@ -230,7 +232,7 @@ describe('a compressed value that is damaged', () => {
       expect([merged.damaged, keys.map((key) => valuesOf(key as never))]).toEqual([1, [[SMALL]]]);
     }));
 
-  it('in a row that was not sent yet holds up no other key', { tags: 'ci' }, () =>
+  it('in a row that was not sent yet holds up no other key', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const other of ['eu-1', 'ap-1']) cluster.split('us-1', other);
       await cluster.put('us-1', 'key', SMALL);
@@ -239,8 +241,7 @@ describe('a compressed value that is damaged', () => {
       cluster.heal();
       await cluster.time.sleep(60_000);
       expect(await cluster.get('eu-1', 'other')).toEqual(['value']);
-    }),
-  );
+    }));
 
   it('in a forwarded write is refused before it reaches the store', () => {
     const { body, contentType } = compressedValue({

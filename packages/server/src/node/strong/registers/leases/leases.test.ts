@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { LEASE } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
@@ -151,23 +153,19 @@ describe('a strong namespace with local reads', () => {
       expect([values, head.receipt.isByLease]).toEqual([[], undefined]);
     }));
 
-  it(
-    'is read without a round at all nodes of shared stores, and a region that is cut off delays one write',
-    { tags: 'ci' },
-    () =>
-      onStrongCluster({ us: { sharing: 2 }, eu: { sharing: 2 }, ap: { sharing: 2 } }, ALL, async (clients, cluster) => {
-        const nodes = cluster.simulated.members.map(({ name }): string => name);
-        for (const node of nodes) expect(await readsByLease(clients, node)).toBe(true);
-        for (const node of nodes.slice(0, 4)) for (const away of nodes.slice(4)) cluster.split(node, away);
-        expect(await writeMs(clients, 'one')).toBeLessThan(LEASE_KEPT_MS + PING_MS + ROUNDS_MS);
-        await cluster.time.sleep(PING_MS);
-        expect(await writeMs(clients, 'two')).toBeLessThan(ROUNDS_MS);
-        cluster.heal();
-        await cluster.settle();
-        for (const node of nodes)
-          expect([await clients.get(node, 'key'), await readsByLease(clients, node)]).toEqual(['two', true]);
-      }),
-  );
+  it('is read without a round at all nodes of shared stores, and a region that is cut off delays one write', () =>
+    onStrongCluster({ us: { sharing: 2 }, eu: { sharing: 2 }, ap: { sharing: 2 } }, ALL, async (clients, cluster) => {
+      const nodes = cluster.simulated.members.map(({ name }): string => name);
+      for (const node of nodes) expect(await readsByLease(clients, node)).toBe(true);
+      for (const node of nodes.slice(0, 4)) for (const away of nodes.slice(4)) cluster.split(node, away);
+      expect(await writeMs(clients, 'one')).toBeLessThan(LEASE_KEPT_MS + PING_MS + ROUNDS_MS);
+      await cluster.time.sleep(PING_MS);
+      expect(await writeMs(clients, 'two')).toBeLessThan(ROUNDS_MS);
+      cluster.heal();
+      await cluster.settle();
+      for (const node of nodes)
+        expect([await clients.get(node, 'key'), await readsByLease(clients, node)]).toEqual(['two', true]);
+    }));
 
   it('goes on at a shared store after another store has taken a new id without being bootstrapped', () =>
     onStrongCluster({ us: { sharing: 2 }, eu: 1, ap: 1 }, ALL, async (clients, cluster) => {
