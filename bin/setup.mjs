@@ -32,7 +32,8 @@ function isInstalled() {
     if (!path.includes('node_modules/')) return true;
     if (locked.optional && path !== `node_modules/${nodePackage}`) return true;
     if ((locked.dev || locked.devOptional) && !needsDevelopmentPackages) return true;
-    return read(join(path, 'package.json')).version === locked.version;
+    // npm drops a leading v and build metadata from the versions that it locks.
+    return read(join(path, 'package.json')).version?.replace(/^v|\+.*/g, '') === locked.version;
   });
 }
 
