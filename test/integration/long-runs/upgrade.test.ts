@@ -36,10 +36,10 @@ describe.each(PEERS)('after an upgrade from %s is finished', (release) => {
   afterAll(() => server?.remove());
 
   const stores = [
-    ['an embedded store', 'written by another version (format 9)', () => 'us-1'],
+    ['an embedded store', 'written by another version (format 10)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      `made by a newer version (${release === '0.6.0' ? '0007_protocol_15' : '0008_protocol_16'})`,
+      `made by a newer version (${release === '0.6.0' ? '0007_protocol_15' : '0009_protocol_17'})`,
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;

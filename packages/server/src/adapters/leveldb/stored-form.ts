@@ -39,15 +39,16 @@ export const NOTHING = Buffer.alloc(0);
 
 /** The first version of this layout. Versions 1 to 3 were those of earlier releases, which used LMDB. */
 export const FIRST_FORMAT = 4;
-export const NEWEST_FORMAT = 9;
+export const NEWEST_FORMAT = 10;
 /** From this format on, each row is written with a checksum of its own. */
 export const CHECKSUM_FORMAT = 6;
 
 /**
  * The format of a store that requires the protocol `version`. A higher number keeps out earlier releases: 6 keeps out 0.4.0,
- * 7 keeps out 0.5.0, 8 keeps out 0.6.0, and 9 keeps out 0.7.0. Formats 6 to 9 differ only in their number.
+ * 7 keeps out 0.5.0, 8 keeps out 0.6.0, 9 keeps out 0.7.0, and 10 keeps out 0.8.0. Formats 6 to 10 differ only in their number.
  */
 export function formatFor(version: number): number {
+  if (version >= 17) return 10;
   if (version >= 16) return 9;
   return version >= 15 ? 8 : 7;
 }

@@ -240,9 +240,9 @@ describe('a store that was damaged while it was closed', () => {
 
   it.each([
     { needed: PROTOCOL_VERSION_MIN, hasOtherStores: false, format: 7 },
-    { needed: PROTOCOL_VERSION, hasOtherStores: true, format: 9 },
+    { needed: PROTOCOL_VERSION, hasOtherStores: true, format: 10 },
     { needed: undefined, hasOtherStores: true, format: 7 },
-    { needed: undefined, hasOtherStores: false, format: 9 },
+    { needed: undefined, hasOtherStores: false, format: 10 },
   ])('gets a format although its head is lost: %o', async ({ needed, hasOtherStores, format }) => {
     const store = await open();
     if (needed) await store.setNote(PROTOCOL_NOTE, JSON.stringify({ needed }));
@@ -335,7 +335,8 @@ describe('a store that is damaged while it is open', () => {
 it.each([
   [PROTOCOL_VERSION_MIN, 7],
   [15, 8],
-  [PROTOCOL_VERSION, 9],
+  [16, 9],
+  [PROTOCOL_VERSION, 10],
 ])('a store that needs version %i keeps format %i through later writes and a salvage', async (version, format) => {
   const store = await open();
   await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);
