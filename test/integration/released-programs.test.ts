@@ -20,6 +20,8 @@ import { CLIENT_PROGRAM as sixthClient } from '../released/0.6.0/client-program.
 import { HTTP_PROGRAM as sixthHttp } from '../released/0.6.0/http-program.ts';
 import { CLIENT_PROGRAM as seventhClient } from '../released/0.7.0/client-program.ts';
 import { HTTP_PROGRAM as seventhHttp } from '../released/0.7.0/http-program.ts';
+import { CLIENT_PROGRAM as eighthClient } from '../released/0.8.0/client-program.ts';
+import { HTTP_PROGRAM as eighthHttp } from '../released/0.8.0/http-program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { sessionSteps } from '../released/shell-session.ts';
@@ -37,6 +39,7 @@ const PROGRAMS = [
   { release: '0.5.0', overHttp: fifthHttp, withClient: fifthClient, files: ['export.ndjson'] },
   { release: '0.6.0', overHttp: sixthHttp, withClient: sixthClient, files: ['export.ndjson'] },
   { release: '0.7.0', overHttp: seventhHttp, withClient: seventhClient, files: ['export.ndjson'] },
+  { release: '0.8.0', overHttp: eighthHttp, withClient: eighthClient, files: ['export.ndjson'] },
 ];
 
 let cluster: Cluster;

@@ -9,6 +9,7 @@ const COMMITS = {
   '0.5.0': 'd1016794',
   '0.6.0': 'dac2110c',
   '0.7.0': '0425e26f',
+  '0.8.0': '3b5259a1',
 } as const;
 
 export type Release = keyof typeof COMMITS;
@@ -18,7 +19,7 @@ export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 export const FIRST = '0.1.0';
 
 /** It offered all that earlier releases did, so only its folder says what was offered. */
-export const NEWEST = '0.7.0';
+export const NEWEST = '0.8.0';
 
 /** The oldest release that today's nodes talk to. */
 export const OLDEST_PEER = '0.6.0';

@@ -9,6 +9,12 @@ import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.
 import { runMeridian } from '../../support/meridian-process.ts';
 import { PostgresServer } from '../../support/postgres.ts';
 
+const FIRST_UNKNOWN_MIGRATION: Readonly<Record<string, string>> = {
+  '0.6.0': '0007_protocol_15',
+  '0.7.0': '0008_protocol_16',
+  '0.8.0': '0009_protocol_17',
+};
+
 it.each(PEERS)(
   'takes a cluster from %s to this version and back, node by node, while clients work',
   async (release) => {
@@ -39,7 +45,7 @@ describe.each(PEERS)('after an upgrade from %s is finished', (release) => {
     ['an embedded store', 'written by another version (format 10)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      `made by a newer version (${release === '0.6.0' ? '0007_protocol_15' : '0009_protocol_17'})`,
+      `made by a newer version (${FIRST_UNKNOWN_MIGRATION[release]})`,
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;
