@@ -13,7 +13,7 @@ const LUA = dirname(createRequire(import.meta.resolve('@meridian/server/main')).
 /** Runs the program as `bin/meridian` of the first release did. Later releases set `--no-allocation-site-pretenuring` themselves. */
 const LAUNCHER = `#!/bin/sh
 here=\${0%/*}
-exec "$here/../../../node/bin/node" --max-semi-space-size=32 --no-allocation-site-pretenuring "$here/dist/main.js" "$@"
+exec "$here/../../../.bin/node" --max-semi-space-size=32 --no-allocation-site-pretenuring "$here/dist/main.js" "$@"
 `;
 
 /** Returns the path of the command line of a release, ready to run. It is unpacked once, and kept for later runs. */
