@@ -24,6 +24,28 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('slow-parts', 'transactionsOfTwoRegionsRecoverFromHiccup'),
   },
+  'replaced-meeting-node-retries': {
+    rule: 'a meeting node that has lost to its successor gives its transactions back',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/transactions/transaction-routing.ts',
+        find: ' || (isRetry && isReplaced())',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('slow-parts', 'replacedMeetingNodeStopsCompeting'),
+  },
+  'replaced-meeting-node-resolves-again': {
+    rule: 'a queued clean-up is skipped if another node has done it',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/intents/intent-proposer.ts',
+        find: 'if (learned && isEnough(learned)) return learned.value;',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('slow-parts', 'replacedMeetingNodeStopsCompeting'),
+  },
   'busy-keys-cool-down': {
     rule: 'a key stays hot while its transactions overlap',
     edits: [

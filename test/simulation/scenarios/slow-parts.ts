@@ -2,6 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
+import { DECIDED } from '@meridian/core/protocol/messages';
 import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -74,6 +75,25 @@ function returnAfterOneConflict(protocol: number): Promise<void> {
     withDemoDelays(cluster);
     for (const member of cluster.simulated.members) member.protocol = protocol;
   });
+}
+
+/** Hot keys meet in Frankfurt until Washington reports its distance. At that moment, Frankfurt still has a transaction from Tokyo. */
+export function replacedMeetingNodeStopsCompeting(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { time } = cluster;
+    const transfer = (node: string) =>
+      msOf(cluster, () => transact(cluster, node, [add('a', -1), add('b', 1)])).catch(() => Number.POSITIVE_INFINITY);
+    cluster.passes = (from, _to, [kind]) => from !== 'us-1' || kind !== DECIDED;
+    for (let round = 0; round < 4; round++) await Promise.all(['eu-1', 'ap-1'].map(transfer));
+    cluster.passes = () => true;
+    const forwarded = transfer('ap-1');
+    const times: Promise<number>[] = [];
+    while (times.push(transfer('us-1')) < 50) await time.sleep(100);
+    const slowestMs = Math.max(...(await Promise.all(times)));
+    ok(slowestMs < 400, `a transfer at the new meeting node has taken ${slowestMs} ms`);
+    ok((await forwarded) < 2_500, `the forwarded transfer has taken ${await forwarded} ms`);
+  };
+  return inBank(play, {}, withDemoDelays, { us: 1, eu: 1, ap: 1, sa: 1 });
 }
 
 /** A slow replica is only passed over while there is a better one. */

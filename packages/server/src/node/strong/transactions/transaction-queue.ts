@@ -26,7 +26,7 @@ const TOO_MANY = 'Too many transactions wait at this node. Nothing was written. 
 export interface Queued {
   readonly transaction: Transaction;
   readonly call: NamespaceCall;
-  /** Whether it runs on this node. That is so unless its keys are hot; for one that was forwarded, unless this node is slow; and once forwarding has failed, always. */
+  /** Whether it runs on this node. That is so unless its keys are hot; for one that was forwarded, unless this node is slow or has lost to a new meeting node; and once forwarding has failed, always. */
   readonly stays: 'unless-hot' | 'unless-slow' | 'always';
 }
 
