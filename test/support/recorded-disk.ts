@@ -87,9 +87,11 @@ export class RecordedDisk {
   }
 
   #find(path: string): Place {
-    const names = relative(dirname(this.path), path).split(sep);
+    const [, descriptor, below] = /^\/proc\/self\/fd\/(\d+)\/?(.*)$/.exec(path) ?? [];
+    let folder = descriptor === undefined ? this.#top : this.#open.get(Number(descriptor))?.entry;
+    if (below === '') return { folder: undefined, name: '', entry: folder };
+    const names = (below ?? relative(dirname(this.path), path)).split(sep);
     const name = names.pop() as string;
-    let folder: Entry | undefined = this.#top;
     for (const each of names) folder = folder instanceof RecordedFolder ? folder.names.get(each) : undefined;
     return folder instanceof RecordedFolder
       ? { folder, name, entry: folder.names.get(name) }

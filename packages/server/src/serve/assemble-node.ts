@@ -79,8 +79,12 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
     log,
     clock: systemClock,
   });
+  const onReplaced = (reason: string): void => {
+    log.error({ reason }, "the store's directory was replaced or deleted: exiting without a flush");
+    process.exit(1);
+  };
   const running = await restartingNode({
-    start: (onStoreDamaged) => startOnce({ ...options, ...own, log, spans: spans?.sink, onStoreDamaged }),
+    start: (onStoreDamaged) => startOnce({ ...options, ...own, log, spans: spans?.sink, onStoreDamaged, onReplaced }),
     waitFor: (starting) => closesInTime(starting, log, options),
     onFailed: (error) => {
       log.error({ reason: (error as Error).message }, 'the node could not start again');
@@ -102,6 +106,7 @@ interface NodeStart extends StartOptions {
   readonly log: ReturnType<typeof openLog>;
   readonly spans: SpanSink | undefined;
   readonly onStoreDamaged: () => void;
+  readonly onReplaced?: (reason: string) => void;
 }
 
 /** Assembles a node and starts it. If the start fails, everything is closed again. */
@@ -138,11 +143,12 @@ export async function assembleNode(options: NodeStart) {
   if (nodes.length > 0)
     log.warn({ nodes }, 'other nodes of this store use another cache or none, so they do not share cached reads');
   const system = { clock: systemClock, random: systemRandom, log };
+  const forStore = { ...system, onReplaced: options.onReplaced };
   const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
   const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
   const tcp = openTcp({ ...place, peer: settings.peerListen ?? place.peer }, placement, clusterFile, secrets, tls, log);
   const wan = settings.wanLab ? simulateWan(tcp, region, placement, clusterFile) : undefined;
-  const { store, storeMetrics } = await openStore(place, placement.allStores().length > 1, settings, system);
+  const { store, storeMetrics } = await openStore(place, placement.allStores().length > 1, settings, forStore);
   await leaveFormerCluster(store, node, placement.layout);
   const metrics = new Metrics({ node, region });
   const alerts = openAlerts(clusterFile, { node, region }, system);

@@ -16,6 +16,8 @@ interface System {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  /** Called if the directory of an embedded store is replaced or deleted. */
+  readonly onReplaced?: ((reason: string) => void) | undefined;
 }
 
 export interface OpenedStore {
@@ -49,7 +51,7 @@ async function openEmbedded(
   place: ClusterNode,
   hasOtherStores: boolean,
   { diskReserveBytes: reserveBytes }: NodeSettings,
-  { random, log }: System,
+  { random, log, onReplaced }: System,
   onError: (error: unknown) => void,
 ): Promise<OpenedStore> {
   const { openEmbeddedStore } = await import('../adapters/leveldb/open-store.ts');
@@ -60,6 +62,7 @@ async function openEmbedded(
     random,
     reserveBytes,
     onError,
+    onReplaced,
     hasOtherStores,
     onSalvaging: (reason) => log.error({ reason }, 'files of this store are damaged: copying the undamaged rows'),
     onSalvaged: (replaced) =>

@@ -37,7 +37,7 @@ vi.mock('node:fs/promises', async (original) => {
     if ((await handle.stat()).isDirectory()) {
       vi.spyOn(handle, 'sync').mockImplementation(async () => {
         await handle.datasync();
-        synced.push(path);
+        synced.push(String(path).startsWith('/proc/') ? await fs.realpath(path) : path);
       });
     }
     return handle;

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { type StoreId, storeIdFor, storeNameOf } from '@meridian/core/base/ids';
 import { type Store, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
@@ -24,6 +24,7 @@ import { cutDamagedLogs, liveSpans, readFileList } from './file-list.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
 import { messageOf } from './message-of.ts';
 import { PendingRows } from './pending-rows.ts';
+import { PinnedDirectory } from './pinned-directory.ts';
 import { inspectTables } from './repair/inspect-tables.ts';
 import { isOnlyUnrepaired, repairStore } from './repair/repair-store.ts';
 import { birthOf, makeDirectory, outliveBirth, syncDirectories, unusedName } from './store-directory.ts';
@@ -75,24 +76,51 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
       `the disk of ${path} has ${freeBytes} bytes free: too few to open a store on it`,
     );
   }
-  const lock = lockStore(path);
+  const directory = await PinnedDirectory.open(path, options.onReplaced);
+  let lock: FileLock | undefined;
   try {
-    const folder = join(path, FOLDER);
-    await finishReplacing(folder);
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    const store = await openOrSalvage({ ...options, folder, topmostMade: made }, space, lock);
-    // If `acceptLoss` fails, the operator's `accept-loss` file stays, so the next start tries again.
-    if (isLossAccepted(path)) await acceptLoss(path, store).catch((error: unknown) => options.onError?.(error));
-    return store;
+    lock = lockStore(path);
+    const syncParents = async () => (made ? syncDirectories(dirname(resolve(path)), made) : undefined);
+    return await openPinned({ ...within(directory, options), syncParents }, space, lock);
   } catch (error) {
-    lock.free();
-    throw error;
+    await directory.check();
+    lock?.free();
+    await directory.close();
+    throw directory.shownError(error);
   }
 }
 
 interface OpenOptions extends EmbeddedStoreOptions {
+  readonly directory: PinnedDirectory;
   readonly folder: string;
-  readonly topmostMade: string | undefined;
+  /** Makes the store's directory durable, if this start has created it. */
+  readonly syncParents: () => Promise<void>;
+}
+
+/** Returns options whose paths lead through the pinned directory. Their callbacks still get the configured path. */
+function within(directory: PinnedDirectory, options: EmbeddedStoreOptions): Omit<OpenOptions, 'syncParents'> {
+  return {
+    ...options,
+    directory,
+    path: directory.path,
+    folder: join(directory.path, FOLDER),
+    onError: (error) => options.onError?.(directory.shownError(error)),
+    onPutAside: (folder) => options.onPutAside?.(directory.shown(folder)),
+    onSalvaging: (reason) => options.onSalvaging?.(directory.shown(reason)),
+    onSalvaged: (replaced) => options.onSalvaged?.({ ...replaced, folder: directory.shown(replaced.folder) }),
+  };
+}
+
+async function openPinned(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
+  const { path, folder, directory } = options;
+  await finishReplacing(folder);
+  // A recursive `mkdir` would loop forever in a pinned directory that has been deleted.
+  if (!existsSync(folder)) await mkdir(folder, 0o700);
+  const store = await openOrSalvage(options, space, lock);
+  // If `acceptLoss` fails, the operator's `accept-loss` file stays, so the next start tries again.
+  if (isLossAccepted(path)) await acceptLoss(path, store).catch((error: unknown) => options.onError?.(error));
+  await directory.check();
+  return store;
 }
 
 async function openOrSalvage(options: OpenOptions, space: DiskSpace, lock: FileLock): Promise<Store> {
@@ -205,6 +233,9 @@ async function openLocked(
       released = undefined;
       await ReleasedStore.flagAsCopy(path);
     }
+    // Salvage and migration replace these files, so they are watched only from here on.
+    const fixed = [ROWS_FOLDER, ...SEGMENT_FILES].map((name) => join(FOLDER, name));
+    await options.directory.watch(fixed, [join(FOLDER, ROWS_FOLDER, 'CURRENT')]);
     const reopen = () => reopenDatabase(join(folder, ROWS_FOLDER), limits, monitor);
     const removeNames = () => removeLogOf(join(folder, ROWS_FOLDER));
     return new EmbeddedStore({ ...options, ...opened, database, reopen, removeNames, space, lock, birth, monitor });
@@ -387,13 +418,14 @@ async function begin(
   database: Database,
   released: ReleasedStore | undefined,
   space: DiskSpace,
-  { path, folder, storeName, random, topmostMade, limits = FLUSH_LIMITS, onProgress = () => undefined }: OpenOptions,
+  { path, folder, storeName, random, syncParents, limits = FLUSH_LIMITS, onProgress = () => undefined }: OpenOptions,
 ): Promise<Opened> {
   const log = await CommitLog.create(folder, limits.segmentBytes, random.uint32());
   const hasRoomFor: RoomCheck = (bytes) => space.hasRoomToOpenAfter(bytes);
   try {
     // The log's files must be durable before LevelDB's metadata refers to them.
-    await syncDirectories(folder, topmostMade ?? folder);
+    await syncDirectories(folder, folder);
+    await syncParents();
     await outliveBirth(join(folder, SEGMENT_FILES[0]));
     if (!released) {
       const state = emptyState(storeIdFor(storeName, random.id(ID_LENGTH)));

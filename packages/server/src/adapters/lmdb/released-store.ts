@@ -143,7 +143,7 @@ export async function forgetReleasedStore(path: string): Promise<void> {
     await writeFile(file, TEXT_ELSEWHERE, { flush: true });
   }
   await rename(file, join(path, DATA_FILE));
-  await syncDirectories(path, path);
+  await syncDirectories(path, join(path, DATA_FILE));
   for (const name of [LOCK_FILE, ...SEGMENT_FILES, UNFINISHED_FOLDER, 'elsewhere'])
     await rm(join(path, name), { recursive: true, force: true });
 }

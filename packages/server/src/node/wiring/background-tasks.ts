@@ -31,7 +31,7 @@ const FLUSH_MS = 1_000;
  *
  * The rest of the process has its own timers, because the node sees it only through ports, or not at all. `serve/assemble-node.ts` builds it:
  *
- * - `adapters/leveldb/` flushes memtables, compacts, builds its filter of keys, and verifies the checksums of its files.
+ * - `adapters/leveldb/` flushes memtables, compacts, builds its filter of keys, verifies its files, and watches its directory.
  * - `adapters/shared-store/` polls for the commits of other nodes, and `adapters/postgres/` completes its table of dead rows and closes
  *   idle sessions.
  * - `adapters/redis/` and `adapters/cache/` reconnect to the cache, probe it, and update its entries.
