@@ -9,6 +9,7 @@ import { isolated, Running } from './isolated.ts';
 import { filesOf } from './stand-ins.ts';
 
 const UNIT = 'meridian-shop-us-1';
+const STORE = '/var/lib/meridian/shop/us-1/data/us-1';
 let machine: Awaited<ReturnType<typeof isolated>> | undefined;
 let systemd: string | undefined;
 
@@ -89,4 +90,30 @@ it('stops gracefully, and keeps its data when it is installed again', async () =
 it('stops while it starts, without being killed', async () => {
   await run(`systemctl restart ${UNIT}; systemctl stop ${UNIT}`);
   expect(await show('Result')).toBe('success');
+});
+
+it('starts again on a volume that is mounted late, with its data', async () => {
+  await run(`systemctl stop ${UNIT}; mv ${STORE} /srv/volume; systemctl start ${UNIT}`);
+  await eventually(() => run('meridian put visit early'), { what: 'a write to the empty store' });
+  const before = await show('MainPID');
+  await run(`mount --bind /srv/volume ${STORE}`);
+  await untilServing();
+  expect(await run(`journalctl _PID=${before}`)).toContain('directory was replaced or deleted');
+  expect(await show('NRestarts')).toBe('1');
+  await run(`systemctl stop ${UNIT}; umount ${STORE}`);
+});
+
+it('mounts a volume of /etc/fstab before it starts', async () => {
+  await run(`echo '/srv/volume ${STORE} none bind,nofail' >> /etc/fstab; systemctl daemon-reload`);
+  await run(`systemctl start ${UNIT}; mountpoint ${STORE}`);
+  await untilServing();
+  expect(await show('NRestarts')).toBe('0');
+});
+
+it('starts again with an empty store if the files of its volume are deleted', async () => {
+  await run(`rm -rf ${STORE}/*`);
+  await expect.poll(() => show('NRestarts'), { interval: 500 }).toBe('1');
+  await eventually(() => run('meridian put cart green-tea'), { what: 'a write' });
+  await run(`systemctl kill --signal KILL ${UNIT}`);
+  await untilServing();
 });

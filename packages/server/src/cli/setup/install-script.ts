@@ -1,4 +1,4 @@
-import { isAbsolute } from 'node:path';
+import { isAbsolute, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { shellWord } from '../output/printable.ts';
@@ -13,6 +13,8 @@ export interface Installed {
   readonly secrets: readonly string[];
   /** The URLs of the cluster's backups. */
   readonly backups: readonly string[];
+  /** The directory of an embedded store, as the cluster file has it. */
+  readonly directory?: string | undefined;
 }
 
 /** A node checks a large store before it answers. */
@@ -47,13 +49,20 @@ export function unitName({ cluster, node }: Pick<Installed, 'cluster' | 'node'>)
 
 const homeOf = ({ cluster, node }: Installed): string => `/var/lib/meridian/${cluster}/${node}`;
 
+/** systemd waits for the volume of the working directory by itself, but the store may have its own. */
+function mountsText(installed: Installed): string {
+  if (installed.directory === undefined) return '';
+  const path = posix.resolve(homeOf(installed), installed.directory);
+  return `RequiresMountsFor=${JSON.stringify(path).replaceAll('%', '%%')}\n`;
+}
+
 export function unitText(installed: Installed): string {
   return `# Written by \`meridian render\`. To change it, use \`systemctl edit\`.
 [Unit]
 Description=Meridian node ${installed.node} of ${installed.cluster}
 Wants=network-online.target
 After=network-online.target time-sync.target
-StartLimitIntervalSec=0
+${mountsText(installed)}StartLimitIntervalSec=0
 
 [Service]
 User=meridian

@@ -3,6 +3,7 @@ import { type Document, parseDocument } from 'yaml';
 import type { ClusterNode } from '../../config/cluster-file.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
+import { databaseOf } from '../../config/store-place.ts';
 import { addressOf, REDIS_PORT_OFFSET, splitAddress } from './hosts.ts';
 import { type Installed, installText, unitName, unitText } from './install-script.ts';
 import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
@@ -19,13 +20,15 @@ export interface Sources {
   /** The files that are the same at all nodes. */
   readonly shared: readonly NewFile[];
   readonly read: ReadInFolder;
+  /** Each node's `store` as it is written. A relative path is resolved on the node's machine. */
+  readonly stores: ReadonlyMap<string, string>;
 }
 
 /** The files that a node needs on its machine. `before` is the node as the cluster file had it when its folder was last written. */
 export async function nodeFiles(
   node: ClusterNode,
   before: ClusterNode | undefined,
-  { cluster, signer, backups, shared, read }: Sources,
+  { cluster, signer, backups, shared, read, stores }: Sources,
 ): Promise<readonly NewFile[]> {
   const inFolder = (path: string): string => `${NAMES.nodes}/${node.name}/${path}`;
   const present = { certificate: read(inFolder(CERTIFICATE)), key: read(inFolder(KEY)) };
@@ -51,6 +54,7 @@ export async function nodeFiles(
     files: files.map(({ path }) => path),
     secrets: [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY],
     backups,
+    directory: databaseOf(node.store) === undefined ? stores.get(node.name) : undefined,
   };
   files.push(
     { path: unitName(installed), text: unitText(installed) },

@@ -50,6 +50,17 @@ describe('meridian render', () => {
     expect(read('nodes/us-1/install.sh')).toContain("for folder in '/srv/our backups' /mnt/b; do");
   });
 
+  it('makes each unit wait for the volume of its store, unless that is a database', async () => {
+    edit('./data/us-2', '"/mnt/100% ssd"');
+    edit('./data/mars-1', 'postgres://app@db.example/shop');
+    await render();
+    const { cluster } = readClusterFile(join(folder, 'cluster.yaml'));
+    const unitOf = (node: string) => read(`nodes/${node}/meridian-${cluster}-${node}.service`);
+    expect(unitOf('us-1')).toContain(`RequiresMountsFor="/var/lib/meridian/${cluster}/us-1/data/us-1"`);
+    expect(unitOf('us-2')).toContain('RequiresMountsFor="/mnt/100%% ssd"');
+    expect(unitOf('mars-1')).not.toContain('RequiresMountsFor');
+  });
+
   it('follows a node to a new address, and keeps its key and its own settings', async () => {
     const key = read('nodes/us-1/node.key');
     appendFileSync(join(folder, 'nodes/us-1/meridian.yaml'), 'log-level: debug\n');

@@ -41,7 +41,15 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
     ...filesNamedIn(document).map((path): NewFile => ({ path, text: needed(read, path), mode: 'secret' })),
   ];
   const signer = { roots: needed(read, NAMES.root), key: read(NAMES.rootKey) };
-  const sources = { cluster: file.cluster, signer, backups: file.backupTargets.map(({ url }) => url), shared, read };
+  const stores = new Map(nodesOf(document.toJS() as ClusterFile).map(({ name, store }) => [name, store]));
+  const sources = {
+    stores,
+    cluster: file.cluster,
+    signer,
+    backups: file.backupTargets.map(({ url }) => url),
+    shared,
+    read,
+  };
   const ofNodes = await Promise.all(
     nodesOf(file).map((node) => {
       const copy = copies.get(node.name);
