@@ -1,4 +1,4 @@
-import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { HOME_READS_SINCE } from '@meridian/core/protocol/protocol';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { Requests } from '../cluster/requests.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
@@ -9,12 +9,13 @@ const SETTINGS = ['home', 'home', 'home', 'all', 'all', 'none'] as const;
 
 /**
  * Changes `localReads` of the strong namespaces while clients use them. Nodes learn of it at different times, and leases outlast it.
- * During an upgrade, `home` must be refused until that is finished.
+ * During an upgrade from a release without `home`, it must be rejected until the upgrade is finished.
  */
 export function localReadChanges({ cluster, trace, tell, workloads }: Run, random: SeededRandom): Fault {
   const strong = workloads.flatMap(({ namespaces }) => namespaces).filter(({ mode }) => mode === 'strong');
   const requests = new Requests(cluster, trace);
   let isOver = false;
+  let needsUpgrade = false;
 
   async function change(name: string, localReads: (typeof SETTINGS)[number]): Promise<boolean> {
     const member = random.pick(cluster.inUse);
@@ -25,15 +26,16 @@ export function localReadChanges({ cluster, trace, tell, workloads }: Run, rando
       `localReads of ${name} to ${localReads} at ${member.name}: ${'code' in outcome ? outcome.code : outcome.kind}`,
     );
     if (outcome.kind !== 'answered') return false;
-    if (localReads === 'home' && member.protocol < PROTOCOL_VERSION)
+    if (localReads === 'home' && member.protocol < HOME_READS_SINCE)
       throw new InvariantBroken(3, `${member.name} runs an earlier release, and has set localReads to home`);
-    if (localReads === 'home' && member.process?.node.service.upgrade.status().isFinished === false)
+    if (localReads === 'home' && needsUpgrade && member.process?.node.service.upgrade.status().isFinished === false)
       throw new InvariantBroken(3, `${member.name} has set localReads to home before the upgrade was finished`);
     return true;
   }
 
   return {
     async run() {
+      needsUpgrade = cluster.members.some(({ protocol }) => protocol < HOME_READS_SINCE);
       for (let restMs = 0; strong.length > 0; ) {
         await cluster.time.sleep(random.between(100, 500 + restMs));
         if (isOver) return;
