@@ -1,4 +1,3 @@
-import { HOME_READS_SINCE } from '@meridian/core/protocol/protocol';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { Requests } from '../cluster/requests.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
@@ -6,6 +5,8 @@ import type { Fault, Run } from '../runner/parts.ts';
 
 /** `home` comes most often, so that it follows and precedes each of the others. */
 const SETTINGS = ['home', 'home', 'home', 'all', 'all', 'none'] as const;
+/** The protocol of release 0.8.0. It is not imported, so that a wrong number in the product is noticed. */
+const HOME_READS_SINCE = 16;
 
 /**
  * Changes `localReads` of the strong namespaces while clients use them. Nodes learn of it at different times, and leases outlast it.
