@@ -13,7 +13,7 @@ export STORE_URL
 .PHONY: run test check lint format package test-ci test-release test-long coverage conformance sim soak bug-seeds chaos bench duel setup clean help
 ## Start three regions on this machine. Options: ENGINE=postgres, FLAGS="--base-port 8101"
 run:
-	@$(SETUP) --production
+	@$(SETUP) --demo
 	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE)) $(FLAGS)
 ## Run the quick tests, which need no network or root. ONLY=text selects files by path
 test: setup

@@ -4,8 +4,10 @@ import { listening } from '../fixtures.testing.ts';
 import { adviceOnPorts, withAdviceOnFlags } from './advice.ts';
 
 const MAKE = { MAKELEVEL: '1', npm_lifecycle_event: 'demo' };
+const NPM = { npm_package_name: 'meridian', npm_lifecycle_event: 'start' };
 
 it.each([
+  [NPM, 'run: npm start -- --base-port 8101'],
   [{}, 'add --base-port 8101'],
   [{ MAKELEVEL: '1' }, 'add --base-port 8101'],
   [MAKE, 'run: make run FLAGS="--base-port 8101"'],
@@ -22,8 +24,9 @@ it('advises no ports that are taken too', async () => {
   expect(await adviceOnPorts([`127.0.0.1:${taken - 100}`], 8001, {})).toMatch(/--base-port (?!8101)\d+$/);
 });
 
-it('says how make takes any other flag that a message names', () => {
+it('says how make or npm takes any other flag that a message names', () => {
   expect(withAdviceOnFlags('Choose another --data-dir.', MAKE)).toContain('make run FLAGS="..."');
+  expect(withAdviceOnFlags('Choose another --data-dir.', NPM)).toContain('npm start -- ');
   expect(withAdviceOnFlags('A node has ended.', MAKE)).toBe('A node has ended.');
 });
 
