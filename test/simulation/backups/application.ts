@@ -2,7 +2,7 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { Requests } from '../cluster/requests.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import { keyIn, type SimulatedNamespace } from '../cluster/targets.ts';
+import type { SimulatedNamespace } from '../cluster/targets.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { wallMsOf } from './simulated-restore.ts';
 import { KeyHistory, NEVER, type Write } from './write-history.ts';
@@ -37,7 +37,8 @@ export class Application {
     this.#random = random;
     this.namespaces = random.chance(0.5) ? [...NAMESPACES, BANK] : NAMESPACES;
     for (const namespace of this.namespaces)
-      for (let at = 0; at < KEYS; at++) this.keys.set(keyIn(namespace, `k${at}`), new KeyHistory(namespace, `k${at}`));
+      for (let at = 0; at < KEYS; at++)
+        this.keys.set(this.#cluster.keyIn(namespace, `k${at}`), new KeyHistory(namespace, `k${at}`));
   }
 
   writes(isChosen: (history: KeyHistory) => boolean = () => true): readonly Write[] {
@@ -45,7 +46,7 @@ export class Application {
   }
 
   partnerOf({ key }: KeyHistory): KeyHistory {
-    return this.keys.get(keyIn(BANK, `k${Number(key.slice(1)) ^ 1}`)) as KeyHistory;
+    return this.keys.get(this.#cluster.keyIn(BANK, `k${Number(key.slice(1)) ^ 1}`)) as KeyHistory;
   }
 
   /** Changes about this share of the keys within the given time. */

@@ -11,7 +11,7 @@ import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';
 import { Requests } from '../cluster/requests.ts';
 import { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, keyIn, type SimulatedNamespace } from '../cluster/targets.ts';
+import { ALL_NAMESPACES, EVENTUAL_NAMESPACES, type SimulatedNamespace } from '../cluster/targets.ts';
 import { Trace } from '../cluster/trace.ts';
 import { endRun } from '../ending/end-run.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
@@ -210,7 +210,7 @@ class BackupRun {
           node.service.keyValues.get(namespace.name, `k${at}`, options),
         );
         if (told.kind !== 'answered') throw new InvariantBroken(11, 'a quiet cluster cannot be read');
-        this.#seen.set(keyIn(namespace, `k${at}`), textOf(told.answer.values));
+        this.#seen.set(this.#cluster.keyIn(namespace, `k${at}`), textOf(told.answer.values));
       }
     }
   }

@@ -7,7 +7,6 @@ import type { Warning } from '@meridian/server/restore/surroundings';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
-import { keyIn } from '../cluster/targets.ts';
 import { advisedBy, ask, checkNothingBetter, follow, type Planned } from './advised-operator.ts';
 import { type Application, BANK } from './application.ts';
 import { sourceOf, wallMsOf } from './simulated-restore.ts';
@@ -43,7 +42,7 @@ export class RestoreJudge {
   }
 
   isReplica({ storeName }: Member, { namespace, key }: KeyHistory): boolean {
-    const partition = partitionOf(xxh3Hashes.text, keyIn(namespace, key), undefined);
+    const partition = partitionOf(xxh3Hashes.text, this.#cluster.keyIn(namespace, key), undefined);
     return this.#cluster
       .holdersByLayout(namespace.placement, partition)
       .every((holders) => holders.some((holder) => holder.storeName === storeName));

@@ -38,7 +38,7 @@ export function everywhere({ has }: { readonly has: (name: string) => boolean })
   return has('namespace-moves') ? { 'us-east': 1, 'eu-central': 1, 'ap-northeast': 1 } : 'all';
 }
 
-export function keyIn(namespace: SimulatedNamespace, key: string, generation = 1): RecordKey {
+export function keyIn(namespace: SimulatedNamespace, key: string, generation: number): RecordKey {
   return recordKey(namespaceIdFor(namespace.name, generation), key);
 }
 

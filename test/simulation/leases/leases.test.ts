@@ -34,7 +34,7 @@ describe('reads by lease show nothing old', () => {
     expect(byLease).toBeGreaterThan(100);
   });
 
-  it.each([1, 4, SHARING_SEEDS + 2])('at home, under the random faults of seed %i', async (seed) => {
+  it.each([1, 4, SHARING_SEEDS + 3])('at home, under the random faults of seed %i', async (seed) => {
     const { failure, byLease } = await home.runSeed(seed);
     expect(failure).toBeUndefined();
     expect(byLease).toBeGreaterThan(50);

@@ -11,7 +11,7 @@ export const SETTING_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'generation,',
       },
     ],
-    foundBy: seeds('eventual+crashes+two-stores+new-defaults+plain'),
+    foundBy: seeds('eventual+crashes+two-stores+plain'),
   },
   'one-copy-in-each-of-two-regions': {
     rule: 'by default, each of two regions holds two copies if it can',
@@ -22,7 +22,7 @@ export const SETTING_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'Math.floor(COPIES',
       },
     ],
-    foundBy: seeds('sessions+usual-faults+two-stores+two-regions+new-defaults+plain'),
+    foundBy: seeds('sessions+usual-faults+two-stores+two-regions+plain'),
   },
   'deciders-by-key-on-equal-stores': {
     rule: 'where each store of a region has all keys, these have one decider',

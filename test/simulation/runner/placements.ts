@@ -7,7 +7,6 @@ import type { SimulatedNamespace } from '../cluster/targets.ts';
 /** Tells the checks where to expect the keys of these namespaces. */
 export function expectPlacements(cluster: SimulatedCluster, namespaces: readonly SimulatedNamespace[]): void {
   const { layout, moved, keepsOldDefaults } = cluster;
-  if (!keepsOldDefaults && layout.regions.some(({ stores }) => stores.length > 1)) cluster.generationOfDefault = 2;
   if (layout.regions.length >= 3) return;
   if (!keepsOldDefaults) moved.set('all', [defaultOfFewRegions(layout)]);
   for (const { placement } of namespaces) if (placement !== 'all') moved.set(placement, [fitted(placement, layout)]);

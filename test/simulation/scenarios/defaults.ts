@@ -10,16 +10,13 @@ import {
   optionsOf,
   type TestCluster,
   THREE_REGIONS,
+  withOldDefaults,
 } from '../../../packages/server/src/node/cluster.testing.ts';
 import { beginChange, changeTo } from '../../../packages/server/src/node/layout/rebalance/changing-cluster.testing.ts';
 import { isolate } from './staging.testing.ts';
 
 const NODES = ['us-1', 'us-2', 'us-3', 'us-4'];
 const KEYS = Array.from({ length: 24 }, (_none, at) => `{cart${at >> 1}}.${at}`);
-
-function withNewDefaults({ simulated }: TestCluster): void {
-  simulated.keepsOldDefaults = false;
-}
 
 async function ensureSettings(cluster: TestCluster, wanted: object, nodes = NODES): Promise<void> {
   for (const node of nodes) {
@@ -40,7 +37,7 @@ export function namespaceIsCreatedDuringChange(): Promise<void> {
     const { placement } = await cluster.node('us-1').service.namespaces.create('orders', {}, optionsOf());
     deepStrictEqual(placement, 'all');
   };
-  return onCluster({ us: 3 }, play, withNewDefaults);
+  return onCluster({ us: 3 }, play);
 }
 
 /** Clients write from the first moment on, while the nodes start one by one. */
@@ -68,11 +65,10 @@ export function newClusterKeepsThreeCopies(): Promise<void> {
     await cluster.settle();
     await ensureKeys(cluster, 'us-3', written);
   };
-  return onCluster({ us: 4 }, play, withNewDefaults);
+  return onCluster({ us: 4 }, play);
 }
 
 function onOneMachine(cluster: TestCluster): void {
-  withNewDefaults(cluster);
   cluster.changeClusterFile((region) => ({
     ...region,
     nodes: region.nodes.map((node, at) => ({ ...node, peer: `10.0.0.1:${9001 + at}` })),
@@ -114,19 +110,23 @@ export function olderClusterOnOneMachineKeepsThreeCopies(): Promise<void> {
 
 /** In the end, no disk is left that the earlier release has made. */
 export function oldClusterKeepsItsDefault(): Promise<void> {
-  return onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
-    const nodes = cluster.simulated.members.map(({ name }) => name);
-    for (const key of KEYS) await cluster.put('us-1', key, key);
-    await cluster.settle();
-    withNewDefaults(cluster);
-    for (const node of nodes) {
-      cluster.wipe(node);
-      await cluster.start(node);
+  return onCluster(
+    { us: 2, eu: 1, ap: 1 },
+    async (cluster) => {
+      const nodes = cluster.simulated.members.map(({ name }) => name);
+      for (const key of KEYS) await cluster.put('us-1', key, key);
       await cluster.settle();
-      await ensureKeys(cluster, node);
-    }
-    await ensureSettings(cluster, { placement: 'all', partitionBy: undefined }, nodes);
-  });
+      cluster.simulated.keepsOldDefaults = false;
+      for (const node of nodes) {
+        cluster.wipe(node);
+        await cluster.start(node);
+        await cluster.settle();
+        await ensureKeys(cluster, node);
+      }
+      await ensureSettings(cluster, { placement: 'all', partitionBy: undefined }, nodes);
+    },
+    withOldDefaults,
+  );
 }
 
 /** With one store in each region, both definitions place keys alike. So the first node need not wait for the others. */
@@ -141,7 +141,7 @@ export function firstNodeOfThreeRegionsTakesWrites(): Promise<void> {
     await ensureSettings(cluster, { placement: 'all', partitionBy: 'tag' }, nodes);
     await ensureKeys(cluster, 'ap-1');
   };
-  return onCluster({ us: 1, eu: 1, ap: 1 }, play, withNewDefaults);
+  return onCluster({ us: 1, eu: 1, ap: 1 }, play);
 }
 
 /** The cluster began with two stores in a region, so its `default` is not the built-in one. Only the history in its file still shows that. */
@@ -162,7 +162,7 @@ export function newDiskOfShrunkClusterLosesNoWrite(): Promise<void> {
     await cluster.settle();
     await ensureKeys(cluster, 'eu-1', ['key']);
   };
-  return onCluster({ us: 2, eu: 1, ap: 1 }, play, withNewDefaults);
+  return onCluster({ us: 2, eu: 1, ap: 1 }, play);
 }
 
 /** A region of two stores has left, of which the file keeps no history. The write arrives before the node has met a peer. */
@@ -177,5 +177,5 @@ export function firstWriteOnNewDiskWaitsForPeers(): Promise<void> {
     await cluster.settle();
     await ensureKeys(cluster, 'eu-1', ['key']);
   };
-  return onCluster({ ...THREE_REGIONS, sa: 2 }, play, withNewDefaults);
+  return onCluster({ ...THREE_REGIONS, sa: 2 }, play);
 }

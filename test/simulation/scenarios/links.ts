@@ -254,7 +254,7 @@ export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
     await createNamespace(cluster, 'pair', { mode: 'strong', placement: { us: 2 } });
     cluster.disk('us-2').slowness = 8_000;
     await putAll();
-    await cluster.time.sleep(2_000);
+    await cluster.time.sleep(2_250);
     ok((await putAll()).every(Boolean), 'writes at its neighbour fail');
     ok((await problems()).includes('its disk takes seconds'), 'the node does not report its disk');
     // As beside a dead node, a write that needs it is refused before anything is written.

@@ -48,7 +48,7 @@ export function largerRegionComesBackEmpty(): Promise<void> {
       }
       await expectHealth(cluster, 'degraded');
 
-      deepStrictEqual(await acceptLoss(cluster, 'us-2'), { stores: LARGER, namespaces: ['exact'] });
+      deepStrictEqual(await acceptLoss(cluster, 'us-2'), { stores: LARGER, namespaces: ['default', 'exact'] });
       await expectHealth(cluster, 'ok');
       deepStrictEqual(await clients.get('eu-1', order), 'open');
       await clients.put('eu-1', order, 'cancelled');
@@ -105,7 +105,7 @@ export function halfOfTheReplicasComeBackEmpty(): Promise<void> {
 
 /** The keys of the other stores go on working. */
 export function onlyReplicaComesBackEmpty(): Promise<void> {
-  return onStrongCluster({ us: 3 }, {}, async (clients, cluster) => {
+  return onStrongCluster({ us: 3 }, { placement: { us: 1 } }, async (clients, cluster) => {
     const keys = Array.from({ length: 20 }, (_none, at) => `job-${at}`);
     for (const key of keys) await clients.create('us-1', key, 'first');
     await startEmpty(cluster, ['us-3']);
@@ -114,7 +114,7 @@ export function onlyReplicaComesBackEmpty(): Promise<void> {
     const list = () => cluster.node('us-1').service.listing.list(EXACT, { prefix: '', limit: 50 }, strongOptions());
     await rejects(list(), REFUSAL);
     await expectHealth(cluster, 'degraded');
-    deepStrictEqual(await acceptLoss(cluster, 'us-1'), { stores: ['us-3'], namespaces: ['default', 'exact'] });
+    deepStrictEqual(await acceptLoss(cluster, 'us-1'), { stores: ['us-3'], namespaces: ['exact'] });
     ok((await takeAll()).includes('no error'));
     deepStrictEqual((await list()).items.length, keys.length);
     await expectHealth(cluster, 'ok');

@@ -141,6 +141,11 @@ export function valuesOf({ values }: ReadAnswer): readonly string[] {
   return values.map(({ body }) => decoder.decode(body));
 }
 
+/** Prepares a cluster like one that began with 0.5.0. Its `default` has one replica per region, so other nodes forward requests. */
+export function withOldDefaults({ simulated }: TestCluster): void {
+  simulated.keepsOldDefaults = true;
+}
+
 /** Runs `play` in virtual time on a new cluster. All nodes are running and bootstrapped. */
 export async function onCluster(
   regions: Regions,

@@ -31,7 +31,7 @@ export async function checkReturnedStore(
   options: RequestOptions,
 ): Promise<void> {
   const { network, time, members } = cluster;
-  const key = keyIn(NAMESPACE, KEY);
+  const key = keyIn(NAMESPACE, KEY, 1);
   const holders = holdersOf(key);
   const reader = holders[0] as Member;
   const lost = holders.at(-1) as Member;

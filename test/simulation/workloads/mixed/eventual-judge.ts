@@ -55,7 +55,7 @@ export class EventualJudge {
   }
 
   historyOf(namespace: MixedNamespace, name: string): KeyHistory {
-    const key = keyIn(namespace, name);
+    const key = keyIn(namespace, name, 1);
     const history = this.histories.get(key) ?? new KeyHistory(namespace, name, this.#without);
     this.histories.set(key, history);
     history.stopJudging('retirements', this.hasRetirements);

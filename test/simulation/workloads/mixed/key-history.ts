@@ -49,7 +49,7 @@ export class KeyHistory {
     this.exemptions = new Exemptions(without);
     this.namespace = namespace;
     this.name = name;
-    this.key = keyIn(namespace, name);
+    this.key = keyIn(namespace, name, 1);
     this.isLww = namespace.conflict === 'lww';
   }
 

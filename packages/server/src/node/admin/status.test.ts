@@ -7,7 +7,7 @@ import { FOLLOW, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
-import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, withOldDefaults } from '../cluster.testing.ts';
 import type { RegionStatus } from '../service/status.ts';
 
 async function regionsBy(cluster: TestCluster, node: string): Promise<Record<string, RegionStatus>> {
@@ -199,15 +199,19 @@ describe('regions', () => {
     }));
 
   it('that are cut off show their lag, but not what they hold', () =>
-    onCluster({ us: 2, eu: 1 }, async (cluster) => {
-      for (const node of ['us-1', 'us-2']) cluster.split(node, 'eu-1');
-      for (let at = 0; at < 40; at++) await cluster.put('us-1', `key-${at}`, 'value');
-      await cluster.settle();
-      const { us, eu } = await regionsBy(cluster, 'us-1');
-      expect(us).toMatchObject({ reachable: true, keys: 40 });
-      expect(eu).toMatchObject({ reachable: false, keys: null, bytes: null });
-      expect(eu?.lagMs).toBeGreaterThan(7_500);
-    }));
+    onCluster(
+      { us: 2, eu: 1 },
+      async (cluster) => {
+        for (const node of ['us-1', 'us-2']) cluster.split(node, 'eu-1');
+        for (let at = 0; at < 40; at++) await cluster.put('us-1', `key-${at}`, 'value');
+        await cluster.settle();
+        const { us, eu } = await regionsBy(cluster, 'us-1');
+        expect(us).toMatchObject({ reachable: true, keys: 40 });
+        expect(eu).toMatchObject({ reachable: false, keys: null, bytes: null });
+        expect(eu?.lagMs).toBeGreaterThan(7_500);
+      },
+      withOldDefaults,
+    ));
 
   it('with one node down can be reached, and show the lag of that node', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
@@ -284,18 +288,22 @@ describe('the ring', () => {
     }));
 
   it('explains the choice among several stores of a region', () =>
-    onCluster({ us: 2, eu: 1 }, async (cluster) => {
-      const holders = new Set<NodeName | undefined>();
-      for (let at = 0; at < 20; at++) {
-        const { partition, preferenceList } = await cluster.node('us-1').service.status.ring('default', `key-${at}`);
-        const [first, ...others] = preferenceList;
-        holders.add(first?.nodes[0]);
-        const whose = first?.store === 'us-1' ? "this node's own store" : "this node's own region";
-        expect(first?.why).toBe(`one of 2 stores of us, next on its ring from partition ${partition}; ${whose}`);
-        expect(others.map(({ store }) => store)).toEqual(['eu-1']);
-      }
-      expect(holders).toEqual(new Set(['us-1', 'us-2']));
-    }));
+    onCluster(
+      { us: 2, eu: 1 },
+      async (cluster) => {
+        const holders = new Set<NodeName | undefined>();
+        for (let at = 0; at < 20; at++) {
+          const { partition, preferenceList } = await cluster.node('us-1').service.status.ring('default', `key-${at}`);
+          const [first, ...others] = preferenceList;
+          holders.add(first?.nodes[0]);
+          const whose = first?.store === 'us-1' ? "this node's own store" : "this node's own region";
+          expect(first?.why).toBe(`one of 2 stores of us, next on its ring from partition ${partition}; ${whose}`);
+          expect(others.map(({ store }) => store)).toEqual(['eu-1']);
+        }
+        expect(holders).toEqual(new Set(['us-1', 'us-2']));
+      },
+      withOldDefaults,
+    ));
 
   it('fails for an unknown namespace', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

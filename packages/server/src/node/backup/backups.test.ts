@@ -68,9 +68,10 @@ it('continues the copy that another node of its store has begun', () =>
   onCluster({ us: { sharing: 2 } }, async (cluster) => {
     await copiesAfter(cluster, 'us-1', ['early']);
     const { node } = (await cluster.node('us-1').service.backups.status(optionsOf())).stores[0]!;
+    const { segments } = await listBackup(cluster.simulated.backups);
     cluster.crash(node);
     expect(await copiesAfter(cluster, node === 'us-1' ? 'us-2' : 'us-1', ['late'])).toBe(1);
-    expect((await listBackup(cluster.simulated.backups)).segments).toHaveLength(2);
+    expect((await listBackup(cluster.simulated.backups)).segments).toHaveLength(segments.length + 1);
   }));
 
 it('begins again if its database has gone back unnoticed', () =>

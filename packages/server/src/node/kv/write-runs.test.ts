@@ -1,7 +1,7 @@
 import type { MeridianError } from '@meridian/core/base/errors';
 import { DELETE } from '@meridian/core/record/mutation';
 import { describe, expect, it } from 'vitest';
-import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
+import { onCluster, optionsOf, type TestCluster, withOldDefaults } from '../cluster.testing.ts';
 import type { KeyMutation } from '../service/key-values.ts';
 import type { StepOperation } from '../service/several-keys.ts';
 
@@ -86,18 +86,22 @@ describe('a run of writes', () => {
     }));
 
   it('writes the keys of its own store although another store of the region is down', () =>
-    onCluster({ us: 2 }, async (cluster) => {
-      const keys = Array.from({ length: 20 }, (_none, at) => `key-${at}`);
-      const mutations = keys.map((key) => putting(key, key));
-      expect(new Set(await writeEach(cluster, 'default', mutations))).toEqual(new Set([false]));
-      cluster.crash('us-2');
-      await cluster.settle();
-      const own = keys.map(
-        (key) => cluster.member('us-1').disk.durableRecord(`default.1\0${key}` as never) !== undefined,
-      );
-      expect(new Set(own)).toEqual(new Set([true, false]));
-      expect(await writeEach(cluster, 'default', mutations)).toEqual(
-        own.map((isOwn) => isOwn || 'REPLICA_UNAVAILABLE'),
-      );
-    }));
+    onCluster(
+      { us: 2 },
+      async (cluster) => {
+        const keys = Array.from({ length: 20 }, (_none, at) => `key-${at}`);
+        const mutations = keys.map((key) => putting(key, key));
+        expect(new Set(await writeEach(cluster, 'default', mutations))).toEqual(new Set([false]));
+        cluster.crash('us-2');
+        await cluster.settle();
+        const own = keys.map(
+          (key) => cluster.member('us-1').disk.durableRecord(`default.1\0${key}` as never) !== undefined,
+        );
+        expect(new Set(own)).toEqual(new Set([true, false]));
+        expect(await writeEach(cluster, 'default', mutations)).toEqual(
+          own.map((isOwn) => isOwn || 'REPLICA_UNAVAILABLE'),
+        );
+      },
+      withOldDefaults,
+    ));
 });

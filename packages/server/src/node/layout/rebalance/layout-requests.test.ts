@@ -1,5 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { codeOf, layoutOf, onCluster, optionsOf, type Regions, type TestCluster } from '../../cluster.testing.ts';
+import {
+  codeOf,
+  layoutOf,
+  onCluster,
+  optionsOf,
+  type Regions,
+  type TestCluster,
+  withOldDefaults,
+} from '../../cluster.testing.ts';
 import type { WantedRegion } from '../../service/layout.ts';
 import { startNew } from './changing-cluster.testing.ts';
 
@@ -48,17 +56,21 @@ describe('a request for another layout', () => {
     }));
 
   it('counts what the stores get', { tags: 'ci' }, () =>
-    onCluster({ us: 3 }, async (cluster) => {
-      for (let at = 0; at < 300; at++) await cluster.put('us-1', `key-${at}`, 'value');
-      await cluster.settle();
-      const begun = await changeTo(cluster, regionsOf({ us: 2 }));
-      expect(begun).toMatchObject({ phase: 'announced', copied: { keys: 0, bytes: 0 } });
-      while (cluster.node('us-1').service.layout.status().phase !== 'both') await cluster.time.sleep(250);
-      const { copied, planned } = cluster.node('us-2').service.layout.status();
-      const moved = [...cluster.disk('us-3').durableKeys()].filter((key) => key.startsWith('default.1\0')).length;
-      expect([copied.keys, copied.bytes > moved]).toEqual([moved, true]);
-      expect(Math.abs((planned?.keys ?? 0) - moved)).toBeLessThan(moved / 2);
-    }),
+    onCluster(
+      { us: 3 },
+      async (cluster) => {
+        for (let at = 0; at < 300; at++) await cluster.put('us-1', `key-${at}`, 'value');
+        await cluster.settle();
+        const begun = await changeTo(cluster, regionsOf({ us: 2 }));
+        expect(begun).toMatchObject({ phase: 'announced', copied: { keys: 0, bytes: 0 } });
+        while (cluster.node('us-1').service.layout.status().phase !== 'both') await cluster.time.sleep(250);
+        const { copied, planned } = cluster.node('us-2').service.layout.status();
+        const moved = [...cluster.disk('us-3').durableKeys()].filter((key) => key.startsWith('default.1\0')).length;
+        expect([copied.keys, copied.bytes > moved]).toEqual([moved, true]);
+        expect(Math.abs((planned?.keys ?? 0) - moved)).toBeLessThan(moved / 2);
+      },
+      withOldDefaults,
+    ),
   );
 
   it('counts what a new store gets', () =>
@@ -67,7 +79,8 @@ describe('a request for another layout', () => {
       await startNew(cluster, layoutOf(FOUR).regions);
       await changeTo(cluster, regionsOf(FOUR));
       while (cluster.node('us-1').service.layout.status().phase !== 'switched') await cluster.time.sleep(250);
-      expect(cluster.node('us-1').service.layout.status().copied.keys).toBe(60);
+      // The definition of `default` is copied too.
+      expect(cluster.node('us-1').service.layout.status().copied.keys).toBe(61);
     }));
 
   it('may follow right after another one', { tags: 'ci' }, () =>

@@ -40,7 +40,7 @@ function keyThatMoves(): string {
   const before = layoutOf(FOUR_STORES);
   const after = { ...before, regions: before.regions.map(growSecondStore) };
   for (let at = 0; ; at++) {
-    const key = recordKey(namespaceIdFor('default', 1), `key-${at}`);
+    const key = recordKey(namespaceIdFor('default', 2), `key-${at}`);
     if (holderIn('us', key, before) === 'us-1' && holderIn('us', key, after) === 'us-2') return `key-${at}`;
   }
 }
@@ -108,7 +108,7 @@ describe('a store that must hold more keys after a change of the cluster file', 
       for (const node of ['us-1', 'eu-1', 'ap-1']) await cluster.start(node);
       await cluster.settle();
       const { disk } = cluster.member('us-2');
-      const holdsMoved = () => [...disk.durableKeys()].includes(recordKey(namespaceIdFor('default', 1), MOVED));
+      const holdsMoved = () => [...disk.durableKeys()].includes(recordKey(namespaceIdFor('default', 2), MOVED));
       expect(holdsMoved()).toBe(false);
       let lives = 0;
       for (let isWhole = false; !isWhole; lives++) {
