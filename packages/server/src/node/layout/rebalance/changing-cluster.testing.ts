@@ -55,7 +55,7 @@ export async function untilPhase(cluster: TestCluster, phase: string): Promise<v
 }
 
 export function heldAt(cluster: TestCluster, node: string, namespace = 'default'): number {
-  return [...cluster.disk(node).durableKeys()].filter((key) => key.startsWith(`${namespace}.1\0`)).length;
+  return [...cluster.disk(node).durableKeys()].filter((key) => key.startsWith(`${namespace}.`)).length;
 }
 
 export async function expectAll(
