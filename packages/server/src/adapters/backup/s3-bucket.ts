@@ -62,15 +62,17 @@ export class S3Bucket {
   }
 
   /**
-   * Repeats the request after passing failures. Returns only answers with a status below 300, or one of `alsoGood`.
+   * Repeats the request after passing failures. Returns only answers with a status below 300, or with a status or error code in `alsoGood`.
    * @throws BackupTargetError
    */
-  async send(request: S3Request, alsoGood: readonly number[] = []): Promise<Answer> {
+  async send(request: S3Request, alsoGood: readonly (number | string)[] = []): Promise<Answer> {
+    const isGood = (answer: Answer): boolean =>
+      answer.status < 300 || alsoGood.includes(answer.status) || alsoGood.includes(errorCode(answer));
     for (let tries = 1; ; tries++) {
       const region = this.#region;
       const outcome = await this.#try(request, region).catch((error: Error) => error);
       if (outcome instanceof BackupTargetError) throw outcome;
-      if (!(outcome instanceof Error) && (outcome.status < 300 || alsoGood.includes(outcome.status))) return outcome;
+      if (!(outcome instanceof Error) && isGood(outcome)) return outcome;
       const named = outcome instanceof Error ? region : (regionIn(outcome) ?? region);
       if (tries === TRIES_MAX || (named === region && !isPassing(outcome))) throw this.#failure(request, outcome);
       if (named !== region) this.#region = named;

@@ -152,14 +152,14 @@ it('reads entities in lists, and leaves out what is no object of a backup', asyn
   expect(tokens).toEqual([null, '1&2+34']);
 });
 
-it('writes to storage without conditional writes', async () => {
+it.each([400, 501])('writes to storage that rejects conditional writes with %i', async (status) => {
   const conditions: (string | undefined)[] = [];
   const target = await answering((request, response) => {
     const condition = request.headers['if-none-match'];
     conditions.push(condition);
     request
       .resume()
-      .on('end', () => response.writeHead(condition ? 501 : 200).end(condition && failure('NotImplemented')));
+      .on('end', () => response.writeHead(condition ? status : 200).end(condition && failure('NotImplemented')));
   });
   await target.write('b', new Uint8Array(3));
   await target.write('c', new Uint8Array(3));

@@ -36,9 +36,10 @@ export class S3Target implements BackupTarget {
     if (this.#canWriteConditionally) {
       const { status } = await this.#bucket.send(
         { ...request, headers: { ...headers, 'if-none-match': '*' } },
-        [412, 501],
+        // Storage without conditional writes sends this code with status 400 or 501. A proxy may send 501 without a code.
+        [412, 501, 'NotImplemented'],
       );
-      if (status !== 501) return;
+      if (status < 300 || status === 412) return;
       this.#canWriteConditionally = false;
     }
     await this.#bucket.send(request);
