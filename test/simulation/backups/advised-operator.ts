@@ -44,21 +44,14 @@ export async function ask({ source, wanted, cluster }: Command): Promise<Answer>
 }
 
 /** The commands that an error or a warning advises in place of this one. */
-export function advisedBy(error: string, { source, wanted, ...rest }: Command): readonly Command[] {
-  const isWhole = error.includes('without --prefix') && 'namespace' in wanted;
-  const command = {
-    ...rest,
-    source,
-    wanted: isWhole ? { kind: 'namespace' as const, namespace: wanted.namespace } : wanted,
-  };
-  const advised = [...error.matchAll(/"(--(?:at|without-store) [^"]+)"/g)].map(([, flags = '']): Command => {
+export function advisedBy(error: string, command: Command): readonly Command[] {
+  return [...error.matchAll(/"(--(?:at|without-store) [^"]+)"/g)].map(([, flags = '']): Command => {
     const values = flags.split(' ').filter((word) => !word.startsWith('--'));
     const changed = flags.startsWith('--at')
       ? { atMs: Date.parse(values.join()), ...(flags.endsWith('--allow-missing') && { allowsMissing: true }) }
       : { withoutStores: values };
-    return { ...command, source: { ...source, ...changed } };
+    return { ...command, source: { ...command.source, ...changed } };
   });
-  return advised.length === 0 && isWhole ? [command] : advised;
 }
 
 /** The law: an advised command works. The caller judges its keys, and closes its rows. */

@@ -13,7 +13,7 @@ import { callsOf, SILENT, sourceOf } from './simulated-restore.ts';
 /*
  * Disks are lost under a shop, and an operator restores it, minutes or weeks later. The laws go by what the shop and the operator know:
  *
- * 1. A restore that succeeds has each transfer wholly or not at all. One of fewer keys says that it may cut them.
+ * 1. A restore that succeeds has each transfer wholly or not at all. One among live keys says that it may cut them.
  * 2. Once the cluster is healthy and backed up, the latest moment restores without a flag, whatever was lost.
  * 3. What an error or a warning advises works, and gives right data (`advised-operator.ts`).
  * 4. A restore says so if it leaves out a transfer that the backup has, even if its accounts were written again, and names a time
@@ -214,6 +214,7 @@ class Shop {
     const answer = await ask(command);
     if (answer.plan) await this.#check(command, answer);
     else if (atMs === undefined) throw new InvariantBroken(11, `the latest moment is refused: ${answer.error}`);
+    else if (wanted.kind === 'keys') throw new InvariantBroken(11, `missing keys cannot be added: ${answer.error}`);
     else await checkNothingBetter(answer.error, command, [this.#times.backedUpMs]);
     const text = answer.plan ? answer.notes : answer.error;
     if (text.includes('in no snapshot') && answer.warnings.includes('disks-lost'))
@@ -242,9 +243,9 @@ class Shop {
     if (from.name !== 'bank') {
       if (!isDeepStrictEqual(restored, live)) throw new InvariantBroken(6, text);
       if (warnings.includes('left-out')) throw new InvariantBroken(11, `nothing was lost, but it warns: ${text}`);
-    } else if ('prefix' in wanted && wanted.prefix !== '') {
+    } else if ('prefix' in wanted) {
       if (!warnings.includes('may-split')) throw new InvariantBroken(16, `no word on transactions: ${text}`);
-    } else if (!isWhole(wanted.kind === 'keys' ? { ...restored, ...live } : restored)) {
+    } else if (!isWhole(restored)) {
       // The cluster itself may have half a transfer. A restore may give that only if nothing else is left or wanted, and has to say so.
       const isTold =
         (goesOn || isPruned || source.withoutStores || this.#hasOnlyUncutCopies) && warnings.includes('went-on');

@@ -233,12 +233,12 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('recoveries', 'halfTransferIsToldAfterPruning'),
   },
   'restore-mixes-with-live-transactions': {
-    rule: 'all keys of a namespace with transactions are not restored among its live keys',
+    rule: 'a restore among the live keys of a namespace with transactions warns',
     edits: [
       {
         file: 'packages/server/src/restore/plan/split-transactions.ts',
-        find: 'cluster && !isAllowed',
-        replacement: 'cluster && isAllowed',
+        find: '(await hasLiveKeys()) === false',
+        replacement: '(await hasLiveKeys()) === true',
       },
     ],
     foundBy: scenario('recoveries', 'restoreJoinsNoHalfTransfers'),

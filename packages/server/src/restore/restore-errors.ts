@@ -10,8 +10,6 @@ export type RestoreRefusal =
   /** Some keys are in no complete copy. `stores` have none, and is empty if keys have moved to a store since its last copy. */
   | { readonly kind: 'not-copied'; readonly stores: readonly StoreName[]; readonly namespace: string }
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly Doubt[] }
-  /** All keys of a namespace with transactions are wanted among its live keys. */
-  | { readonly kind: 'would-split'; readonly namespace: string }
   /** The last changes of roles and tokens may be missing. */
   | { readonly kind: 'access-in-doubt' }
   /** The target has got only namespaces with replicas in this region. */
@@ -55,9 +53,8 @@ export interface Leads {
   readonly lostDisks: readonly StoreId[];
 }
 
-/** What was tried in place of a refused restore, and works. After `would-split`, it is a restore of the whole namespace. */
+/** What was tried in place of a refused restore, and works. */
 export type WayOut =
-  | { readonly kind: 'same-moment' }
   | { readonly kind: 'earlier' | 'later' | 'latest'; readonly atMs: number }
   /** A moment before a loss that only `allowsMissing` restores, because no snapshot of transactions has it. */
   | { readonly kind: 'earlier-in-part'; readonly atMs: number }

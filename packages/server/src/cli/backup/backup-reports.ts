@@ -169,7 +169,6 @@ function waysText(ways: readonly WayOut[]): string {
 }
 
 function wayText(way: WayOut): string {
-  if (way.kind === 'same-moment') return '';
   if (way.kind === 'without-lost-disks')
     return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for what the cluster had left after the loss, even parts of transactions`;
   const at = `--at ${new Date(way.atMs).toISOString()}`;
@@ -206,17 +205,6 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
         EXIT.failed,
         `${doubtsText(refusal.namespace, refusal.doubts)} ${adviceText(waysOut, 'takes it as it is')}`,
       );
-    case 'would-split': {
-      const [{ namespace }, flagged] = [refusal, waysOut.map(wayText).join(', or')];
-      const advice =
-        waysOut.length > 0
-          ? `To replace the whole namespace, run the command with --namespace ${namespace}, without --prefix and --replace${flagged && `, and${flagged}`}.`
-          : adviceText([], 'restores the keys all the same');
-      return new CommandFailure(
-        EXIT.failed,
-        `The namespace ${namespace} has had transactions. Restored keys beside its present ones would leave some of them in part. ${advice}`,
-      );
-    }
     case 'access-in-doubt':
       return new CommandFailure(
         EXIT.failed,

@@ -118,7 +118,7 @@ export async function planRestore(
         : { chosen: wanted.kind === 'none' ? [] : [await read.named(wanted.namespace)], skipped: [] };
     if (cluster && wanted.kind !== 'keys') await ensureSettingsKnown(chosen, cluster);
     for (const from of chosen) {
-      await checkSplit(wanted, from, rows, context, source.allowsMissing);
+      await checkSplit(wanted, from, rows, context);
       namespaces.push({
         from,
         into: wanted.kind === 'copy' ? wanted.as : from.name,

@@ -29,28 +29,12 @@ type Refused = Partial<Pick<RestoreRefused, 'leads' | 'refusal'>>;
 type Try = (source: BackupSource) => Promise<Refused | undefined>;
 
 /** Like `planRestore`, but a refusal has its `waysOut`. */
-export async function planOrAdvise(
-  source: BackupSource,
-  wanted: WantedRestore,
-  context: PlanContext,
-): Promise<RestorePlan> {
-  const planning =
-    (one: WantedRestore): Attempt<RestorePlan> =>
-    (from, observer) =>
-      planRestore(from, one, { ...context, observer });
+export function planOrAdvise(source: BackupSource, wanted: WantedRestore, context: PlanContext): Promise<RestorePlan> {
   // Whether another time works does not depend on the keys that the cluster has. The next run tells of those.
   const elsewhen = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
-  try {
-    return await readOrAdvise(source, context.observer, (from, observer) =>
-      planning(from === source ? wanted : elsewhen)(from, observer),
-    );
-  } catch (error) {
-    if (!(error instanceof RestoreRefused && error.refusal.kind === 'would-split')) throw error;
-    const tried = trying(planning({ kind: 'namespace', namespace: error.refusal.namespace }), context.observer);
-    const refused = await tried(source);
-    error.waysOut = refused ? await waysOut(source, refused.leads, tried) : [{ kind: 'same-moment' }];
-    throw error;
-  }
+  return readOrAdvise(source, context.observer, (from, observer) =>
+    planRestore(from, from === source ? wanted : elsewhen, { ...context, observer }),
+  );
 }
 
 /**
