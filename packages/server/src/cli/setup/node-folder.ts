@@ -52,7 +52,7 @@ export async function nodeFiles(
     node: node.name,
     endpoint: ownEndpoint(typeof listening === 'string' ? listening : node.http),
     files: files.map(({ path }) => path),
-    secrets: [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY],
+    secrets: secretsOfNode(shared),
     backups,
     directory: databaseOf(node.store) === undefined ? stores.get(node.name) : undefined,
   };
@@ -61,6 +61,11 @@ export async function nodeFiles(
     { path: 'install.sh', text: installText(installed), mode: 'program' },
   );
   return files.map((file) => ({ ...file, path: inFolder(file.path) }));
+}
+
+/** The files that `install.sh` replaces only with `--replace-secrets`. */
+export function secretsOfNode(shared: readonly NewFile[]): readonly string[] {
+  return [...shared.map(({ path }) => path).filter((path) => path !== NAMES.cluster), NAMES.root, KEY];
 }
 
 /** An operator's other settings stay. */

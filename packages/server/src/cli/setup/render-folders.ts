@@ -10,10 +10,10 @@ export async function renderFolders(
   dependencies: Dependencies,
 ): Promise<void> {
   const folder = resolve(dependencies.folder, flags.folder);
-  const { files, notes } = await render(readerOf(folder), nodeFoldersIn(folder));
+  const { files, notes, installFlags } = await render(readerOf(folder), nodeFoldersIn(folder));
   replaceFiles(folder, files);
   const written = files.map(({ path }) => path);
-  if (flags.json) return printLine(dependencies.stdout, JSON.stringify({ written, notes }));
+  if (flags.json) return printLine(dependencies.stdout, JSON.stringify({ written, notes, installFlags }));
   const byFolder = Map.groupBy(written, (path) =>
     path.startsWith(`${NAMES.nodes}/`) ? path.split('/', 2).join('/') : '.',
   );
@@ -25,6 +25,6 @@ export async function renderFolders(
   const end =
     files.length === 0
       ? 'The folders of all nodes are up to date.'
-      : 'No machine has these files yet. Copy each folder to its machine, and run its install.sh there. Then run "meridian doctor".';
+      : `No machine has these files yet. Copy each folder to its machine, and run "${['install.sh', ...installFlags].join(' ')}" there, one machine at a time. Then run "meridian doctor".`;
   await printLine(dependencies.stderr, [...lines, ...notes, end].join('\n'));
 }

@@ -23,7 +23,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 describe('meridian render', () => {
   it('changes nothing in a folder that is up to date, and needs no key of the root for that', async () => {
     rmSync(join(folder, 'ca.key'));
-    expect(await render()).toEqual({ written: [], notes: [] });
+    expect(await render()).toEqual({ written: [], notes: [], installFlags: [] });
     edit(/us\.example/g, 'new.example');
     expect((await run('render')).err).toContain('ca.key: there is no such file, and us-1 needs a new certificate');
     expect(read('nodes/us-2/cluster.yaml')).toContain('us.example');
@@ -39,6 +39,14 @@ describe('meridian render', () => {
       expect(statSync(join(folder, 'nodes/mars-1', file)).mode & 0o777).toBe(0o600);
     }
     expect(read('nodes/mars-1/install.sh')).toContain('cart.token');
+  });
+
+  it('prints the flags that install.sh needs for the change', async () => {
+    writeFileSync(join(folder, 'cluster.secret'), 'another secret of sixteen bytes');
+    expect((await run('render')).err).toContain('"install.sh --restart --replace-secrets"');
+    writeFileSync(join(folder, 'cart.token'), 'a token');
+    edit('  tokens:\n', '  tokens:\n    - { name: cart, tokenFile: ./cart.token, roles: [reader] }\n');
+    expect((await run('render')).err).toContain('"install.sh --restart"');
   });
 
   it('lets install.sh create the folders of backups, if the service can write there', async () => {

@@ -5,13 +5,15 @@ import { SettingError } from '../../config/setting-error.ts';
 import { textOf } from './cluster-text.ts';
 import { unreachableByUnit } from './install-script.ts';
 import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
-import { nodeFiles } from './node-folder.ts';
+import { nodeFiles, secretsOfNode } from './node-folder.ts';
 import { editionOf, recordChanges } from './store-editions.ts';
 
 export interface Rendered {
   /** Those that are missing or differ. */
   readonly files: readonly NewFile[];
   readonly notes: readonly string[];
+  /** What `install.sh` needs on a machine that runs with the previous files. */
+  readonly installFlags: readonly string[];
 }
 
 const NO_FOLDER =
@@ -68,7 +70,17 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
       return problem ? `The backup ${name} works only without install.sh: ${problem}.` : [];
     }),
   ];
-  return { files: files.filter(({ path, text: wanted }) => read(path) !== wanted), notes };
+  const changed = files.filter(({ path, text: wanted }) => read(path) !== wanted);
+  const replaces = (name: string): boolean =>
+    changed.some(
+      ({ path }) => read(path) !== undefined && folders.some((node) => path === `${NAMES.nodes}/${node}/${name}`),
+    );
+  const replacesSecret = secretsOfNode(shared).some(replaces);
+  const installFlags = [
+    ...(replacesSecret || replaces(NAMES.cluster) ? ['--restart'] : []),
+    ...(replacesSecret ? ['--replace-secrets'] : []),
+  ];
+  return { files: changed, notes, installFlags };
 }
 
 const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nodes);
