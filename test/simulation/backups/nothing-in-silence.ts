@@ -9,6 +9,7 @@ import { type RestoredNamespace, restore } from '@meridian/server/restore/restor
 import { RestoreInterrupted, RestoreRefused } from '@meridian/server/restore/restore-errors';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { untilChanged } from '../cluster/waits.ts';
+import { judgeCounts } from './counted-keys.ts';
 import { Operator } from './operator.ts';
 import { callsOf, SILENT, sourceOf, timeOf } from './simulated-restore.ts';
 
@@ -114,7 +115,7 @@ async function followAdvice(
 }
 
 /** The connection breaks once `endsAfter` namespaces are restored. */
-async function restoreAndJudge(
+export async function restoreAndJudge(
   operator: Operator,
   source: BackupSource,
   wanted: WantedRestore,
@@ -129,7 +130,9 @@ async function restoreAndJudge(
   const plan = await planRestore(source, wanted, context);
   const onRestored = async (result: RestoredNamespace) => void results.push(result);
   try {
-    await restore(plan, { ...context, time: timeOf(operator.cluster), confirm: async () => {}, onRestored });
+    await judgeCounts(operator, plan, () =>
+      restore(plan, { ...context, time: timeOf(operator.cluster), confirm: async () => {}, onRestored }),
+    );
   } finally {
     await plan.rows.close();
   }

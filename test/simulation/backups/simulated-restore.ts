@@ -96,8 +96,8 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
   const regions = Map.groupBy(cluster.onePerStore(), ({ region }) => region);
   const unused = () => Promise.reject(new Error('only a restore of roles and tokens asks this'));
   const live = (name: string) => service.namespaces.all().find((one) => one.name === name);
-  const itemsOf = async (name: string) =>
-    (await inVirtualTime(cluster, service.listing.list(name, { prefix: '', limit: 1_000 }, options()))).items;
+  const itemsOf = async (name: string, prefix = '') =>
+    (await inVirtualTime(cluster, service.listing.list(name, { prefix, limit: 1_000 }, options()))).items;
   return {
     namespaceNames: async () => service.namespaces.all().map(({ name }) => name),
     async settingsOf(name) {
@@ -108,8 +108,8 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     hasKeys: async (name) => (await itemsOf(name)).length > 0,
     // No simulated operator reads the warning about locks.
     hasKeysWithTtl: async () => true,
-    async *list(name) {
-      for (const { key, values } of await itemsOf(name))
+    async *list(name, quickly) {
+      for (const { key, values } of await itemsOf(name, quickly?.prefix))
         yield {
           key,
           writtenMs: Math.max(...values.map(({ timeMs }) => timeMs)),

@@ -391,4 +391,15 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('backup-months'),
   },
+  'plan-hides-removed-keys': {
+    rule: 'a plan counts the live keys that the restore removes',
+    edits: [
+      {
+        file: 'packages/server/src/restore/plan/key-changes.ts',
+        find: "'kept' : 'removed'",
+        replacement: "'kept' : 'kept'",
+      },
+    ],
+    foundBy: scenario('restore-plans', 'planCountsLiveKeys'),
+  },
 };

@@ -31,6 +31,11 @@ export interface ClusterCondition {
   readonly earlierNodes: readonly string[];
 }
 
+export interface QuickListing {
+  readonly prefix: string;
+  readonly signal: AbortSignal;
+}
+
 /**
  * The calls of the cluster that a restore makes. They fail with the errors of the client package, which tell whether a
  * retry can help. `cli/backup/backup-cluster.ts` makes them over HTTP.
@@ -42,8 +47,8 @@ export interface RestoreCluster {
   namespaceId(name: string): Promise<string>;
   hasKeys(namespace: string): Promise<boolean>;
   hasKeysWithTtl(namespace: string, prefix: string): Promise<boolean>;
-  /** Lists the keys in order, as a quorum shows them. */
-  list(namespace: string): AsyncIterable<LiveKey>;
+  /** Lists the keys in order, as a quorum shows them. With `quickly`, it fails at the first error, or when the signal aborts. */
+  list(namespace: string, quickly?: QuickListing): AsyncIterable<LiveKey>;
   /** How many stores each region has. */
   regions(): Promise<ReadonlyMap<string, number>>;
   condition(): Promise<ClusterCondition>;

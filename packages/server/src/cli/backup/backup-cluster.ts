@@ -33,7 +33,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
       for await (const { expiresAt } of keys) if (expiresAt) return true;
       return false;
     },
-    list: (namespace) => listValues(client, namespace),
+    list: (namespace, quickly) => listValues(client, namespace, quickly),
     regions: async () =>
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
     async condition() {

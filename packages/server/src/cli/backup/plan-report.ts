@@ -1,6 +1,7 @@
-import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
+import { bytesText, countText, durationText, plural } from '@meridian/client/reports/figures';
 import { isSamePlacement } from '@meridian/core/cluster/placement/layout';
 import { ALL_SETTINGS } from '@meridian/core/cluster/placement/namespace-settings';
+import type { KeyChanges } from '../../restore/plan/key-changes.ts';
 import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan/plan-restore.ts';
 import type { SettingChange } from '../../restore/plan/restored-settings.ts';
 import type { Output } from '../dependencies.ts';
@@ -16,16 +17,25 @@ const SKIPPED: Readonly<Record<Skipped['reason'], string>> = {
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
 
-export async function printPlan(output: Output, plan: RestorePlan): Promise<void> {
+const NOT_COUNTED = { slow: 'that takes too long', unreadable: 'they cannot be read' };
+
+/** Without a cluster, a plan has no `liveKeys`. */
+export interface CountedPlan extends RestorePlan {
+  readonly liveKeys?: ReadonlyMap<string, KeyChanges> | undefined;
+}
+
+export async function printPlan(output: Output, plan: CountedPlan): Promise<void> {
   for (const line of linesOf(plan)) await printLine(output, line);
 }
 
-function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows }: RestorePlan): Generator<string> {
+function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows, liveKeys }: CountedPlan): Generator<string> {
   const [earliest, latest] = [secondText(atMs), secondText(rows.atMs)];
   yield `As of ${earliest}${latest === earliest ? '' : `, with later writes up to ${latest}`}:`;
   for (const planned of namespaces) {
     const { from, into, keys, bytes } = planned;
     yield `  ${from.name}${into === from.name ? '' : ` into ${into}`}: ${plural(keys, 'key')}, ${bytesText(bytes)}`;
+    const changes = liveKeys?.get(into);
+    if (changes) yield `    ${keyChangesText(changes)}`;
     for (const remark of remarksOn(planned)) yield `    ${remark}`;
   }
   for (const one of skipped) yield `  ${skippedText(one)}`;
@@ -34,6 +44,12 @@ function* linesOf({ atMs, namespaces, skipped, access, withAccess, rows }: Resto
   if (access.tokens.length > 0)
     yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any that was revoked after that time will work again.`;
   if (access.roles.length > 0) yield '    Roles that exist keep their rights.';
+}
+
+function keyChangesText(changes: KeyChanges): string {
+  if ('notCounted' in changes) return `Live keys: not counted, because ${NOT_COUNTED[changes.notCounted]}.`;
+  const counts = Object.entries(changes).map(([change, keys]) => `${countText(keys)} ${change}`);
+  return `Live keys: ${counts.join(', ')}.`;
 }
 
 function* remarksOn(planned: PlannedNamespace): Generator<string> {

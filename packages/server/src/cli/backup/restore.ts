@@ -1,6 +1,7 @@
 import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
+import { countKeyChanges } from '../../restore/plan/key-changes.ts';
 import type { RestorePlan, WantedRestore } from '../../restore/plan/plan-restore.ts';
 import { planOrAdvise } from '../../restore/plan/ways-out.ts';
 import { type RestoredNamespace, restore } from '../../restore/restore.ts';
@@ -15,9 +16,12 @@ import { printLine, printNote } from '../output/print.ts';
 import { REAL_TIME, restoreClusterOf } from './backup-cluster.ts';
 import { explained, printingObserver } from './backup-reports.ts';
 import { isFixedTime, openSource, type ReadingFlags, secondText } from './backup-target.ts';
-import { accessText, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
+import { accessText, type CountedPlan, changesText, ledgerText, printPlan, skippedText } from './plan-report.ts';
 import { inScratchFolder } from './scratch-folder.ts';
 import { UnfinishedRestore } from './unfinished-restore.ts';
+
+/** Counting the live keys delays a restore by at most the first time. With `--plan`, the counts are the purpose. */
+const [COUNT_MS_MAX, PLAN_COUNT_MS_MAX] = [5_000, 30_000];
 
 interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly as?: string;
@@ -42,7 +46,7 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     const { placement, access: withAccess } = flags;
     const plan = await planOrAdvise(source, wanted, { cluster: asked, observer, placement, withAccess });
     try {
-      await showPlan(plan, flags, dependencies);
+      await showPlan(await counted(plan, asked, flags), flags, dependencies);
       await showAssumedMoment(plan, flags, dependencies);
       if (flags.plan) return;
       let [postponed, beganMs] = [0, 0];
@@ -70,6 +74,17 @@ export function restoreBackup(given: string, flags: RestoreFlags, dependencies: 
     }
   };
   return unfinished.during(() => inScratchFolder(dependencies.signals, inFolder)).catch(explained(given, flags));
+}
+
+async function counted(
+  plan: RestorePlan,
+  cluster: RestoreCluster | undefined,
+  flags: RestoreFlags,
+): Promise<CountedPlan> {
+  const isShown = flags.plan || !flags.json;
+  if (!cluster || !isShown) return plan;
+  const signal = AbortSignal.timeout(flags.plan ? PLAN_COUNT_MS_MAX : COUNT_MS_MAX);
+  return { ...plan, liveKeys: await countKeyChanges(plan, { cluster, nowMs: Date.now(), signal }) };
 }
 
 /** Keys that are the same at two moments cannot tell which of them the interrupted restore was of. */
@@ -150,7 +165,7 @@ function wantedOf({
 }
 
 /** With `--plan`, the plan is the result and goes to stdout. Otherwise it only comes before the question, on stderr. */
-async function showPlan(plan: RestorePlan, flags: RestoreFlags, { stdout, stderr }: Dependencies): Promise<void> {
+async function showPlan(plan: CountedPlan, flags: RestoreFlags, { stdout, stderr }: Dependencies): Promise<void> {
   const missing = missingAccess(plan);
   if (!flags.json) {
     const output = flags.plan ? stdout : stderr;
@@ -160,7 +175,11 @@ async function showPlan(plan: RestorePlan, flags: RestoreFlags, { stdout, stderr
     return;
   }
   if (!flags.plan) return;
-  const namespaces = plan.namespaces.map(({ from, ...planned }) => ({ namespace: from.name, ...planned }));
+  const namespaces = plan.namespaces.map(({ from, isIntoEmpty: _, ...planned }) => ({
+    namespace: from.name,
+    ...planned,
+    liveKeys: plan.liveKeys?.get(planned.into),
+  }));
   const { roles, tokens } = plan.access;
   const access = plan.withAccess && { roles: roles.map(({ name }) => name), tokens: tokens.map(({ name }) => name) };
   await printLine(
@@ -197,6 +216,7 @@ function showRestored(
   const expired = counts.expired > 0 ? ` ${plural(counts.expired, 'key')} had expired.` : '';
   const lines = [
     `Restored ${plural(counts.written, 'key')} of ${namespace} in ${durationText(tookMs - beganMs)}.${kept}${expired}`,
+    ...(counts.kept > 0 ? ['To overwrite existing values too, add --replace.'] : []),
     ...(withLedger > 0 ? [ledgerText(withLedger)] : []),
     ...(changes.length > 0
       ? [

@@ -6,6 +6,7 @@ import { inFittingParts } from '../../bulk/fitting-parts.ts';
 import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
 import type { AnsweredValue } from '../../restore/compare/compare-reads.ts';
 import type { LiveKey, RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
+import type { QuickListing } from '../../restore/surroundings.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 
@@ -42,12 +43,17 @@ export function runningClusterOf(flags: ClientFlags, dependencies: Dependencies)
 }
 
 /** Lists the keys in order, as a quorum shows them. */
-export async function* listValues(client: MeridianClient, namespace: string): AsyncGenerator<LiveKey> {
+export async function* listValues(
+  client: MeridianClient,
+  namespace: string,
+  quickly?: QuickListing,
+): AsyncGenerator<LiveKey> {
+  const range = { values: true, pageSize: PAGE_SIZE, ...(quickly && { prefix: quickly.prefix }) };
   let cursor: string | undefined;
+  const next = () =>
+    client.listPage(range, cursor, { namespace, consistency: 'quorum', ...(quickly && { signal: quickly.signal }) });
   do {
-    const page = await retrying(() =>
-      client.listPage({ values: true, pageSize: PAGE_SIZE }, cursor, { namespace, consistency: 'quorum' }),
-    );
+    const page = await (quickly ? next() : retrying(next));
     for (const item of page.items) {
       const writtenMs = Math.max(...(item.siblings ?? [item]).map(({ time }) => (time ? Date.parse(time) : 0)));
       yield { key: item.key, values: valuesOf(item), writtenMs };

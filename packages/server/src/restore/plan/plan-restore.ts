@@ -50,6 +50,8 @@ export interface PlannedNamespace extends NamespaceSize {
   readonly changes: readonly SettingChange[];
   /** Whether a restore of everything has found keys in the live namespace. */
   readonly replacesKeys: boolean;
+  /** Whether the cluster is known to have no keys under the name `into`. */
+  readonly isIntoEmpty: boolean;
 }
 
 /** A namespace that a restore of everything does not write. */
@@ -119,13 +121,16 @@ export async function planRestore(
     if (cluster && wanted.kind !== 'keys') await ensureSettingsKnown(chosen, cluster);
     for (const from of chosen) {
       await checkSplit(wanted, from, rows, context);
+      const into = wanted.kind === 'copy' ? wanted.as : from.name;
       namespaces.push({
         from,
-        into: wanted.kind === 'copy' ? wanted.as : from.name,
+        into,
         hasEveryKey: await read.check(from),
         ...(await rows.sizeOf(from, source.nowMs)),
         ...(await placed(from, wanted, regions, context)),
         replacesKeys: occupied.has(from.name),
+        isIntoEmpty:
+          cluster !== undefined && !(wanted.kind === 'all' ? occupied.has(into) : await cluster.settingsOf(into)),
       });
     }
     if ('prefix' in wanted && wanted.prefix !== '' && namespaces.every(({ keys }) => keys === 0))
