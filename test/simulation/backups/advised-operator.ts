@@ -74,3 +74,13 @@ export async function checkNothingBetter(error: string, command: Command, timesM
       throw new InvariantBroken(11, `--at ${new Date(atMs).toISOString()} works, but the error is "${error}"`);
   }
 }
+
+/** The values that a command would restore into its first namespace, and its warnings. */
+export async function restoredBy(command: Command): Promise<{ values: Record<string, string>; notes: string }> {
+  const answer = await ask(command);
+  if (!answer.plan) throw new InvariantBroken(11, `a restore is refused: ${answer.error}`);
+  const { rows, namespaces } = answer.plan;
+  const keys = await Array.fromAsync(rows.keys(namespaces[0]!.from)).finally(() => rows.close());
+  const texts = keys.map(({ key, values }) => [key, values.map(({ body }) => Buffer.from(body ?? [])).join()]);
+  return { values: Object.fromEntries(texts), notes: answer.notes };
+}

@@ -402,4 +402,26 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('restore-plans', 'planCountsLiveKeys'),
   },
+  'new-disk-hides-writes': {
+    rule: 'a restore names the writes that only the backup of a replaced disk has',
+    edits: [
+      {
+        file: 'packages/server/src/restore/read-backup.ts',
+        find: 'await noteReplacedDisks(reading, rows);',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('restore-plans', 'planNamesWritesOfReplacedDisk'),
+  },
+  'deleted-key-counts-as-unreplicated': {
+    rule: 'a write that a replica had merged was not lost with a replaced disk',
+    edits: [
+      {
+        file: 'packages/server/src/restore/losses/replaced-disks.ts',
+        find: 'if (wasMerged) continue;',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('restore-plans', 'planNamesWritesOfReplacedDisk'),
+  },
 };

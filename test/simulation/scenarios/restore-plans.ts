@@ -1,8 +1,8 @@
 // The plan of a restore says what it will change, and what it leaves out.
 
-import { deepStrictEqual, ok } from 'node:assert';
+import { deepStrictEqual, match, ok } from 'node:assert';
 import { countKeyChanges } from '@meridian/server/restore/plan/key-changes';
-import { ask } from '../backups/advised-operator.ts';
+import { advisedBy, ask, restoredBy } from '../backups/advised-operator.ts';
 import { restoreAndJudge } from '../backups/nothing-in-silence.ts';
 import { Operator } from '../backups/operator.ts';
 import { callsOf, sourceOf } from '../backups/simulated-restore.ts';
@@ -63,4 +63,52 @@ export async function planGoesOnWithoutCounts(): Promise<void> {
   const withoutQuorum = await count(new AbortController().signal);
   await plan.rows.close();
   deepStrictEqual([late, withoutQuorum], [{ notCounted: 'slow' }, { notCounted: 'unreadable' }]);
+}
+
+/** A store backs up its last writes, and loses its disk. A key is then deleted, so that only the old disk's copy has it. */
+async function afterNewDisk(isAlone: boolean, seed: number): Promise<Operator> {
+  const operator = new Operator(seed);
+  const { cluster } = operator;
+  const [member, ...others] = cluster.members;
+  await operator.heal();
+  await write(operator, { changed: '1', deleted: '1', old: '1' });
+  await operator.settle();
+  if (isAlone) operator.stop(others);
+  await write(operator, { added: '2', changed: '2', deleted: null });
+  await operator.wait(1_000);
+  await operator.backUp(0);
+  cluster.replaceDisk(member!);
+  await operator.settle();
+  await write(operator, { later: '3', old: null });
+  await operator.wait(8_000);
+  await operator.backUp(0);
+  return operator;
+}
+
+export async function planNamesWritesOfReplacedDisk(): Promise<void> {
+  for (const seed of [1, 2]) {
+    const operator = await afterNewDisk(true, seed);
+    const latest = () => ({ source: sourceOf(operator.cluster), wanted: WHOLE });
+    const { values, notes } = await restoredBy(latest());
+    deepStrictEqual(values, { changed: '1', deleted: '1', later: '3' });
+    match(notes, /writes of 3 keys \("added", "changed", "deleted"\)/);
+    const advised = [];
+    for (const command of advisedBy(notes, latest())) advised.push((await restoredBy(command)).values);
+    deepStrictEqual(advised, [
+      { added: '2', changed: '2', later: '3' },
+      { added: '2', changed: '2', old: '1' },
+    ]);
+
+    await write(operator, { added: '2', changed: '2', deleted: null });
+    await operator.backUp(0);
+    deepStrictEqual((await restoredBy(latest())).notes, '');
+  }
+}
+
+export async function planIgnoresHarmlessNewDisk(): Promise<void> {
+  const { cluster } = await afterNewDisk(false, 1);
+  deepStrictEqual(await restoredBy({ source: sourceOf(cluster), wanted: WHOLE }), {
+    values: { added: '2', changed: '2', later: '3' },
+    notes: '',
+  });
 }

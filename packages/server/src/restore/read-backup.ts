@@ -5,6 +5,7 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
 import type { BackupListing, Segment } from '../node/backup/listing.ts';
 import type { Backup } from '../ports/backup-target.ts';
+import { noteReplacedDisks } from './losses/replaced-disks.ts';
 import {
   departedAmong,
   forkedAmong,
@@ -33,7 +34,7 @@ import type { Caveat, Observer, Warning } from './surroundings.ts';
  *   deleted (`merge/outdated-rows.ts`).
  * - **Whole**: each key is in enough intact copies (`merge/replica-map.ts`), and keys of transactions come from one cut (`merge/cut-points.ts`).
  * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`merge/chosen-copies.ts`), and those of
- *   lost disks add only what cannot contradict it (`losses/lost-disks.ts`, `losses/before-loss.ts`).
+ *   lost disks add only what cannot contradict it (`losses/lost-disks.ts`, `losses/before-loss.ts`, `losses/replaced-disks.ts`).
  */
 
 /** The last copies of stores that are backed up continuously are closer together than this. */
@@ -134,6 +135,7 @@ async function addOldCopies(reading: BackupReading, rows: MergedRows, all: reado
 
 async function finish(reading: BackupReading, rows: MergedRows, listing: BackupListing): Promise<readonly Warning[]> {
   const ofLosses = await settle(reading, rows);
+  await noteReplacedDisks(reading, rows);
   const readCut = (cut: readonly StorePoint[], names: readonly string[], skipsLost?: boolean): Promise<MergedRows> => {
     const ofCut: BackupReading = {
       ...reading,

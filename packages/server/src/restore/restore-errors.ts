@@ -51,6 +51,8 @@ export interface Leads {
   readonly earlierMs: readonly number[];
   readonly laterMs?: readonly number[];
   readonly lostDisks: readonly StoreId[];
+  /** The disks whose copies hide those of replaced ones. */
+  readonly newDisks?: readonly StoreId[];
 }
 
 /** What was tried in place of a refused restore, and works. */
@@ -58,7 +60,7 @@ export type WayOut =
   | { readonly kind: 'earlier' | 'later' | 'latest'; readonly atMs: number }
   /** A moment before a loss that only `allowsMissing` restores, because no snapshot of transactions has it. */
   | { readonly kind: 'earlier-in-part'; readonly atMs: number }
-  | { readonly kind: 'without-lost-disks'; readonly stores: readonly string[] };
+  | { readonly kind: 'without-lost-disks' | 'without-new-disks'; readonly stores: readonly string[] };
 
 /** The restore has ended before it changed anything. `cli/backup/backup-reports.ts` has a sentence for each reason. */
 export class RestoreRefused extends Error {

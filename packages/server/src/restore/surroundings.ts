@@ -114,6 +114,8 @@ export type Warning =
   | { readonly kind: 'store-undone'; readonly store: StoreName }
   /** Writes that the cluster lost with these disks are taken from their last copies. */
   | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
+  /** The last copy of this replaced disk needs another key, so it was not searched for unreplicated writes. */
+  | { readonly kind: 'disk-locked'; readonly store: StoreId }
   /** Only some keys are restored of a namespace that has had transactions. */
   /** With `isOnlyLater`, the namespace had had no transaction at the restored moment. */
   | { readonly kind: 'may-split'; readonly namespace: string; readonly isOnlyLater?: boolean }

@@ -17,6 +17,10 @@ const MOMENTS = {
   later: 'that later moment',
   latest: 'the latest moment',
 };
+const WITHOUT_DISKS = {
+  'without-lost-disks': 'what the cluster had left after the loss, even parts of transactions',
+  'without-new-disks': 'the old disk in place of the new one, with the later writes that other stores have',
+};
 
 interface ReportFlags {
   readonly json?: boolean;
@@ -56,6 +60,8 @@ export function warningText(warning: Warning): string {
       return `The store ${warning.store} was last copied before most disks were put back from older copies, so it is left out. An earlier --at gives what the cluster had before that.`;
     case 'disks-lost':
       return `The cluster lost writes with ${warning.stores.join(', ')}. They are taken from the last copy of each such disk, unless the key was written since. --without-store with its id leaves a disk out.`;
+    case 'disk-locked':
+      return `The last copy of the replaced disk ${warning.store} needs another --key-file. Any writes that only this disk had are left out.`;
     case 'went-on':
       return `The cluster once lost disks of ${warning.namespace}, and this is restored from what was left. A transaction that the loss has cut is there in part, as the cluster had it.`;
     case 'left-out': {
@@ -122,6 +128,8 @@ function doubtText(doubt: Doubt): string {
       return `${keys} may have been deleted after the last copy of ${stores}, or may never have reached the other stores.`;
     case 'lost-disk':
       return `${keys} may have been lost with ${stores}, or may have been deleted.`;
+    case 'replaced-disk':
+      return `Only the backup of ${stores} has writes of ${keys}: the disk was replaced before it had replicated them.`;
     case 'lost-disk-damaged':
       return `The cluster lost writes with ${stores}, whose last copy is damaged.`;
     case 'written-since-loss':
@@ -169,8 +177,8 @@ function waysText(ways: readonly WayOut[]): string {
 }
 
 function wayText(way: WayOut): string {
-  if (way.kind === 'without-lost-disks')
-    return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for what the cluster had left after the loss, even parts of transactions`;
+  if ('stores' in way)
+    return ` with "${way.stores.map((id) => `--without-store ${id}`).join(' ')}" for ${WITHOUT_DISKS[way.kind]}`;
   const at = `--at ${new Date(way.atMs).toISOString()}`;
   if (way.kind === 'earlier-in-part')
     return ` with "${at} --allow-missing" for the last copies before the loss, even parts of transactions`;

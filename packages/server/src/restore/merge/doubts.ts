@@ -11,6 +11,8 @@ export type DoubtReason =
   /** Only the copy of a lost disk has the keys. They may have been deleted since. */
   | 'lost-disk'
   | 'lost-disk-damaged'
+  /** Only the last copies of replaced disks have writes of these eventual keys. They were never replicated. */
+  | 'replaced-disk'
   /** Only lost disks have the last writes of these strong keys, and other keys were written without knowing of them. */
   | 'written-since-loss'
   /** Only lost disks show the last writes of these keys before a loss, and the keys were written again since. */

@@ -1,4 +1,4 @@
-import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
 import type { Doubt, DoubtReason } from '../merge/doubts.ts';
@@ -69,5 +69,14 @@ export function leadsFrom(
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
     laterMs: [ofUncopied, segments].flatMap((some) => timesAfter(rows.atMs, some)),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
+    newDisks: doubts
+      .flatMap(({ reason, stores }) => (reason === 'replaced-disk' ? [...stores] : []))
+      .flatMap((id) => disksAfter(id, segments)),
   };
+}
+
+function disksAfter(id: StoreId, segments: readonly Segment[]): readonly StoreId[] {
+  const lastMs = segments.reduce((last, { store, atMs }) => (store === id ? Math.max(last, atMs) : last), 0);
+  const later = segments.filter(({ store, atMs }) => storeNameOf(store) === storeNameOf(id) && atMs > lastMs);
+  return [...new Set(later.map(({ store }) => store))];
 }

@@ -1,4 +1,6 @@
+import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { BackupTargetError } from '../../ports/backup-target.ts';
+import type { Doubt } from '../merge/doubts.ts';
 import type { MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read-backup.ts';
 import { type Leads, type RestoreRefusal, RestoreRefused, type WayOut } from '../restore-errors.ts';
@@ -79,12 +81,39 @@ async function waysToLeftOut(
   attempt: Attempt<Read>,
   observer: Observer,
 ): Promise<readonly WayOut[]> {
+  const replaced = doubts.find(({ reason }) => reason === 'replaced-disk');
+  const toReplaced = replaced ? await waysToReplaced(source, replaced, leads, attempt, observer) : [];
+  if (replaced && doubts.length === 1) return toReplaced;
   const isAfterCut = doubts.some(({ reason }) => reason === 'lost-since-cut');
   const tried = trying(attempt, observer, (warning) =>
     warning.kind === 'left-out' && warning.namespace === namespace ? warning.leads : undefined,
   );
   const way = await (isAfterCut ? withoutLostDisks(source, leads, tried) : earlierTime(source, leads, tried, true));
-  return way ? [way] : [];
+  return way ? [way, ...toReplaced] : toReplaced;
+}
+
+/** A way counts only if it reads the last copy of the disk that was replaced last. Its own plan names any disk before that. */
+async function waysToReplaced(
+  source: BackupSource,
+  { stores: disks, copiedAtMs }: Doubt,
+  { newDisks = [] }: Leads,
+  attempt: Attempt<Read>,
+  observer: Observer,
+): Promise<readonly WayOut[]> {
+  const works = async (flags: Partial<BackupSource>): Promise<boolean> => {
+    let isRead = false;
+    const watched: Attempt<Read> = async (...args) => {
+      const { rows } = await attempt(...args);
+      isRead = rows.point.some(({ id, atMs }) => disks.has(id) && atMs === copiedAtMs);
+      return { rows };
+    };
+    return !(await trying(watched, observer)({ ...source, ...flags })) && isRead;
+  };
+  const stores = [...new Set([...(source.withoutStores ?? []), ...newDisks])];
+  const ways: WayOut[] = (await works({ withoutStores: stores })) ? [{ kind: 'without-new-disks', stores }] : [];
+  for (const atMs of [copiedAtMs, copiedAtMs + HOLD_MS_MAX])
+    if (await works({ atMs })) return [...ways, { kind: 'earlier', atMs }];
+  return ways;
 }
 
 /** A warning for which `leadsOf` returns any counts as a refusal. */

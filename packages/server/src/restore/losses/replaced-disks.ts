@@ -1,0 +1,83 @@
+import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { shownValues } from '@meridian/core/record/view/whole-values';
+import { decompress } from '../../adapters/compression/codings.ts';
+import { BackupTargetError } from '../../ports/backup-target.ts';
+import { type BackupReading, withMerged } from '../merge/merge-copies.ts';
+import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
+import { mergedBytes } from '../merge/row-table.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
+import { lastPoints, type StorePoint } from '../points/restore-point.ts';
+import { areLostIn, lossesKnownTo, mayHaveLost } from './lost-disks.ts';
+
+/*
+ * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster reports no loss, since most
+ * replicas are intact, and the copy of the new disk hides that of the old one. Clients went on without those writes, so a restore leaves
+ * them out, but says so.
+ */
+
+/** Notes the keys whose writes only the last copy of a replaced disk has. It changes no row. */
+export async function noteReplacedDisks(reading: BackupReading, rows: MergedRows): Promise<void> {
+  // Without claims, a lost write looks like a deleted key.
+  if (!rows.copies.every(({ summary }) => summary)) return;
+  const eventual = (await rows.namespaces()).filter(({ definition }) => definition.mode !== 'strong');
+  for (const tail of unreplicatedTails(reading, rows))
+    await withMerged(reading, [tail], async (replaced) => {
+      for (const namespace of eventual) await noteIn(namespace, rows, replaced, tail);
+      await replaced.close();
+    }).catch(async (error: unknown) => {
+      if (!(error instanceof BackupTargetError && error.problem === 'LOCKED')) throw error;
+      await reading.observer.warn({ kind: 'disk-locked', store: tail.id });
+    });
+}
+
+const claimOf = ({ summary }: StoreCopy, id: StoreId): number => summary?.claims[id] ?? 0;
+
+/** For each replaced disk, the segments from the first write on that its successor, or another store, has not merged. */
+function* unreplicatedTails({ segments }: BackupReading, { copies }: MergedRows): Generator<StorePoint> {
+  for (const [id, own] of Map.groupBy(segments, ({ store }) => store)) {
+    const successor = copies.find(({ point }) => point.store === storeNameOf(id));
+    if (!successor || copies.some(({ point }) => point.id === id)) continue;
+    const [last] = lastPoints(own, Number.POSITIVE_INFINITY, true);
+    if (!last?.segments.some(({ upTo }) => upTo > claimOf(successor, id))) continue;
+    const claims = copies.map((copy) => claimOf(copy, id)).filter((claim) => claim > 0);
+    const merged = claims.length > 0 ? Math.min(...claims) : 0;
+    // Segments in key order may have any sequence up to that of the first end.
+    const isInFullCopy = merged < (last.segments.find(({ isEnd }) => isEnd)?.upTo ?? 0);
+    yield { ...last, segments: last.segments.filter(({ upTo }) => isInFullCopy || upTo > merged) };
+  }
+}
+
+async function noteIn(
+  { id, definition }: BackupNamespace,
+  rows: MergedRows,
+  replaced: MergedRows,
+  disk: StorePoint,
+): Promise<void> {
+  const map = await rows.replicaMap(id);
+  const reported = lossesKnownTo(rows.copies).filter(
+    (loss) => loss.stores.includes(disk.store) && versionByClock(disk.atMs) < loss.mark && mayHaveLost(loss, id),
+  );
+  const view = { nowMs: rows.atMs, isLww: definition.conflict === 'lww', decompress };
+  const shown = (row: Uint8Array | undefined): ReadonlySet<string> =>
+    new Set(row && shownValues(decodeRecord(row), view).map(({ body }) => Buffer.from(body ?? []).toString('latin1')));
+  for await (const page of replaced.table.pages(id)) {
+    const found = await rows.table.get(page.map(([key]) => key));
+    for (const [at, [key, row]] of page.entries()) {
+      const replicas = map.of(key);
+      // `lost-disks.ts` deals with the losses that the cluster has reported.
+      if (isRegisterBytes(row) || reported.some((loss) => areLostIn(loss, replicas))) continue;
+      const wasMerged = [...decodeRecord(row).vector].every(([origin, sequence]) =>
+        [...replicas.keys()].some((copy) => claimOf(copy, origin) >= sequence),
+      );
+      if (wasMerged) continue;
+      // Values are compared, because a restore that has brought the key back wrote it under another dot.
+      const [without, including] = [shown(found[at]), shown(mergedBytes(found[at], row))];
+      if (without.size !== including.size || [...including].some((value) => !without.has(value)))
+        rows.doubt('replaced-disk', key, replaced.copies);
+    }
+  }
+  rows.doubts.noteLeftOut(id, 'replaced-disk');
+}
