@@ -80,7 +80,9 @@ export async function restoredBy(command: Command): Promise<{ values: Record<str
   const answer = await ask(command);
   if (!answer.plan) throw new InvariantBroken(11, `a restore is refused: ${answer.error}`);
   const { rows, namespaces } = answer.plan;
-  const keys = await Array.fromAsync(rows.keys(namespaces[0]!.from)).finally(() => rows.close());
-  const texts = keys.map(({ key, values }) => [key, values.map(({ body }) => Buffer.from(body ?? [])).join()]);
-  return { values: Object.fromEntries(texts), notes: answer.notes };
+  const texts: Record<string, string> = {};
+  for await (const { key, values } of rows.keys(namespaces[0]!.from))
+    texts[key] = values.map(({ body }) => Buffer.from(body ?? [])).join();
+  await rows.close();
+  return { values: texts, notes: answer.notes };
 }

@@ -14,8 +14,10 @@ export async function judgeCounts(
   const cluster = callsOf(operator.cluster.members[0]!, operator.cluster, operator.requests);
   const prefix = 'prefix' in plan.wanted ? plan.wanted.prefix : '';
   const listed = async (name: string): Promise<ReadonlyMap<string, unknown>> => {
-    const all = (await cluster.settingsOf(name)) ? await Array.fromAsync(cluster.list(name)) : [];
-    return new Map(all.filter(({ key }) => key.startsWith(prefix)).map(({ key, values }) => [key, values]));
+    const keys = new Map<string, unknown>();
+    if (await cluster.settingsOf(name))
+      for await (const { key, values } of cluster.list(name)) if (key.startsWith(prefix)) keys.set(key, values);
+    return keys;
   };
   const said = await countKeyChanges(plan, { cluster, nowMs: operator.nowMs, signal: new AbortController().signal });
   const listings = [];

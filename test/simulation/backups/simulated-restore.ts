@@ -123,6 +123,7 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     },
     roleNames: unused,
     addAccess: unused,
+    checkWriters: async () => void (await inVirtualTime(cluster, service.backups.status(options()))),
     continueBackups: async () => [],
     async condition() {
       const away = cluster.members.filter(

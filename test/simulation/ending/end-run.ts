@@ -1,3 +1,5 @@
+import { WriterLog } from '@meridian/server/node/backup/writer-log';
+import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import { untilLagEnds } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
@@ -25,6 +27,8 @@ export async function endRun(cluster: SimulatedCluster, random: SeededRandom): P
 export async function checkQuietCluster(cluster: SimulatedCluster, random: SeededRandom): Promise<void> {
   await checkEverythingWorks(cluster, random);
   await checkNothingIsLeft(cluster);
+  if ((await WriterLog.read(cluster.backups)).conflicts().length > 0)
+    throw new InvariantBroken(11, 'a backup reports a second writer, although no machine was cloned');
 }
 
 async function heal(cluster: SimulatedCluster): Promise<void> {

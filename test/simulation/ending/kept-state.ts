@@ -70,6 +70,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   DueCopies: '#due',
   StoredCuts: '#cuts',
   Watermarks: '#byKind',
+  WriterWatch: '#avoided #ends #rivals #seen',
 
   // Caches, and what a node remembers of recent requests. A `BoundedMap` needs no entry here.
   BallotCache: '*',

@@ -56,7 +56,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/copy-store.ts',
-        find: '(await target.has(segmentName(last)))',
+        find: 'target.has(segmentName(last))',
         replacement: 'target !== undefined',
       },
       {
@@ -423,5 +423,67 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     foundBy: scenario('restore-plans', 'planNamesWritesOfReplacedDisk'),
+  },
+  'restore-picks-a-writer': {
+    rule: 'a restore never chooses between two writers of one store',
+    edits: [
+      {
+        file: 'packages/server/src/restore/points/chosen-writers.ts',
+        find: 'pairs.length > 0',
+        replacement: 'pairs.length < 0',
+      },
+    ],
+    foundBy: scenario('cloned-machines', 'cloneFromOlderSnapshot'),
+  },
+  'idle-store-misses-clone': {
+    rule: 'a restore has idle stores check for a second writer',
+    edits: [
+      {
+        file: 'packages/server/src/restore/plan/ways-out.ts',
+        find: 'await context.cluster?.checkWriters?.();',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('cloned-machines', 'cloneOfIdleMachine'),
+  },
+  'clones-share-a-copy': {
+    rule: 'a store leaves a copy that a second writer has used',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/writer-watch.ts',
+        find: 'this.#avoided.has(copyKey(copy))',
+        replacement: 'this.#avoided.has(copy.store)',
+      },
+    ],
+    foundBy: scenario('cloned-machines', 'cloneOfIdleMachine'),
+  },
+  'pack-joins-two-writers': {
+    rule: 'a pack with the segments of two writers is taken apart',
+    edits: [
+      {
+        file: 'packages/server/src/restore/points/chosen-writers.ts',
+        find: 'segments, after.atMs)',
+        replacement: 'segments, -after.atMs)',
+      },
+    ],
+    foundBy: scenario('cloned-machines', 'cloneOutlivesItsOriginal'),
+  },
+  'sibling-counts-as-clone': {
+    rule: 'the nodes of a shared store are one writer',
+    edits: [
+      { file: 'packages/server/src/node/backup/writer-watch.ts', find: '!own.has(id)', replacement: 'own.has(id)' },
+    ],
+    foundBy: scenario('cloned-machines', 'nodesOfOneDatabaseAreNoClones'),
+  },
+  'rollback-counts-as-clone': {
+    rule: 'a writer that had ended before this one began is no second writer',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/writer-watch.ts',
+        find: '!this.#seen.has(id) && (rival || atMs >= fromMs)',
+        replacement: 'id || rival || atMs >= fromMs',
+      },
+    ],
+    foundBy: scenario('cloned-machines', 'movedOrRolledBackDiskIsNoClone'),
   },
 };

@@ -145,6 +145,17 @@ export class SimulatedServer {
     return true;
   }
 
+  /** Another server with what this one has committed: a snapshot. */
+  copy(): SimulatedServer {
+    const copied = new SimulatedServer(this.#clock, this.#bugs);
+    copied.#image = this.#image.copy();
+    copied.#state = this.#state;
+    copied.#turns = [...this.#turns];
+    copied.#turnsTaken = this.#turnsTaken;
+    copied.versionNeeded = this.versionNeeded;
+    return copied;
+  }
+
   /** A standby without the last commits takes over. All connections break. */
   failOver(): void {
     const standby = this.#standby;

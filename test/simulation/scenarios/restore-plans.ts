@@ -1,6 +1,6 @@
 // The plan of a restore says what it will change, and what it leaves out.
 
-import { deepStrictEqual, match, ok } from 'node:assert';
+import { deepStrictEqual, doesNotReject, match, ok } from 'node:assert';
 import { countKeyChanges } from '@meridian/server/restore/plan/key-changes';
 import { advisedBy, ask, restoredBy } from '../backups/advised-operator.ts';
 import { restoreAndJudge } from '../backups/nothing-in-silence.ts';
@@ -43,7 +43,7 @@ export async function planCountsLiveKeys(): Promise<void> {
   ] as const) {
     await write(operator, { 'a:changed': '2', 'a:deleted': null, 'a:new': '2', 'b:changed': '2', 'b:new': '2' });
     await operator.settle();
-    await restoreAndJudge(operator, sourceOf(operator.cluster), wanted);
+    await doesNotReject(restoreAndJudge(operator, sourceOf(operator.cluster), wanted));
   }
 }
 

@@ -20,6 +20,7 @@ import type { Doubt, DoubtReason } from './merge/doubts.ts';
 import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge/merge-copies.ts';
 import type { BackupNamespace, MergedRows, Wants } from './merge/merged-rows.ts';
 import { leadsFrom, timesAfter } from './plan/leads.ts';
+import { isWriterName, ofOneWriter } from './points/chosen-writers.ts';
 import { storesOf } from './points/coverage.ts';
 import { clusterAt, listClusters } from './points/listed-clusters.ts';
 import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './points/restore-point.ts';
@@ -51,7 +52,7 @@ export interface BackupSource {
   readonly atMs?: number | undefined;
   /** Which of the clusters that have written to the place is read. By default it is the one of that moment. */
   readonly clusterNumber?: number | undefined;
-  /** The names of stores that are not read, or the ids of single disks. */
+  /** The names of stores that are not read, the ids of single disks, or the names of single writers. */
   readonly withoutStores?: readonly string[] | undefined;
   /** Whether stores are read that the cluster had retired. They may bring deleted keys back. */
   readonly withRetired?: boolean | undefined;
@@ -85,9 +86,13 @@ export interface ReadBackup {
  */
 export async function readBackup(place: BackupSource, wants: Wants, observer: Observer): Promise<ReadBackup> {
   const clusters = await listClusters(place.backup);
-  const { backup, listing, number } = clusterAt(clusters, momentOf(place), place.clusterNumber);
+  const { backup, listing: ofAll, number } = clusterAt(clusters, momentOf(place), place.clusterNumber);
   if (clusters.length > 1 && place.clusterNumber === undefined) await observer.warn({ kind: 'one-of-several', number });
   const source = { ...place, backup };
+  const listing = {
+    ...ofAll,
+    segments: await ofOneWriter(backup.target, ofAll.segments, momentOf(place), place.withoutStores),
+  };
   let segments = await chosenSegments(source, listing, observer);
   const leftOut = new Set<StoreName>();
   for (;;) {
@@ -168,7 +173,9 @@ async function chosenSegments(
 ): Promise<readonly Segment[]> {
   const { backup, nowMs, withoutStores = [] } = source;
   const stores = new Set<string>(segments.map(({ store }) => storeNameOf(store)));
-  const unknown = withoutStores.find((name) => !stores.has(name) && !segments.some(({ store }) => store === name));
+  const unknown = withoutStores.find(
+    (name) => !isWriterName(name) && !stores.has(name) && !segments.some(({ store }) => store === name),
+  );
   if (unknown !== undefined) throw new RestoreRefused({ kind: 'no-such-store', store: unknown, found: [...stores] });
   const chosen = segments.filter(
     ({ store }) => !withoutStores.includes(storeNameOf(store)) && !withoutStores.includes(store),

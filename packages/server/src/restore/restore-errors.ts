@@ -28,6 +28,8 @@ export type RestoreRefusal =
   | { readonly kind: 'definition-missing'; readonly namespace: string; readonly stores: readonly StoreName[] }
   /** Two clusters with these numbers were writing to the place at the same time. */
   | { readonly kind: 'two-clusters'; readonly numbers: readonly [number, number] }
+  /** Each pair has written as the same store at the same time. The one that began first comes first. */
+  | { readonly kind: 'two-writers'; readonly pairs: readonly (readonly RivalWriter[])[] }
   | { readonly kind: 'no-such-cluster'; readonly number: number; readonly found: readonly number[] }
   /** Roles and tokens cannot be added to a cluster without access control. */
   | { readonly kind: 'cluster-open' }
@@ -44,6 +46,13 @@ export type RestoreRefusal =
   /** A resumed restore has no fixed time, and the moment that was read is a copy of this live namespace. */
   | { readonly kind: 'moment-needed'; readonly namespace: string }
   | { readonly kind: 'no-room'; readonly store: string; readonly bytesFree: number; readonly bytesNeeded: number };
+
+/** One of two machines that have written as the same store, with the times of its first and last segment. */
+export interface RivalWriter {
+  readonly name: string;
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
 
 /** What may work where the backup is not sure of a moment. */
 export interface Leads {

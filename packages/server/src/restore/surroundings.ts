@@ -74,6 +74,8 @@ export interface RestoreCluster {
   roleNames(): Promise<readonly string[] | undefined>;
   /** Adds roles and tokens, and returns how many were new. */
   addAccess(access: RestoredAccess): Promise<{ readonly roles: number; readonly tokens: number }>;
+  /** Has each store check its backups for a second writer, and record one there. It never fails. */
+  checkWriters?(): Promise<void>;
   /** Asks the cluster to go on with each backup of its cluster file. Returns what has kept it from that. */
   continueBackups(): Promise<readonly string[]>;
 }

@@ -8,6 +8,7 @@ import {
 import type { ClusterFile } from '../config/cluster-file.ts';
 import { databaseOf } from '../config/store-place.ts';
 import { clusterNumberOf, clusterNumbersIn, targetOfCluster } from '../node/backup/cluster-folders.ts';
+import { isWriterEntry } from '../node/backup/writer-log.ts';
 import {
   type Backup,
   type BackupAddress,
@@ -154,7 +155,7 @@ async function isOwn(
 /** Marks an empty place, or one of this cluster that has lost its marker. Returns the marker that is there then, perhaps another node's. */
 async function mark(place: BackupTarget, target: string, marker: Marker): Promise<Marker> {
   for await (const { name } of place.list('')) {
-    if (clusterNumberOf(name) !== undefined) continue;
+    if (clusterNumberOf(name) !== undefined || isWriterEntry(name)) continue;
     // Another node has marked the target since, or the marker was lost.
     if (name === BACKUP_MARKER || (name.startsWith('stores/') && (await hasSegments(place)))) break;
     // The client may name any folder of this machine, so it must not learn what is in there.

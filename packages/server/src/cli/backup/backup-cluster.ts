@@ -73,6 +73,7 @@ export function restoreClusterOf(flags: ClientFlags, dependencies: Dependencies)
     roleNames: async () =>
       (await client.health()).access === 'open' ? undefined : (await client.roles()).map(({ name }) => name),
     addAccess: (access) => client.restoreAccess(access),
+    checkWriters: async () => void (await client.backups().catch(() => undefined)),
     async continueBackups() {
       const problems: string[] = [];
       const note = (error: unknown): undefined => void problems.push(errorLine(error));

@@ -261,7 +261,7 @@ describe('meridian backup', () => {
       err: expect.stringContaining('--allow-missing'),
     });
     const { out } = await backup('restore', './backups', '--all', '--plan', '--allow-missing');
-    expect(out).toMatch(/default: 1 key, .*\n +Keys may be missing/);
+    expect(out).toMatch(/default: 1 key, .*\n +Live keys: 1 added, .*\n +Keys may be missing/);
   });
 
   it('plans a restore while no cluster runs', async () => {

@@ -41,7 +41,11 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
         '--cluster-number <NUMBER>',
         'read this one of the clusters that "backup list" shows (default: the one of that time)',
       )
-      .option('--without-store <NAME>', 'do not read this store, or the disk with this id; can be repeated', repeated)
+      .option(
+        '--without-store <NAME>',
+        'do not read this store, or the disk or writer with this id; can be repeated',
+        repeated,
+      )
       .option('--with-retired', 'also read stores that had been retired, which may bring deleted keys back')
       .option('--allow-missing', 'continue although keys may be missing, old or deleted');
 

@@ -248,6 +248,17 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
         EXIT.conflict,
         `The clusters ${refusal.numbers.join(' and ')} have written to ${given} at the same time. "meridian backup list" shows them. Choose one with --cluster-number.`,
       );
+    case 'two-writers': {
+      const pairs = refusal.pairs.map((pair) =>
+        pair
+          .map(({ name, sinceMs, untilMs }) => `${name} (${secondText(sinceMs)} to ${secondText(untilMs)})`)
+          .join(' and '),
+      );
+      return new CommandFailure(
+        EXIT.conflict,
+        `Two machines, such as a node and its clone, have written to ${given} as the same store: ${pairs.join('; ')}. Leave out the clone with --without-store and its name. "meridian status" and the log of the original node show that flag.`,
+      );
+    }
     case 'no-such-cluster':
       return new CommandFailure(
         EXIT.usage,

@@ -52,8 +52,15 @@ export class BackupChecks {
     });
   }
 
-  /** Describes for operators what keeps the scheduled backups from having all data. */
+  /** Describes for operators what keeps the scheduled backups from having all data, and which backups have a second writer. */
   problems(): readonly string[] {
+    return [
+      ...[...this.#checked.copies.values()].flatMap(({ writers }) => writers.problem ?? []),
+      ...this.#problemsOfSchedules(),
+    ];
+  }
+
+  #problemsOfSchedules(): readonly string[] {
     if (this.#checked.schedules.length === 0 || !this.#checked.isDoneHere()) return [];
     const ofTargets = this.#checked.schedules.flatMap((schedule) => {
       const { name } = schedule;

@@ -21,7 +21,7 @@ it('resumes a copy that was cut off, and gets further with each attempt', { tags
       let left = 2;
       target.onWrite = async (name, _bytes, store) => {
         if (left-- <= 0) throw new Error('the target is full');
-        kinds.push(name.slice(name.lastIndexOf('-') + 1));
+        if (name.startsWith('stores/')) kinds.push(name.slice(name.lastIndexOf('-') + 1));
         store();
       };
       await cluster.node('us-1').service.backups.start({ target: 'file:///backups' }, optionsOf());
@@ -114,6 +114,7 @@ it('tells the client why a place is refused, and takes no place of another clust
     stub({ store, lostKeys, clock: manualClock(0), peers: { all: () => [{ storeId: 'eu.a' }].values() } }),
     stub({}),
     {
+      random: stub({}),
       openBackupTarget: async (_place, writer) => {
         writers.push(writer);
         throw new BackupTargetError('INVALID', 'It is taken.');

@@ -1,12 +1,13 @@
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { BackupResult } from '@meridian/core/protocol/calls';
 import type { Backup, BackupPlace, BackupSchedule } from '../../ports/backup-target.ts';
+import type { Random } from '../../ports/random.ts';
 import type { PassEnd } from '../runtime/job.ts';
-import type { Clocks } from '../store/context.ts';
 import type { CopyProgress } from './copy-store.ts';
 import type { OwnSegment } from './own-segments.ts';
 import { ReadAhead } from './read-ahead.ts';
 import { StoredCuts } from './stored-cuts.ts';
+import { WriterWatch } from './writer-watch.ts';
 
 /** For this long after a request that was fulfilled, a store reports `done` even while it makes a further copy. */
 const FULFILLED_MS = 600_000;
@@ -29,6 +30,7 @@ export interface Copy {
   requestedAtMs: number;
   readonly ahead: ReadAhead;
   readonly stored: StoredCuts;
+  readonly writers: WriterWatch;
   progress: CopyProgress;
   /** The target has every write that the store had at this time. `null` until a copy has finished. */
   completeAtMs: number | null;
@@ -49,9 +51,10 @@ export interface Copy {
 
 /** A copy that starts now. It takes over what the one before it knows of the target. */
 export function nextCopy(
-  context: Clocks & ConstructorParameters<typeof StoredCuts>[0],
+  context: ConstructorParameters<typeof WriterWatch>[0] & ConstructorParameters<typeof StoredCuts>[0],
   { place, schedule, isForCut }: Pick<Copy, 'place' | 'schedule' | 'isForCut'>,
   before: Copy | undefined,
+  random: Random,
 ): Copy {
   const { records = 0, bytes = 0 } = (isForCut && before?.progress) || {};
   return {
@@ -65,6 +68,7 @@ export function nextCopy(
     requestedAtMs: before?.requestedAtMs ?? 0,
     ahead: before?.ahead ?? new ReadAhead(),
     stored: before?.stored ?? new StoredCuts(context, place.target),
+    writers: before?.writers ?? new WriterWatch(context, random, place.target),
     progress: { upTo: before?.progress.upTo ?? NO_SEQUENCE, records, bytes, share: 0 },
     completeAtMs: before?.completeAtMs ?? null,
     checkedAtMs: before?.checkedAtMs ?? 0,

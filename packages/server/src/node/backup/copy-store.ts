@@ -61,6 +61,7 @@ export async function copyStore(
   const start = await startOf(context, backup.target, options);
   if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
+  await options.writers?.enter(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
   const pace = new CopyPace(context, throttle, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };
@@ -104,14 +105,16 @@ function segmentReader(context: Dependencies, from: ReadFrom, pace: CopyPace, op
 
 async function startOf(context: Dependencies, target: BackupTarget, options: CopyOptions): Promise<Start> {
   const { store, clusterClock, catalog } = context;
-  const { last } = options;
+  const { last, writers } = options;
   // Check that the last segment still exists, because somebody may have emptied the target.
-  const goesOn = last !== undefined && (await target.has(segmentName(last))) && canBeContinued(last, context);
+  const [isThere] = await Promise.all([last && target.has(segmentName(last)), writers?.check(target)]);
+  const goesOn = last && isThere && !writers?.avoids(last) && canBeContinued(last, context);
   const { latest, usable } = goesOn ? { latest: last, usable: last } : await findCopy(context, target, options);
   const behind = usable && (await readBehind(store, usable));
   if (behind) return { ...usable, before: usable, from: behind };
   // A full copy is numbered by its start time. The number is raised above that of the previous copy if a clock was wrong.
-  const copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
+  let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + untracedRemovalMs(store));
+  while (writers?.avoids({ store: store.id, copy })) copy += 1;
   const begun = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
   await noteSettings(target, begun, options);
   // During an upgrade, the unknown segment is one of release 0.6.0. During a renewal, the old copy has moved on.
@@ -161,6 +164,8 @@ async function addSegments(
     if (store.id !== id) throw new Error('the store has taken a new id');
     // Most removals wait for a running copy. The exceptions are those that began earlier, and those made by anti-entropy repair.
     if (hasRemovedSince({ copy, beganAt, upTo: after }, context)) return undefined;
+    if (options.writers?.avoids(name)) return undefined;
+    options.writers?.onSegment(name);
     const uploaded = target.write(segmentName(name), stored).then(() => {
       progress.upTo = upTo ?? progress.upTo;
       progress.share = share;

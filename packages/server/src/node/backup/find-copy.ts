@@ -6,6 +6,7 @@ import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { type CopySettings, damageName, settingsOf } from './copy-notes.ts';
 import { type BackupListing, copiesOf, isChain, listBackup } from './listing.ts';
 import { asOwn, type OwnSegment } from './own-segments.ts';
+import type { WriterWatch } from './writer-watch.ts';
 
 /* Decides whether a store adds to a copy that the target has, or begins a new full copy. */
 
@@ -21,6 +22,7 @@ const QUIET_MS_MAX = 3_600_000;
 export interface CopySearch extends CopySettings {
   /** If set, only a later copy than the one with this number is continued. */
   readonly replaces?: number;
+  readonly writers?: WriterWatch;
   /** Learns up to when the target has this store, as soon as the target was listed. */
   readonly onCovered: (untilMs: number | null) => void;
 }
@@ -37,10 +39,11 @@ export async function findCopy(context: Dependencies, target: BackupTarget, sear
   const { store, clusterClock } = context;
   const listing = await listBackup(target, segmentsOf(store.id));
   const nowMs = clusterClock.wallMs();
-  const copies = copiesOf(listing.segments);
+  const segments = listing.segments.filter((segment) => !search.writers?.avoids(segment));
+  const copies = copiesOf(segments);
   // A complete copy comes before an unfinished one that is to replace it, because it gives a restore point at once.
   const complete = copies.findLast((copy) => copy.some(({ isEnd }) => isEnd));
-  const ends = listing.segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
+  const ends = segments.filter(({ isEnd, atMs }) => isEnd && atMs <= nowMs);
   const isCovered = ends.length > 0 && complete && isIntact(complete, listing);
   search.onCovered(isCovered ? ends.reduce((last, { atMs }) => Math.max(last, atMs), 0) : null);
   const newest = copies.at(-1);

@@ -130,7 +130,7 @@ describe('a scheduled backup', () => {
       'verify has found damage',
       async (cluster) => {
         const { backups } = cluster.simulated;
-        backups.damaged.add(namesIn(cluster).at(-1)!);
+        backups.damaged.add(namesIn(cluster).findLast(parseSegmentName)!);
         expect((await verifyBackup(backups, SILENT)).damage).toMatchObject([{ store: 'us-1', isReported: true }]);
       },
     ],

@@ -31,7 +31,12 @@ type Refused = Partial<Pick<RestoreRefused, 'leads' | 'refusal'>>;
 type Try = (source: BackupSource) => Promise<Refused | undefined>;
 
 /** Like `planRestore`, but a refusal has its `waysOut`. */
-export function planOrAdvise(source: BackupSource, wanted: WantedRestore, context: PlanContext): Promise<RestorePlan> {
+export async function planOrAdvise(
+  source: BackupSource,
+  wanted: WantedRestore,
+  context: PlanContext,
+): Promise<RestorePlan> {
+  await context.cluster?.checkWriters?.();
   // Whether another time works does not depend on the keys that the cluster has. The next run tells of those.
   const elsewhen = wanted.kind === 'all' && !wanted.resumes ? { ...wanted, replaces: true } : wanted;
   return readOrAdvise(source, context.observer, (from, observer) =>

@@ -1,0 +1,178 @@
+import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { Random } from '../../ports/random.ts';
+import { StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
+import type { Clocks, NodeContext } from '../store/context.ts';
+import { type CopyEnd, copyKey, entryName, type WriterEntry, WriterLog, writerName } from './writer-log.ts';
+
+type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
+
+/** The ids of the last entries that this store has added, with their targets. The nodes of a shared store are thus one writer. */
+const NOTE = 'backup-writers';
+const [OF_TARGET_MAX, IN_ALL_MAX] = [8, 128];
+const ID_LENGTH = 8;
+/** The current copy, and the weekly one that will replace it. */
+const COPIES_MAX = 2;
+
+const rememberedIn = (store: Pick<UpdateView, 'note'>): readonly (readonly [target: string, id: string])[] =>
+  JSON.parse(store.note(NOTE) ?? '[]');
+
+/**
+ * Keeps this store's part of the `WriterLog` of one target, and detects a second writer. Neither writer can know which one is production,
+ * so both continue, in separate copies.
+ */
+export class WriterWatch {
+  readonly #context: Dependencies;
+  readonly #random: Random;
+  readonly #targetName: string;
+  #target: BackupTarget | undefined;
+  /** When this process first read the log, by the monotonic clock, and the store's id then. */
+  #since: { readonly ms: number; readonly store: StoreId } | undefined;
+  #seen: ReadonlySet<string> = new Set();
+  /** The copies for which this process has added an entry, the last used one last. */
+  #ends: readonly CopyEnd[] = [];
+  #avoided: ReadonlySet<string> = new Set();
+  #rivals: readonly string[] = [];
+  /** A retry uses the same id, so that failures do not push the useful ids out of the note. */
+  #pendingId: string | undefined;
+  #lastStep: Promise<unknown> = Promise.resolve();
+  #recheck: Promise<void> | undefined;
+
+  constructor(context: Dependencies, random: Random, targetName: string) {
+    this.#context = context;
+    this.#random = random;
+    this.#targetName = targetName;
+  }
+
+  /** It lasts until the node restarts, because a stopped clone looks like an idle one. */
+  get problem(): string | undefined {
+    if (this.#rivals.length === 0) return undefined;
+    const flags = this.#rivals.map((name) => `--without-store ${name}`).join(' ');
+    return `a second machine, such as a clone, has written to the backup ${this.#targetName} as ${this.#context.self.store}: stop the clone, and restore this node's data with "${flags}"`;
+  }
+
+  /** Whether a second writer has used this copy. */
+  avoids(copy: Pick<CopyEnd, 'store' | 'copy'>): boolean {
+    return this.#avoided.has(copyKey(copy));
+  }
+
+  /** Call it before a copy decides where to continue. @throws BackupTargetError, StoreFailedError */
+  check(target: BackupTarget): Promise<void> {
+    this.#target = target;
+    return this.#inTurn(() => this.#check(target));
+  }
+
+  /** Checks the target that was last used. Its errors are left to the next copy. */
+  recheck(): Promise<void> | undefined {
+    const onEnd = (): void => {
+      this.#recheck = undefined;
+    };
+    this.#recheck ??= this.#target && this.check(this.#target).then(onEnd, onEnd);
+    return this.#recheck;
+  }
+
+  /** Call it before segments are added to a copy. @throws BackupTargetError */
+  async enter(target: BackupTarget, after: CopyEnd): Promise<void> {
+    if (this.#endOf(after)) return;
+    await this.#inTurn(async () => {
+      if (await this.#add(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
+    });
+  }
+
+  /** Call it before the upload. */
+  onSegment(end: CopyEnd): void {
+    const before = this.#endOf(end);
+    if (before) this.#ends = [...this.#ends.filter((one) => one !== before), end];
+  }
+
+  #endOf(copy: CopyEnd): CopyEnd | undefined {
+    return this.#ends.find((one) => copyKey(one) === copyKey(copy));
+  }
+
+  #inTurn(step: () => Promise<void>): Promise<void> {
+    const done = this.#lastStep.then(step);
+    this.#lastStep = done.catch(() => undefined);
+    return done;
+  }
+
+  async #check(target: BackupTarget): Promise<void> {
+    const { store, self, clock } = this.#context;
+    const startedMs = clock.monotonicMs();
+    const log = await WriterLog.read(target, self.store);
+    // Another node of the store notes its entry before it writes it.
+    if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
+    // A database that has lost commits takes a new id, and may have forgotten such a note.
+    if (!this.#since || (store.shared && this.#since.store !== store.id)) {
+      this.#since = { ms: startedMs, store: store.id };
+      this.#seen = new Set(log.entries.map(({ id }) => id));
+    }
+    const foreign = this.#foreignIn(log, this.#since.ms);
+    const rivals = foreign.filter(({ rival }) => rival === undefined);
+    this.#avoided = new Set([...this.#avoided, ...rivals.map(({ after }) => copyKey(after))]);
+    const noCopy = { store: store.id, copy: 0, upTo: NO_SEQUENCE, atMs: 0 };
+    for (const { id, after } of rivals)
+      if (!(await this.#add(target, this.#endOf(after) ?? this.#ends.at(-1) ?? noCopy, id))) return;
+    const reported = rivals.length > 0 ? await WriterLog.read(target, self.store) : log;
+    // An entry that only the second listing has is judged by the next check.
+    const own = this.#ownIds.filter((id) => reported.entries.some((entry) => entry.id === id));
+    this.#seen = new Set([...log.entries.map(({ id }) => id), ...own]);
+    this.#learnFrom(reported, foreign.length > 0);
+  }
+
+  /**
+   * The entries of other disks that have appeared since the last check. One that is dated before the first check is a late upload of a
+   * former process. If that process still runs, it reports the conflict itself.
+   */
+  #foreignIn(log: WriterLog, sinceMs: number): readonly WriterEntry[] {
+    const { clock, clusterClock } = this.#context;
+    const fromMs = Math.floor(clusterClock.wallMs() - (clock.monotonicMs() - sinceMs));
+    const added = log.entries.filter(({ id, rival, atMs }) => !this.#seen.has(id) && (rival || atMs >= fromMs));
+    if (added.length === 0) return [];
+    const own = new Set(this.#ownIds.flatMap((id) => [...log.lineOf(id)].map((entry) => entry.id)));
+    return added.filter(({ id }) => !own.has(id));
+  }
+
+  #learnFrom(log: WriterLog, isNews: boolean): void {
+    const line = log.lineOf(this.#lastId());
+    const others = log.conflicts().flatMap(([one, other]) => (line.has(one) ? other : line.has(other) ? one : []));
+    const theirs = others.flatMap((first) => log.branchOf(first)).map(({ after }) => after);
+    this.#avoided = new Set([...theirs, ...log.contested()].map(copyKey));
+    if (!isNews) return;
+    const before = this.problem;
+    this.#rivals = [...new Set(others.map(writerName))];
+    if (this.problem && this.problem !== before)
+      this.#context.log.error({ reason: this.problem }, 'the backup has a second writer');
+  }
+
+  get #ownIds(): readonly string[] {
+    return rememberedIn(this.#context.store).map(([, id]) => id);
+  }
+
+  /** This disk's last entry that has reached the target. */
+  #lastId(): string | undefined {
+    return this.#ownIds.findLast((id) => this.#seen.has(id));
+  }
+
+  /** Returns false if the store takes no writes. It then needs its backup most, so the copy continues without an entry. */
+  async #add(target: BackupTarget, after: CopyEnd, rival?: string): Promise<boolean> {
+    const { store, clusterClock } = this.#context;
+    if (this.#pendingId === undefined || this.#seen.has(this.#pendingId)) this.#pendingId = this.#random.id(ID_LENGTH);
+    const id = this.#pendingId;
+    try {
+      await store.queue.updateFirst((view) => {
+        const all = rememberedIn(view).filter(([, one]) => one !== id);
+        const oldest = all.filter(([name]) => name === this.#targetName).at(-OF_TARGET_MAX);
+        const kept = [...all.filter((one) => one !== oldest), [this.#targetName, id]].slice(-IN_ALL_MAX);
+        return { writes: [], notes: new Map([[NOTE, JSON.stringify(kept)]]), leadsToRemoval: true, result: undefined };
+      });
+    } catch (error) {
+      if (error instanceof StoreFullError || error instanceof StoreFailedError) return false;
+      throw error;
+    }
+    const entry = { id, parent: this.#lastId(), rival, atMs: Math.floor(clusterClock.wallMs()), after };
+    await target.write(entryName(entry), Buffer.from('\n'));
+    this.#seen = new Set([...this.#seen, id]);
+    this.#pendingId = undefined;
+    return true;
+  }
+}

@@ -1,0 +1,69 @@
+import { storeNameOf } from '@meridian/core/base/ids';
+import { firstMsOf } from '@meridian/core/protocol/backup-names';
+import type { Segment } from '../../node/backup/listing.ts';
+import { copyKey, isAfter, type WriterEntry, WriterLog, writerName } from '../../node/backup/writer-log.ts';
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import { RestoreRefused, type RivalWriter } from '../restore-errors.ts';
+import { openedAt } from './restore-point.ts';
+
+/** Whether a value of `withoutStores` names one writer of a store. */
+export const isWriterName = (name: string): boolean => name.includes('@');
+
+/**
+ * Returns the segments without those of the writers in `without`.
+ * @throws RestoreRefused if two writers of one store are left that had both begun by `timeMs`, BackupTargetError
+ */
+export async function ofOneWriter(
+  target: BackupTarget,
+  listed: readonly Segment[],
+  timeMs: number,
+  without: readonly string[] = [],
+): Promise<readonly Segment[]> {
+  const log = await WriterLog.read(target);
+  const conflicts = log.conflicts();
+  const excluded = new Set(
+    without.filter(isWriterName).flatMap((name) => {
+      const first = log.entries.find((entry) => writerName(entry) === name);
+      if (first) return log.branchOf(first);
+      const found = new Set([...listed.map(({ store }) => storeNameOf(store)), ...conflicts.flat().map(writerName)]);
+      throw new RestoreRefused({ kind: 'no-such-store', store: name, found: [...found] });
+    }),
+  );
+  if (conflicts.length + excluded.size === 0) return listed;
+  // A pack may have segments from both sides of the place where a branch begins.
+  let segments = listed;
+  for (const { after } of conflicts.flat()) segments = await openedAt(target, segments, after.atMs);
+  const mixed = log.contested().filter(({ isMixed }) => isMixed);
+  const byWriter = Map.groupBy(segments, writerFinder(log));
+  const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
+
+  const describe = (first: WriterEntry): RivalWriter | undefined => {
+    const { store } = first.after;
+    if (excluded.has(first) || without.includes(storeNameOf(store))) return undefined;
+    // A branch that begins with the report of a conflict is that of the writer that was there first. It may have been idle since.
+    const branch = [...log.branchOf(first), ...(first.rival ? log.lineOf(first.parent) : [])];
+    // Segments that two writers have mixed count for both.
+    const inMixed = branch.filter(({ after }) => mixed.some((place) => copyKey(place) === copyKey(after)));
+    const own = [...segmentsOf(branch), ...segments.filter((one) => inMixed.some(({ after }) => isAfter(one, after)))];
+    const sinceMs = own.reduce((earliest, one) => Math.min(earliest, firstMsOf(one)), Number.POSITIVE_INFINITY);
+    const untilMs = own.reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
+    return sinceMs <= timeMs ? { name: writerName(first), sinceMs, untilMs } : undefined;
+  };
+  const pairs = conflicts
+    .map((conflict) => conflict.flatMap((first) => describe(first) ?? []).sort((a, b) => a.sinceMs - b.sinceMs))
+    .filter(({ length }) => length > 1);
+  if (pairs.length > 0) throw new RestoreRefused({ kind: 'two-writers', pairs });
+
+  const leftOut = new Set(segmentsOf(excluded));
+  return segments.filter((segment) => !leftOut.has(segment) && !mixed.some((place) => isAfter(segment, place)));
+}
+
+/** A segment belongs to the last entry before it in its copy. A writer that reports a rival in its own copy has left that copy. */
+function writerFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
+  const contested = new Set(log.contested().map(copyKey));
+  const writing = log.entries
+    .filter(({ rival, after }) => rival === undefined || !contested.has(copyKey(after)))
+    .sort((a, b) => a.after.upTo - b.after.upTo || a.after.atMs - b.after.atMs);
+  const byCopy = Map.groupBy(writing, ({ after }) => copyKey(after));
+  return (segment) => byCopy.get(copyKey(segment))?.findLast(({ after }) => isAfter(segment, after));
+}

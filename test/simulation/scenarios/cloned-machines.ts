@@ -1,0 +1,177 @@
+// A clone writes to the backup of its original. Disks that were moved or rolled back look much the same, and must raise no alarm.
+
+import { deepStrictEqual, match, ok } from 'node:assert';
+import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
+import { WriterLog } from '@meridian/server/node/backup/writer-log';
+import { ask, restoredBy } from '../backups/advised-operator.ts';
+import { Machines, type Setup } from '../backups/machines.ts';
+import { wallMsOf } from '../backups/simulated-restore.ts';
+
+const EMBEDDED: Setup = { regions: [['us-east', 1]], isContinuous: true };
+const SHARED: Setup = { regions: [['us-east', 2, 'shared']], isContinuous: true };
+const SEVERAL: Setup = {
+  regions: [
+    ['us-east', 1],
+    ['eu-central', 1],
+  ],
+  isContinuous: true,
+};
+const SETUPS = [EMBEDDED, SHARED, SEVERAL].flatMap((setup) => [setup, { ...setup, isContinuous: false }]);
+
+async function withProduction(setups: readonly Setup[], play: (production: Machines) => Promise<void>): Promise<void> {
+  for (const setup of setups) {
+    const production = new Machines(setup);
+    await production.start();
+    await production.save('order', 'real');
+    await play(production);
+  }
+}
+
+async function ensureRejected(machines: Machines): Promise<void> {
+  const { plan, error = 'it succeeds' } = await ask(machines.restore());
+  await plan?.rows.close();
+  match(error, /Two machines/);
+}
+
+async function advisedFlags(machines: Machines) {
+  const problems = await machines.problems();
+  ok(
+    problems.length > 0 && problems.every((problem) => problem.includes('second machine')),
+    `the status has [${problems.join()}]`,
+  );
+  return { withoutStores: problems.join().match(/[\w-]+@\w+/g) ?? [] };
+}
+
+/** The law: a restore picks no writer by itself, and the flags in a cluster's status give exactly that cluster's data. */
+async function ensureSeparate(machines: Machines, values: Record<string, string>): Promise<void> {
+  await ensureRejected(machines);
+  deepStrictEqual((await restoredBy(machines.restore(await advisedFlags(machines)))).values, values);
+}
+
+async function ensureOneWriter(machines: Machines, values: Record<string, string>): Promise<void> {
+  deepStrictEqual(await machines.problems(), []);
+  deepStrictEqual((await restoredBy(machines.restore())).values, values);
+  deepStrictEqual(await machines.problems(), []);
+}
+
+/** The full copies beyond the first of each store id. A restart may give a store a new id. */
+async function extraCopiesIn({ cluster }: Machines): Promise<number> {
+  const { segments } = await listBackup(cluster.backups);
+  return copiesOf(segments).length - new Set(segments.map(({ store }) => store)).size;
+}
+
+/** The clone continues the very copy of its original. */
+export function cloneOfIdleMachine(): Promise<void> {
+  return withProduction(SETUPS, async (production) => {
+    const [clone, atMs] = [production.clone(), wallMsOf(production.cluster) - 1];
+    await clone.start();
+    await clone.save('order', 'test');
+    await ensureSeparate(production, { order: 'real' });
+    await production.save('later', 'real');
+    await clone.save('other', 'test');
+    await ensureSeparate(production, { order: 'real', later: 'real' });
+    await ensureSeparate(clone, { order: 'test', other: 'test' });
+    deepStrictEqual((await restoredBy(production.restore({ atMs }))).values, { order: 'real' });
+  });
+}
+
+/** The clone looks like a rollback, except that its original still runs. That needs no new full copy, not even after a restart. */
+export function cloneFromOlderSnapshot(): Promise<void> {
+  return withProduction(SETUPS, async (production) => {
+    const clone = production.clone();
+    await production.save('visit', 'real');
+    await clone.start();
+    await clone.save('order', 'test');
+    const copies = await extraCopiesIn(production);
+    await production.save('later', 'real');
+    await ensureSeparate(clone, { order: 'test' });
+    clone.stop();
+    await ensureSeparate(production, { order: 'real', visit: 'real', later: 'real' });
+    const flags = await advisedFlags(production);
+    production.stop();
+    await production.start();
+    await production.save('later', 'again');
+    deepStrictEqual([await production.problems(), await extraCopiesIn(production)], [[], copies]);
+    await ensureRejected(production);
+    deepStrictEqual((await restoredBy(production.restore(flags))).values, {
+      order: 'real',
+      visit: 'real',
+      later: 'again',
+    });
+  });
+}
+
+export function cloneStartsWithItsOriginal(): Promise<void> {
+  return withProduction(SETUPS, async (production) => {
+    production.stop();
+    const clone = production.clone();
+    await production.start(clone);
+    await production.save('later', 'real');
+    await clone.save('order', 'test');
+    await ensureSeparate(production, { order: 'real', later: 'real' });
+    await ensureSeparate(clone, { order: 'test' });
+  });
+}
+
+/** Nobody asks for the status, the segments of both are packed together, and then production is lost. */
+export function cloneOutlivesItsOriginal(): Promise<void> {
+  return withProduction([EMBEDDED, SHARED], async (production) => {
+    const clone = production.clone();
+    await clone.start();
+    await clone.save('order', 'test');
+    await clone.save('other', 'test');
+    const atMs = wallMsOf(production.cluster);
+    await production.wait(150_000);
+    const flags = await advisedFlags(production);
+    production.stop();
+    await clone.save('order', 'again');
+    await ensureRejected(production);
+    for (const moment of [{}, { atMs }])
+      deepStrictEqual((await restoredBy(production.restore({ ...flags, ...moment }))).values, { order: 'real' });
+  });
+}
+
+export function retentionEndsConflict(): Promise<void> {
+  return withProduction([EMBEDDED], async (production) => {
+    const { cluster } = production;
+    const clone = production.clone();
+    await clone.start();
+    await ensureRejected(production);
+    clone.stop();
+    for (const days of [8, 9]) {
+      production.stop();
+      cluster.jumpClock(cluster.members[0]!, days * 86_400_000);
+      await production.start();
+    }
+    await ensureOneWriter(production, { order: 'real' });
+    deepStrictEqual((await WriterLog.read(cluster.backups)).entries.length, 2);
+  });
+}
+
+export function movedOrRolledBackDiskIsNoClone(): Promise<void> {
+  return withProduction(SETUPS, async (production) => {
+    const snapshot = production.clone();
+    production.stop();
+    const moved = production.clone();
+    await moved.start();
+    await moved.save('order', 'moved');
+    await ensureOneWriter(moved, { order: 'moved' });
+    moved.stop();
+    await snapshot.start();
+    await snapshot.save('later', 'real');
+    await ensureOneWriter(snapshot, { order: 'real', later: 'real' });
+  });
+}
+
+export function nodesOfOneDatabaseAreNoClones(): Promise<void> {
+  return withProduction([SHARED], async (production) => {
+    const { cluster } = production;
+    for (const member of [...cluster.members, ...cluster.members]) {
+      cluster.crash(member);
+      await production.wait();
+      await production.save('order', member.name);
+      await ensureOneWriter(production, { order: member.name });
+      await production.start();
+    }
+  });
+}
