@@ -169,7 +169,9 @@ it('restore points keep coming during the weekly full copy, also over a restart'
       await cluster.time.sleep(3_000);
       cluster.crash('us-1');
       await cluster.start('us-1');
-      expect((await writeFor(cluster, 30, 500)).ageSeconds).toBeLessThanOrEqual(3);
+      // A new process first uploads its entries of the writer log.
+      expect((await writeFor(cluster, 5, 500)).ageSeconds).toBeLessThanOrEqual(4);
+      expect((await writeFor(cluster, 25, 500)).ageSeconds).toBeLessThanOrEqual(3);
       const copies = [...new Set(segmentsIn(cluster).map(({ copy }) => copy))];
       expect(copies).toHaveLength(2);
       expect(segmentsIn(cluster).slice(-3)).toMatchObject(Array(3).fill({ copy: copies[1], isEnd: true }));
