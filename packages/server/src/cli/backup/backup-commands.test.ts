@@ -160,6 +160,17 @@ describe('meridian backup', () => {
     expect(restored).toEqual(['a: value a', 'b: value b', 'c: value c']);
   });
 
+  it('counts the live keys that change, and names --replace if it has kept values', async () => {
+    await writeBackup();
+    for (const key of ['a', 'd']) await node.put(key, '1');
+    const restore = (...args: readonly string[]) => backup('restore', './backups', ...args);
+    const { parts } = JSON.parse((await restore('--namespace', 'default', '--plan', '--json')).out);
+    expect(parts[0].liveKeys).toEqual({ added: 2, overwritten: 1, removed: 1, kept: 0 });
+    const { out, err } = await restore('--prefix', 'a', '--yes');
+    expect(err).toContain('Live keys: 0 added, 0 overwritten, 0 removed, 1 kept.');
+    expect(out + err).toContain('add --replace');
+  });
+
   it.each(['--yes', '--plan', '--yes --json', '--yes --as new'])(
     'warns of a prefix that matches no key, with %s',
     async (flags) => {
