@@ -9,6 +9,7 @@ import { LEASE_MUTATIONS } from './leases.ts';
 import { LEFTOVER_MUTATIONS } from './leftovers.ts';
 import { LINK_MUTATIONS } from './links.ts';
 import { LOSS_MUTATIONS } from './losses.ts';
+import { MISTAKE_MUTATIONS } from './mistakes.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
 import { OFFER_MUTATIONS } from './offers.ts';
@@ -44,6 +45,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LEASE_MUTATIONS,
   ...HOME_MUTATIONS,
   ...LAYOUT_MUTATIONS,
+  ...MISTAKE_MUTATIONS,
   ...LOSS_MUTATIONS,
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,

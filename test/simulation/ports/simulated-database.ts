@@ -170,6 +170,14 @@ export class SimulatedServer {
     this.#standby = undefined;
   }
 
+  /** From now on, the address of each server leads to the other's database. All connections break. */
+  swapWith(other: SimulatedServer): void {
+    [this.#image, other.#image] = [other.#image, this.#image];
+    [this.#state, other.#state] = [other.#state, this.#state];
+    [this.#turns, other.#turns] = [other.#turns, this.#turns];
+    for (const server of [this, other]) server.#breakAll();
+  }
+
   stop(): void {
     this.isDown = true;
     this.#breakAll();

@@ -6,7 +6,14 @@ type Flag = Exclude<keyof NodeFacts, 'store' | 'lastWrite'>;
 const FLAGS = (Object.keys(WELL) as Flag[]).filter((name) => typeof WELL[name] === 'boolean');
 
 const isInside = (is: NodeFacts): boolean =>
-  !(is.hasLeft || is.isShutOut || is.isFileDisputed || is.isRefusedWhileEmpty || (is.isStranger && !is.isBootstrapped));
+  !(
+    is.isOfOtherCluster ||
+    is.hasLeft ||
+    is.isShutOut ||
+    is.isFileDisputed ||
+    is.isRefusedWhileEmpty ||
+    (is.isStranger && !is.isBootstrapped)
+  );
 const isInTransit = (is: NodeFacts): boolean =>
   is.isStarting || is.isDraining || is.isRefused || is.isCutOff || is.isCatchingUp;
 
@@ -16,7 +23,8 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
   'no sequence is given out or sent while the disk may be an older copy': ({ mayWrite, mayReplicate }, is) =>
     mayReplicate === is.isVerified && mayWrite === (is.isVerified && isInside(is)),
   'a store votes unless it may have forgotten something, or was given up': ({ mayVote, isCounted }, is) =>
-    mayVote === (is.isBootstrapped && is.isVerified && !is.isShutOut) && isCounted === (mayVote && is.hasMetPeer),
+    mayVote === (is.isBootstrapped && is.isVerified && !is.isShutOut && !is.isOfOtherCluster) &&
+    isCounted === (mayVote && is.hasMetPeer),
   'a node is ready unless its clients would wait, fail, or fare better elsewhere': ({ isReady }, is) =>
     isReady ===
     (isInside(is) &&

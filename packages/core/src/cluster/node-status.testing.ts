@@ -5,6 +5,7 @@ export const WELL: NodeFacts = {
   isStarting: false,
   isDraining: false,
   hasMetPeer: true,
+  isOfOtherCluster: false,
   hasLeft: false,
   isShutOut: false,
   isFileDisputed: false,

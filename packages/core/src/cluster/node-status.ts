@@ -9,6 +9,8 @@ export interface NodeFacts {
   readonly isDraining: boolean;
   /** It has had a handshake with a peer since its start. */
   readonly hasMetPeer: boolean;
+  /** Its store belongs to another cluster than those of its peers, or remembers another name and no peer has confirmed a rename. */
+  readonly isOfOtherCluster: boolean;
   /** The layout does not have this node any more. */
   readonly hasLeft: boolean;
   /** An operator has accepted the loss of the disk on which it runs. */
@@ -58,6 +60,14 @@ interface Rule {
 
 /** Several states can hold at once. A node may do what none of them forbids, and is ready if all of them allow it. */
 const RULES = {
+  'other-cluster': {
+    when: (facts) => facts.isOfOtherCluster,
+    forbids: ['read', 'write', 'vote'],
+    isReady: false,
+    subject: 'node',
+    reason:
+      'it has the store of another cluster{}; restart it with its own store or an empty one, or start a second node if you have renamed the cluster',
+  },
   // It need not be kept from voting, because it is a replica of no key.
   left: {
     when: (facts) => facts.hasLeft,
@@ -340,7 +350,8 @@ class NodeStatus {
 
   /** Why the node may not read, or `undefined` if it may. */
   get refusal(): string | undefined {
-    return NO_READS.find(({ when }) => when(this.#facts))?.reason;
+    const rule = NO_READS.find(({ when }) => when(this.#facts));
+    return rule && reasonFor(rule.state);
   }
 
   #isInNone(rules: readonly Rule[]): boolean {

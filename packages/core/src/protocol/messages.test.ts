@@ -14,7 +14,7 @@ const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
   14: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
   15: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
   16: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
-  17: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
+  17: 'e5ebfd2dc387454679172d30ca7a68e5c6df9a0241bf22bf46f6fa4a627869be',
 };
 
 /** All versions that this program supports. */
@@ -25,7 +25,7 @@ const SUPPORTED = Array.from(
 
 describe('the protocol', () => {
   it.each(SUPPORTED)('does not change in version %i', (version) => {
-    const hash = createHash('sha256').update(wireShapes()).digest('hex');
+    const hash = createHash('sha256').update(wireShapes(version)).digest('hex');
     expect(hash, 'Released nodes cannot read these messages. Add a version here and in protocol.ts.').toBe(
       SHAPES_BY_VERSION[version],
     );
@@ -94,6 +94,7 @@ const messages: Readonly<Record<string, readonly unknown[]>> = {
   applied: [wire.APPLIED, 'us-1.a1', 'eu-1.b2', 7, 7],
   ping: [wire.PING, 1, 'us-1.a1', 7, true, [], 9, true],
   pong: [wire.PONG, 1],
+  origin: [wire.ORIGIN, 'a1', 'shop', ['store'], false, ['us-1.a1'], false],
   echo: [wire.ECHO, false, bytes],
   chosen: [wire.CHOSEN, 'us-1.a1/x1', ['shop.1\0k'], [7]],
   'chosen of nothing': [wire.CHOSEN, '', [], []],

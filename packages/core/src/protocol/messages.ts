@@ -15,6 +15,7 @@ import {
   type ValueOf,
   whole,
 } from '../base/shape.ts';
+import { FORMER_NAMES_MAX } from '../cluster/cluster-identity.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { allCalls, type Call } from './calls.ts';
 import {
@@ -30,6 +31,7 @@ import {
   transactionName,
   vector,
 } from './message-fields.ts';
+import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from './protocol.ts';
 
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. Records are sent as the bytes of
@@ -56,9 +58,10 @@ export const MARK_SEEN = 15;
 export const BACKLOG = 16;
 export const CANCEL = 17;
 export const ECHO = 18;
+export const ORIGIN = 19;
 
 /**
- * The first message on a connection, which describes the sender's store.
+ * Opens the exchange on a connection, and describes the sender's store.
  *
  * The claims let the receiver detect that it runs on an old copy of its disk: the sender then claims more of the receiver's writes than the
  * receiver has. The receiver takes a new store id in that case.
@@ -224,6 +227,18 @@ const cancel = tuple({ kind: only(CANCEL) }, { id: whole });
 const echo = tuple({ kind: only(ECHO) }, { isReturning: flag }, { padding: bytes });
 export const ECHO_FIELD = echo.field;
 
+export const ORIGIN_IDS_MAX = 256;
+/** The `StoreOrigin` of the sender's store. It precedes the greeting, and is sent again when it changes. */
+const origin = tuple(
+  { kind: only(ORIGIN) },
+  { id: nullable(text(64)) },
+  { name: text(255) },
+  { formerNames: list(text(255), FORMER_NAMES_MAX) },
+  { isBlank: flag },
+  { storeIds: list(storeId, ORIGIN_IDS_MAX) },
+  { wantsReply: flag },
+);
+
 const messages = [
   greeting,
   follow,
@@ -244,11 +259,16 @@ const messages = [
   backlog,
   cancel,
   echo,
+  origin,
 ] as const;
 
-export const message: Shape<readonly [number, ...unknown[]]> = oneOfOrLater(
-  messages.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
-);
+/** The shape of all messages that a version of the protocol knows. */
+export function messageOf(version: number): Shape<readonly [number, ...unknown[]]> {
+  const known = version < CLUSTER_ID_SINCE ? messages.slice(0, ORIGIN) : messages;
+  return oneOfOrLater(known.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)));
+}
+
+export const message = messageOf(PROTOCOL_VERSION);
 export type Message = ValueOf<(typeof messages)[number]>;
 export type MessageKind = Message[typeof KIND];
 export type Greeting = ValueOf<typeof greeting>;

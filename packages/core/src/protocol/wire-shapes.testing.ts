@@ -34,12 +34,13 @@ import {
   writeStepResult,
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
-import { message } from './messages.ts';
+import { messageOf } from './messages.ts';
+import { PROTOCOL_VERSION } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
-export function wireShapes(): string {
+export function wireShapes(version = PROTOCOL_VERSION): string {
   return [
-    message,
+    messageOf(version),
     readResult,
     mergeResult,
     writeResult,

@@ -4,12 +4,13 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { TokenEnd } from '../ports/machine.ts';
 import type { StoreCommit } from '../ports/store.ts';
+import { ClusterGate } from './cluster/cluster-gate.ts';
 import { VersionGate } from './cluster/version-gate.ts';
 import type { Demand } from './kv/demand.ts';
 import type { BackgroundTask } from './runtime/background-task.ts';
 import { Job } from './runtime/job.ts';
 import { PING_MS } from './runtime/limits.ts';
-import { inBackground } from './runtime/timing.ts';
+import { inBackground, sleep } from './runtime/timing.ts';
 import type { JobStatus } from './service/jobs.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { RequestLimits } from './service/request-limits.ts';
@@ -36,11 +37,14 @@ export class MeridianNode {
   /** The rate limits on clients. `undefined` if none are configured. */
   readonly requestLimits: RequestLimits | undefined;
   readonly #tasks: readonly BackgroundTask[];
+  readonly #gate: ClusterGate;
   #cancelTick: CancelTimer = () => {};
 
   constructor(given: NodeOptions) {
-    const options = { ...given, transport: new VersionGate(given.transport, given.log) };
+    this.#gate = new ClusterGate(new VersionGate(given.transport, given.log));
+    const options = { ...given, transport: this.#gate };
     const parts = connectParts(options, this.#jobs);
+    this.#gate.judgeBy(parts.context.membership);
     this.#options = options;
     this.#parts = parts;
     this.service = parts.service;
@@ -51,9 +55,8 @@ export class MeridianNode {
 
   async start(): Promise<void> {
     const { store, clock } = this.#options;
-    const { context, replication, layout, repair, purge, peerMessages } = this.#parts;
-    const { identity, sender } = replication;
-    const { catalog, bootstrap, lifecycle } = context;
+    const { context, layout, purge, peerMessages } = this.#parts;
+    const { catalog, lifecycle, membership } = context;
     catalog.listen({
       onLayoutChange: (running) => peerMessages.onPeersChange(layout.follow(running)),
       onPlacementChange: (namespace) => this.#onPlacementChange(namespace),
@@ -67,6 +70,28 @@ export class MeridianNode {
     context.storeChunks.start();
     store.onCommit(this.#onCommit);
     await catalog.load(store);
+    membership.start(() => this.#resume());
+    // The store may be another cluster's. Until a peer confirms it, nothing may write to it, back it up or clean it.
+    if (membership.isUnconfirmed) await this.#gate.listen();
+    else await this.#useStore();
+    this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
+  }
+
+  /** Finishes a start that has waited for a peer to confirm the store. No caller could handle a failure, so it retries. */
+  async #resume(): Promise<void> {
+    const { clock, lifecycle, log } = this.#parts.context;
+    while (!lifecycle.isStarted && !lifecycle.isStopping)
+      await this.#useStore().catch((error: unknown) => {
+        log.error({ reason: (error as Error).message }, 'the node could not finish its start, and tries again');
+        return sleep(clock, PING_MS);
+      });
+  }
+
+  async #useStore(): Promise<void> {
+    const { store, clock } = this.#options;
+    const { context, replication, repair, peerMessages } = this.#parts;
+    const { identity, sender } = replication;
+    const { bootstrap, lifecycle } = context;
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
     shareCommits(context);
     await context.upgrade.start();
@@ -74,11 +99,11 @@ export class MeridianNode {
     await repair.damagedStore.beginBootstrap();
     await bootstrap.start();
     inBackground(context.log, 'noting that the repaired store needs a new backup', repair.backUpRepairedStore());
+    if (lifecycle.isStopping) return;
     lifecycle.startedAtMs = clock.monotonicMs();
     await context.links.open(peerMessages, (node) => sender.onRoom(node));
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();
-    this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
   }
 
   tokenEnds(): readonly TokenEnd[] {
@@ -110,7 +135,7 @@ export class MeridianNode {
     this.#cancelTick();
     await context.links.close();
     // If the disk takes no write, the next start scans the store again.
-    await context.storeChunks.saveDigests().catch(() => undefined);
+    if (!context.membership.isUnconfirmed) await context.storeChunks.saveDigests().catch(() => undefined);
     await this.#options.store.close();
   }
 
@@ -140,7 +165,8 @@ export class MeridianNode {
 
   #tick(): void {
     this.#cancelTick = this.#options.clock.timer(PING_MS, () => this.#tick());
-    for (const task of this.#tasks) task.onTick?.();
+    this.#gate.onTick();
+    if (this.#parts.context.lifecycle.isStarted) for (const task of this.#tasks) task.onTick?.();
   }
 
   /** Changes the layout while the cluster runs. The simulator calls this, without the checks of `LayoutRequests.change`. */

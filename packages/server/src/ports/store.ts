@@ -167,6 +167,9 @@ export const REPAIRED_NOTE = 'repaired';
 /** The note in which the node records protocol versions, in JSON. Its `needed` is the last version that it gave to `requireVersion`. */
 export const PROTOCOL_NOTE = 'protocol';
 
+/** The note with the id of the store's cluster. Once set, it never changes. */
+export const CLUSTER_ID_NOTE = 'cluster-id';
+
 /** The name of the note that a store has if it was rebuilt from a damaged one. Its text is a `Salvage` in JSON. */
 export const SALVAGE_NOTE = 'salvage';
 

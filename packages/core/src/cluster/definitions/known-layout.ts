@@ -11,6 +11,8 @@ import { type LayoutDefinition, type RetiredStore, type RunningLayout, retiremen
  * - A store that came back is treated as retired until both versions say that it is back.
  */
 export class KnownLayout {
+  /** `latest` may lack it, because setting it makes no new version. */
+  clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
   #saved: LayoutDefinition | undefined;
   /** The last answer of `isOtherThan`, which every request needs. */
@@ -53,6 +55,7 @@ export class KnownLayout {
   }
 
   learn(definition: LayoutDefinition | undefined): void {
+    this.clusterId ??= definition?.clusterId;
     if (definition && definition.version > (this.#latest?.version ?? 0)) this.#latest = definition;
   }
 

@@ -35,6 +35,8 @@ export interface LayoutDefinition {
   readonly running?: RunningLayout | undefined;
   /** An operator has accepted each `Loss` of definitions whose mark is below this. */
   readonly lossesAcceptedBelow?: number | undefined;
+  /** See `ClusterIdentity.id`. Setting it leaves `version` as it is. */
+  readonly clusterId?: string | undefined;
 }
 
 /** The layout of a running cluster. During a change there are two: data moves from `before` to `after`, phase by phase. */
@@ -89,6 +91,7 @@ export function definitionOf({ version, regions }: Layout, before: LayoutDefinit
     regions: placedOf(regions),
     retired: before?.retired ?? [],
     lossesAcceptedBelow: before?.lossesAcceptedBelow,
+    clusterId: before?.clusterId,
   };
 }
 

@@ -1,5 +1,5 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import type { TransactionRef } from '../../ports/store.ts';
+import { CLUSTER_ID_NOTE, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import type { FoundState, SharedRows, SharedState } from './shared-database.ts';
 
 export interface KnownStateOptions {
@@ -75,8 +75,10 @@ export class KnownState {
 
   /**
    * Compares a state that was requested in `epoch` with what is known. Returns false if it shows that commits were lost.
+   * @throws StoreFailedError if the database's address now leads to a store of another cluster
    */
   check(found: FoundState, epoch: number): boolean {
+    if (found.id !== this.#state.id) ensureSameCluster(found, this.#state);
     const hasLost = epoch === this.#epoch && isOlder(found, this.#state);
     if (hasLost) this.#regress(found);
     else this.update(found);
@@ -143,4 +145,12 @@ function isOlder(found: FoundState, known: SharedState): boolean {
 
 function refOf({ id, version, transaction }: TransactionRef): TransactionRef {
   return { id, version, transaction };
+}
+
+function ensureSameCluster(found: SharedState, known: SharedState): void {
+  const [theirs, ours] = [found, known].map(({ notes }) => notes.get(CLUSTER_ID_NOTE));
+  if (theirs && ours && theirs !== ours)
+    throw new StoreFailedError(
+      `the database belongs to the cluster with the id ${theirs}, not ${ours}: point its address back to this cluster's database`,
+    );
 }

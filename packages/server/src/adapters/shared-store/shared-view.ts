@@ -198,9 +198,11 @@ export class SharedView implements Shared {
     const answers = await this.#latestOfOthers();
     const reported = answers.filter((ref): ref is TransactionRef => ref?.id === seen.id);
     for (const ref of reported.length > 0 ? [seen, ...reported] : []) {
-      const found = await this.#database.readState(ref).catch(() => undefined);
-      if (found) this.known.check(found, epoch);
-      else if (ref.id === this.known.seen.id) this.known.see(ref);
+      try {
+        this.known.check(await this.#database.readState(ref), epoch);
+      } catch {
+        if (ref.id === this.known.seen.id) this.known.see(ref);
+      }
     }
     if (answers.includes(undefined)) await this.#letOthersNotice(epoch, beganAtMs + NOTICE_MS);
   }
@@ -341,9 +343,9 @@ export class SharedView implements Shared {
     const askedAtMs = this.#clock.monotonicMs();
     this.#isAwaited = true;
     const found = await this.#database.readState(seen);
+    this.known.check(found, epoch);
     this.#isAwaited = false;
     this.#silentPolls = 0;
-    this.known.check(found, epoch);
     this.notesAsOfMs = Math.max(this.notesAsOfMs, askedAtMs);
     this.#caughtUp.reached(found.sequence, askedAtMs, this.#commits.deliveredTo);
     if (this.#commits.deliveredTo < found.sequence) await this.#readCommits();

@@ -9,6 +9,7 @@ import type {
   MARK_SEEN,
   Message,
   MessageKind,
+  ORIGIN,
   Request,
 } from '@meridian/core/protocol/messages';
 import type { Deadline } from '../runtime/deadline.ts';
@@ -27,7 +28,7 @@ export type CallHandlers<Kinds extends CallKind = CallKind> = {
 };
 
 /** These messages end in the links or in the transport. */
-type OfLinks = typeof FRAGMENT | typeof MARK | typeof MARK_SEEN | typeof BACKLOG | typeof ECHO;
+type OfLinks = typeof FRAGMENT | typeof MARK | typeof MARK_SEEN | typeof BACKLOG | typeof ECHO | typeof ORIGIN;
 
 export type MessageHandler<Sent extends Message = Message> = (message: Sent, peer: Peer) => void;
 

@@ -4,7 +4,8 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { GREETING, type Message, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
-import type { ConnectionRefusal, Lane, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+import type { ConnectionRefusal, Lane, Transport, TransportHandler } from '../../ports/transport.ts';
+import { WrappedTransport } from './wrapped-transport.ts';
 
 const UNFINISHED: ConnectionRefusal = {
   reason:
@@ -27,18 +28,17 @@ interface Waiting {
  * The handshake does not tell such a node from one of a new cluster. Its pings do, and it sends one at once. So a node of 0.6.0 counts as
  * connected only after a ping that shows it to be ready. Until then, nothing is sent to it, and only its greeting is kept.
  */
-export class VersionGate implements Transport {
-  readonly #inner: Transport;
+export class VersionGate extends WrappedTransport {
   readonly #log: Log;
   readonly #waiting = new Map<NodeName, Waiting>();
 
   constructor(inner: Transport, log: Log) {
-    this.#inner = inner;
+    super(inner);
     this.#log = log;
   }
 
   start(handler: TransportHandler): Promise<void> {
-    return this.#inner.start({
+    return this.inner.start({
       onUp: (node, version) => {
         if (version === PROTOCOL_VERSION_MIN && version < this.newestVersion) this.#waiting.set(node, {});
         else handler.onUp(node, version);
@@ -79,42 +79,10 @@ export class VersionGate implements Transport {
   }
 
   send(to: NodeName, message: Message, lane?: Lane): boolean {
-    return !this.#waiting.has(to) && this.#inner.send(to, message, lane);
-  }
-
-  isFailing(node: NodeName): boolean {
-    return this.#inner.isFailing?.(node) ?? false;
-  }
-
-  detourTo(node: NodeName): NodeName | undefined {
-    return this.#inner.detourTo(node);
+    return !this.#waiting.has(to) && this.inner.send(to, message, lane);
   }
 
   isUp(node: NodeName): boolean {
-    return !this.#waiting.has(node) && this.#inner.isUp(node);
-  }
-
-  get newestVersion(): number {
-    return this.#inner.newestVersion;
-  }
-
-  stop(): Promise<void> {
-    return this.#inner.stop();
-  }
-
-  follow(nodes: readonly TransportNode[]): void {
-    this.#inner.follow(nodes);
-  }
-
-  requireVersion(version: number): void {
-    this.#inner.requireVersion(version);
-  }
-
-  askVersions(): ReturnType<Transport['askVersions']> {
-    return this.#inner.askVersions();
-  }
-
-  bufferedBytes(node: NodeName): number {
-    return this.#inner.bufferedBytes(node);
+    return !this.#waiting.has(node) && this.inner.isUp(node);
   }
 }

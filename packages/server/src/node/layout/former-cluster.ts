@@ -9,12 +9,11 @@ import {
 } from '@meridian/core/consensus/codec/register-codec';
 import { decodeStored } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, Store } from '../../ports/store.ts';
+import { CLUSTER_NOTE } from '../cluster/membership.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
 import { mayBeCopy } from '../store/notes/disk-notes.ts';
 
-/** The key under which the store's metadata holds the name of its cluster. Stores written by version 0.2.0 do not have it. */
-const CLUSTER_NOTE = 'cluster';
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 
 /**
@@ -33,8 +32,8 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   // only on two more signs: the stored layout does not list this node at its present address, and the store last ran on another file.
   const isElsewhere = known.every(({ name, peer }) => name !== node || peer !== own[0]?.peer);
   if (!isApart || (former === undefined && !(isElsewhere && mayBeCopy(store)))) {
-    // A failure, as on a full disk, can be ignored, because the next start tries again to record the cluster's name.
-    await store.setNote(CLUSTER_NOTE, file.cluster).catch(() => undefined);
+    // Only `Membership` may replace a name, once the peers have confirmed the rename. It also retries if this write fails.
+    if (former === undefined) await store.setNote(CLUSTER_NOTE, file.cluster).catch(() => undefined);
     return;
   }
   // Take a new id first. Under the old id, this write would reuse a sequence that the original store may have given to another write.

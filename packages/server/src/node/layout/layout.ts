@@ -14,6 +14,7 @@ import { inBackground } from '../runtime/timing.ts';
 import type { LayoutService } from '../service/layout.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
+import { clusterIdJob } from './cluster-id.ts';
 import { LayoutAgreement } from './layout-agreement.ts';
 import { Arrivals } from './rebalance/arrivals.ts';
 import { CaughtUp } from './rebalance/caught-up.ts';
@@ -40,7 +41,7 @@ type Dependencies = Pick<
   // The store, and the keys that it holds.
   | ('appliedSequences' | 'askToWrite' | 'bootstrap' | 'localStore' | 'losses' | 'lostKeys' | 'store' | 'storeChunks')
   // The cluster.
-  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls')
+  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls' | 'membership' | 'upgrade')
   // The process.
   | ('clock' | 'clusterClock' | 'lifecycle' | 'hashes' | 'log')
 >;
@@ -75,7 +76,7 @@ export interface LayoutManager {
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
   readonly tasks: Readonly<
     Record<
-      'leftoverBytes' | 'agreement' | 'storeReturn' | 'news' | 'connections' | 'rebalancing' | 'phases',
+      'leftoverBytes' | 'agreement' | 'clusterId' | 'storeReturn' | 'news' | 'connections' | 'rebalancing' | 'phases',
       BackgroundTask
     >
   >;
@@ -148,6 +149,7 @@ export function buildLayout(context: Dependencies, needs: Needs): LayoutManager 
     tasks: {
       leftoverBytes: leftoverBytes.job,
       agreement: agreement.job,
+      clusterId: clusterIdJob(context, agreement),
       storeReturn: returnedStore.job,
       news,
       connections,

@@ -9,6 +9,7 @@ import type { Seal } from '../../ports/seal.ts';
 import type { Store } from '../../ports/store.ts';
 import type { Calls } from '../cluster/calls.ts';
 import type { ClusterClock } from '../cluster/cluster-clock.ts';
+import type { Membership } from '../cluster/membership.ts';
 import type { Unstreamed } from '../cluster/peer.ts';
 import type { Peers } from '../cluster/peers.ts';
 import type { Refusals } from '../cluster/refusals.ts';
@@ -94,6 +95,7 @@ export interface NodeContext {
   readonly bootstrap: Bootstrap;
   readonly catchUp: CatchUp;
   readonly peers: Peers;
+  readonly membership: Membership;
   readonly refusals: Refusals;
   readonly links: Links;
   readonly calls: Calls;

@@ -73,6 +73,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.defaultNamespace, // Withholds the namespace `default` until its placement is decided.
     parts.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
     layout.tasks.agreement, // Proposes the layout of the cluster file.
+    layout.tasks.clusterId, // Gives the cluster its id.
     layout.tasks.storeReturn, // Brings this store back after it was retired.
     layout.tasks.news, // Sends the layout to nodes that are behind.
     layout.tasks.connections, // Disconnects from nodes that have left.

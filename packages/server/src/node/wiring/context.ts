@@ -4,6 +4,7 @@ import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { Calls } from '../cluster/calls.ts';
 import { ClusterClock } from '../cluster/cluster-clock.ts';
+import { Membership } from '../cluster/membership.ts';
 import { Peers } from '../cluster/peers.ts';
 import { Refusals } from '../cluster/refusals.ts';
 import { sharedCallsOf } from '../cluster/shared-calls.ts';
@@ -102,6 +103,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     onGrowth: (growth) => storeChunks.onGrowth(growth),
     onBrokenInvariant: ({ message }) => log.error({ reason: message }, 'a write was stopped before it stored anything'),
   });
+  const refusals = new Refusals(peers);
   const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
   const parts: Omit<NodeContext, 'status'> = {
     self,
@@ -125,7 +127,16 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     bootstrap,
     peers,
     catchUp: new CatchUp({ bootstrap, clock, isRetired, peers, region, store }),
-    refusals: new Refusals(peers),
+    refusals,
+    membership: new Membership({
+      nameInFile: placement.layout.cluster,
+      store,
+      peers,
+      refusals,
+      layout: catalog.layout,
+      isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
+      log,
+    }),
     links,
     calls,
     sharedCalls: sharedCallsOf(calls, clock),

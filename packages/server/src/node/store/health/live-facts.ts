@@ -11,6 +11,7 @@ type Sources = Pick<
   | 'localStore'
   | 'losses'
   | 'lostKeys'
+  | 'membership'
   | 'peers'
   | 'placement'
   | 'refusals'
@@ -44,6 +45,10 @@ export class LiveFacts implements NodeFacts {
 
   get hasMetPeer(): boolean {
     return this.#from.peers.isAnyGreeted;
+  }
+
+  get isOfOtherCluster(): boolean {
+    return this.#from.membership.isBarred;
   }
 
   get hasLeft(): boolean {

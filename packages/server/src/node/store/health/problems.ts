@@ -11,6 +11,7 @@ export type ProblemSources = Pick<
   | 'localStore'
   | 'losses'
   | 'lostKeys'
+  | 'membership'
   | 'metrics'
   | 'peers'
   | 'status'
@@ -27,6 +28,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
   return [
     ...status.troubles.map((state) => reasonFor(state, named(namesIn(state, context)))),
+    ...context.membership.problems(),
     ...slowProblems(context),
     ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
     ...linkProblems(context),
@@ -60,7 +62,8 @@ function named(names: readonly string[]): string {
   return names.slice(0, NAMES_MAX).join(', ') + more;
 }
 
-function namesIn(state: Trouble, { store, lostKeys, losses }: ProblemSources): readonly string[] {
+function namesIn(state: Trouble, { store, lostKeys, losses, membership }: ProblemSources): readonly string[] {
+  if (state === 'other-cluster') return [membership.bothClusters()];
   if (state === 'damaged') return store.damagedFiles ?? [];
   if (state === 'keys-lost') return lostKeys.salvage?.files ?? [];
   return state === 'majority-lost' ? storesIn(losses.open) : [];

@@ -1,0 +1,152 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { StoreOrigin } from '@meridian/core/cluster/cluster-identity';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { GREETING, type Message, ORIGIN, PING } from '@meridian/core/protocol/messages';
+import { CLUSTER_ID_SINCE } from '@meridian/core/protocol/protocol';
+import type { Lane, TransportHandler } from '../../ports/transport.ts';
+import type { Membership } from './membership.ts';
+import { WrappedTransport } from './wrapped-transport.ts';
+
+/** How many messages of a peer are kept until it is admitted. Further ones are dropped, which the protocol tolerates. */
+const HELD_MAX = 256;
+
+/** A connection whose incoming messages do not reach the node. */
+interface Unadmitted {
+  readonly held: Message[];
+  /** Whether the node was told that the connection is up, and may send on it. */
+  isUp: boolean;
+}
+
+/**
+ * A transport that passes on no message of a peer whose store belongs to another cluster. Each connection begins with an ORIGIN message in
+ * both directions, which `Membership` judges. A node may send before that verdict, because the gate at the other end holds its messages.
+ * So the check adds no round trip.
+ */
+export class ClusterGate extends WrappedTransport {
+  #membership!: Membership;
+  #handler: TransportHandler | undefined;
+  #listening: Promise<void> | undefined;
+  /** The protocol version of each connection. */
+  readonly #versions = new Map<NodeName, number>();
+  readonly #unadmitted = new Map<NodeName, Unadmitted>();
+
+  /** Call it before any other method. */
+  judgeBy(membership: Membership): void {
+    this.#membership = membership;
+  }
+
+  /** Connects to the peers only to compare origins, until `start` is called. */
+  listen(): Promise<void> {
+    this.#listening ??= this.inner.start({
+      onUp: (node, version) => this.#onUp(node, version),
+      onDown: (node, reason) => {
+        const wasUp = this.#isOpen(node);
+        this.#versions.delete(node);
+        this.#unadmitted.delete(node);
+        this.#membership.forget(node);
+        if (wasUp) this.#handler?.onDown(node, reason);
+      },
+      onRefused: (node, refusal) => {
+        if (this.#handler) this.#handler.onRefused?.(node, refusal);
+        else this.#membership.onRefused(node, refusal);
+      },
+      gradeOf: (node) => this.#handler?.gradeOf?.(node) ?? 0,
+      onPartialMessage: (from) => {
+        if (!this.#unadmitted.has(from)) this.#handler?.onPartialMessage?.(from);
+      },
+      onMessage: (from, message) => this.#onMessage(from, message),
+    });
+    return this.#listening;
+  }
+
+  start(handler: TransportHandler): Promise<void> {
+    this.#handler = handler;
+    this.#review();
+    return this.listen();
+  }
+
+  /** Asks again where an ORIGIN message may have been lost. */
+  onTick(): void {
+    this.#review();
+    for (const node of this.#unadmitted.keys()) this.#tell(node, true);
+  }
+
+  send(to: NodeName, message: Message, lane?: Lane): boolean {
+    return this.#isOpen(to) && this.inner.send(to, message, lane);
+  }
+
+  isUp(node: NodeName): boolean {
+    return this.#isOpen(node) && this.inner.isUp(node);
+  }
+
+  #isOpen(node: NodeName): boolean {
+    return this.#unadmitted.size === 0 || (this.#unadmitted.get(node)?.isUp ?? true);
+  }
+
+  #onUp(node: NodeName, version: number): void {
+    const isUp = this.#handler !== undefined && !this.#membership.hasOtherName;
+    this.#versions.set(node, version);
+    this.#unadmitted.set(node, { held: [], isUp });
+    this.#tell(node, false);
+    if (!isUp) return;
+    this.#handler?.onUp(node, version);
+    if (version < CLUSTER_ID_SINCE) this.#onOrigin(node, this.#membership.originOfOlderRelease([]));
+  }
+
+  #onMessage(from: NodeName, message: Message): void {
+    if (message[KIND] === ORIGIN) {
+      const [, id, name, formerNames, isBlank, storeIds, wantsReply] = message;
+      if (wantsReply) this.#tell(from, false);
+      this.#onOrigin(from, { id, name, formerNames, isBlank, storeIds });
+      return;
+    }
+    const unadmitted = this.#unadmitted.size === 0 ? undefined : this.#unadmitted.get(from);
+    if (!unadmitted) {
+      this.#handler?.onMessage(from, message);
+      return;
+    }
+    if (unadmitted.held.length < HELD_MAX) unadmitted.held.push(message);
+    if (this.#tellsOrigin(from) || (message[KIND] !== GREETING && message[KIND] !== PING)) return;
+    const [, , storeId, , , claims] = message;
+    this.#onOrigin(from, this.#membership.originOfOlderRelease([storeId, ...claims.map(([id]) => id)]));
+  }
+
+  #onOrigin(node: NodeName, origin: StoreOrigin): void {
+    if (!this.#versions.has(node)) return;
+    this.#membership.meet(node, origin);
+    this.#review();
+  }
+
+  #review(): void {
+    if (this.#membership.update()) for (const node of this.#versions.keys()) this.#tell(node, false);
+    for (const [node, version] of this.#versions) {
+      const verdict = this.#membership.verdictOn(node);
+      if (verdict === 'same') this.#admit(node, version);
+      if (verdict === 'other') this.#reject(node);
+    }
+  }
+
+  #admit(node: NodeName, version: number): void {
+    const unadmitted = this.#unadmitted.get(node);
+    if (!unadmitted || !this.#handler) return;
+    this.#unadmitted.delete(node);
+    if (!unadmitted.isUp) this.#handler.onUp(node, version);
+    for (const message of unadmitted.held) this.#handler.onMessage(node, message);
+  }
+
+  #reject(node: NodeName): void {
+    const wasUp = this.#isOpen(node);
+    this.#unadmitted.set(node, { held: [], isUp: false });
+    if (wasUp) this.#handler?.onDown(node, 'the stores belong to different clusters');
+  }
+
+  #tellsOrigin(node: NodeName): boolean {
+    return (this.#versions.get(node) ?? 0) >= CLUSTER_ID_SINCE;
+  }
+
+  #tell(node: NodeName, wantsReply: boolean): void {
+    if (!this.#tellsOrigin(node)) return;
+    const { id, name, formerNames, isBlank, storeIds } = this.#membership.origin;
+    this.inner.send(node, [ORIGIN, id, name, formerNames, isBlank, storeIds, wantsReply]);
+  }
+}

@@ -1,0 +1,240 @@
+import type { NodeName, StoreId } from '@meridian/core/base/ids';
+import {
+  adopted,
+  type ClusterIdentity,
+  clusterText,
+  isSameCluster,
+  renamed,
+  type StoreOrigin,
+} from '@meridian/core/cluster/cluster-identity';
+import type { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
+import { ORIGIN_IDS_MAX } from '@meridian/core/protocol/messages';
+import type { Log } from '../../ports/log.ts';
+import { CLUSTER_ID_NOTE, type Store } from '../../ports/store.ts';
+import type { ConnectionRefusal } from '../../ports/transport.ts';
+import type { Peer } from './peer.ts';
+import type { Peers } from './peers.ts';
+import type { Refusals } from './refusals.ts';
+
+/** The note with the name of the store's cluster. Stores of release 0.2.0 lack it, and releases before 0.9.0 overwrite it at each start. */
+export const CLUSTER_NOTE = 'cluster';
+const FORMER_NAMES_NOTE = 'former-cluster-names';
+
+interface Parts {
+  readonly nameInFile: string;
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly refusals: Refusals;
+  readonly layout: KnownLayout;
+  readonly isNeverBootstrapped: () => boolean;
+  readonly log: Log;
+}
+
+/** Keeps the identity of the cluster to which this node's store belongs, and compares it with those of the connected peers. */
+export class Membership {
+  /** The store remembers another cluster name than the file has, and no peer has confirmed a rename. The node must not use it yet. */
+  isUnconfirmed = false;
+  /** Peers belong to another cluster, and this node is probably the one with the wrong store. */
+  isOutvoted = false;
+  readonly #parts: Parts;
+  readonly #origins = new Map<NodeName, StoreOrigin>();
+  readonly #foreign = new Map<NodeName, StoreOrigin>();
+  #identity: ClusterIdentity;
+  #isResuming = false;
+  #hasAdopted = false;
+  #hasMetWitness = false;
+  #isSaving = false;
+  #announced = '';
+  #onConfirmed: () => Promise<void> = () => Promise.resolve();
+
+  constructor(parts: Parts) {
+    const { store, nameInFile } = parts;
+    this.#parts = parts;
+    this.#identity = {
+      id: store.note(CLUSTER_ID_NOTE) ?? null,
+      name: store.note(CLUSTER_NOTE) ?? nameInFile,
+      formerNames: store.note(FORMER_NAMES_NOTE)?.split(' ') ?? [],
+    };
+  }
+
+  /** Call it once the catalog is loaded. If the store then `isUnconfirmed`, `onConfirmed` is called when that ends. It must not reject. */
+  start(onConfirmed: () => Promise<void>): void {
+    const { nameInFile, layout, log } = this.#parts;
+    if (this.#isBlank) this.#identity = { id: null, name: nameInFile, formerNames: [] };
+    this.#identity = { ...this.#identity, id: this.id ?? layout.clusterId ?? null };
+    this.isUnconfirmed = this.hasOtherName && this.#witnesses().length > 0;
+    this.#onConfirmed = onConfirmed;
+    if (this.hasOtherName)
+      log.warn(
+        { store: this.#identity.name, file: nameInFile },
+        'the store remembers another cluster name than the cluster file has',
+      );
+  }
+
+  confirm(): void {
+    if (!this.isUnconfirmed) return;
+    this.isUnconfirmed = false;
+    this.#isResuming = true;
+    void this.#onConfirmed().then(() => {
+      this.#isResuming = false;
+    });
+  }
+
+  /** Whether the node must reject requests. After a confirmation, that lasts until it has finished its start. */
+  get isBarred(): boolean {
+    return this.isUnconfirmed || this.#isResuming || this.isOutvoted;
+  }
+
+  get id(): string | null {
+    return this.#identity.id;
+  }
+
+  get hasOtherName(): boolean {
+    return this.#identity.name !== this.#parts.nameInFile;
+  }
+
+  get #isBlank(): boolean {
+    const { layout, isNeverBootstrapped } = this.#parts;
+    return !this.#hasAdopted && this.id === null && !layout.latest && isNeverBootstrapped();
+  }
+
+  get origin(): StoreOrigin {
+    const { store } = this.#parts;
+    return {
+      ...this.#identity,
+      isBlank: this.#isBlank,
+      storeIds: [store.id, ...store.positions.keys()].slice(0, ORIGIN_IDS_MAX),
+    };
+  }
+
+  /** Such a node tells no origin, but has stored the name in its cluster file. */
+  originOfOlderRelease(storeIds: readonly StoreId[]): StoreOrigin {
+    return { id: null, name: this.#parts.nameInFile, formerNames: [], isBlank: false, storeIds };
+  }
+
+  meet(node: NodeName, origin: StoreOrigin): void {
+    this.#origins.set(node, origin);
+    this.#judge(node, origin);
+  }
+
+  forget(node: NodeName): void {
+    this.#origins.delete(node);
+    this.#foreign.delete(node);
+  }
+
+  /** Lets a node that waits for confirmation report why its peers do not connect. */
+  onRefused(node: NodeName, refusal: ConnectionRefusal | undefined): void {
+    const peer = this.#parts.peers.get(node);
+    if (peer) this.#parts.refusals.note(peer, refusal);
+  }
+
+  verdictOn(node: NodeName): 'same' | 'other' | undefined {
+    const origin = this.#origins.get(node);
+    if (!origin || this.#isDoubtful(origin)) return undefined;
+    return this.#foreign.has(node) ? 'other' : 'same';
+  }
+
+  /** Whether every store that is not retired is connected, and belongs to this cluster. */
+  get isUnanimous(): boolean {
+    const witnesses = this.#witnesses();
+    return storeCount(witnesses.filter(({ node }) => this.verdictOn(node) === 'same')) === storeCount(witnesses);
+  }
+
+  /** Draws the conclusions from what is known now. Returns whether the identity has changed, so that the peers must be told. */
+  update(): boolean {
+    const { layout, nameInFile } = this.#parts;
+    if (this.id === null && layout.clusterId) this.#identity = { ...this.#identity, id: layout.clusterId };
+    // A majority would not do: two wrong disks of three would take this cluster's name.
+    if (this.hasOtherName && this.isUnanimous) this.#identity = renamed(this.#identity, nameInFile);
+    const text = JSON.stringify([this.#isBlank, this.id, this.#identity.name, this.#identity.formerNames]);
+    const isChanged = text !== this.#announced;
+    this.#announced = text;
+    if (isChanged) for (const [node, origin] of this.#origins) this.#judge(node, origin);
+    this.#countVotes();
+    if (!this.hasOtherName || (this.#hasMetWitness && !this.isOutvoted)) this.confirm();
+    if (!this.isUnconfirmed) this.#save();
+    return isChanged;
+  }
+
+  /** This store's cluster, and the one in which its node runs. */
+  bothClusters(): string {
+    const { nameInFile } = this.#parts;
+    const other = [...this.#foreign.values()].find(({ name }) => name === nameInFile);
+    return `${clusterText(this.#identity)}, not ${other ? clusterText(other) : nameInFile}`;
+  }
+
+  problems(): readonly string[] {
+    return this.isOutvoted ? [] : [...this.#foreign].map(([node, origin]) => this.#rejection(node, origin));
+  }
+
+  #rejection(node: NodeName, origin: StoreOrigin): string {
+    return `it rejects ${node}, whose store belongs to the cluster ${clusterText(origin)}, not ${clusterText(this.#identity)}; restart the node that has the wrong store with its own, or an empty one`;
+  }
+
+  #judge(node: NodeName, origin: StoreOrigin): void {
+    const { nameInFile, log } = this.#parts;
+    if (this.#isDoubtful(origin)) return;
+    const own = this.origin;
+    if (isSameCluster(own, origin, nameInFile)) {
+      this.#foreign.delete(node);
+      this.#identity = adopted(own, origin, nameInFile);
+      this.#hasAdopted ||= !origin.isBlank;
+      return;
+    }
+    if (!this.#foreign.has(node)) log.error({ peer: node }, this.#rejection(node, origin).replace('it', 'this node'));
+    this.#foreign.set(node, origin);
+  }
+
+  /** A blank store does not follow a single store that contradicts the cluster file. It waits for a second opinion. */
+  #isDoubtful({ name }: StoreOrigin): boolean {
+    if (name === this.#parts.nameInFile || !this.#isBlank) return false;
+    return storeCount(this.#witnesses().filter(({ node }) => this.#origins.get(node)?.name === name)) < 2;
+  }
+
+  #countVotes(): void {
+    this.isOutvoted = false;
+    if (this.#hasMetWitness && this.#foreign.size === 0) return;
+    const witnesses = this.#witnesses();
+    const agreeing = storeCount(
+      witnesses.filter(
+        ({ node }) => this.verdictOn(node) === 'same' && !(this.hasOtherName && this.#origins.get(node)?.isBlank),
+      ),
+    );
+    // A store that contradicts its own cluster file is no evidence against this one.
+    const against = storeCount(
+      witnesses.filter(({ node }) => this.#foreign.get(node)?.name === this.#parts.nameInFile),
+    );
+    this.#hasMetWitness ||= agreeing > 0;
+    this.isOutvoted = against > (this.hasOtherName || !this.#hasMetWitness ? 0 : agreeing + 1);
+  }
+
+  /** The peers that can vouch for this store. Nodes that share it may share the mistake, so they count only if it is the only store. */
+  #witnesses(): readonly Peer[] {
+    const { peers, layout } = this.#parts;
+    const others = peers.otherStores().flatMap(([name, nodes]) => (layout.isWithout(name) ? [] : nodes));
+    return others.length > 0 ? others : peers.sharingStore();
+  }
+
+  #save(): void {
+    const { store } = this.#parts;
+    const { id, name, formerNames } = this.#identity;
+    const stored = store.note(FORMER_NAMES_NOTE)?.split(' ') ?? [];
+    const notes = new Map<string, string>();
+    if (id !== null && store.note(CLUSTER_ID_NOTE) === undefined) notes.set(CLUSTER_ID_NOTE, id);
+    if (formerNames.some((former) => !stored.includes(former))) notes.set(FORMER_NAMES_NOTE, formerNames.join(' '));
+    // Another node of a shared store may have renamed it, which this one must not undo.
+    const isOutdated = stored.includes(name) && !notes.has(FORMER_NAMES_NOTE);
+    if (store.note(CLUSTER_NOTE) !== name && !isOutdated) notes.set(CLUSTER_NOTE, name);
+    if (notes.size === 0 || this.#isSaving) return;
+    this.#isSaving = true;
+    // After a failure, as on a full disk, the next tick tries again.
+    const end = (): void => {
+      this.#isSaving = false;
+    };
+    store.update([], () => ({ writes: [], notes, result: undefined })).then(end, end);
+  }
+}
+
+function storeCount(peers: readonly Peer[]): number {
+  return new Set(peers.map(({ storeName }) => storeName)).size;
+}

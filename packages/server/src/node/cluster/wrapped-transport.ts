@@ -1,0 +1,48 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { Message } from '@meridian/core/protocol/messages';
+import type { Lane, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
+
+/** The base of a transport that hides some connections of another. */
+export abstract class WrappedTransport implements Transport {
+  protected readonly inner: Transport;
+
+  constructor(inner: Transport) {
+    this.inner = inner;
+  }
+
+  abstract start(handler: TransportHandler): Promise<void>;
+  abstract send(to: NodeName, message: Message, lane?: Lane): boolean;
+  abstract isUp(node: NodeName): boolean;
+
+  isFailing(node: NodeName): boolean {
+    return this.inner.isFailing?.(node) ?? false;
+  }
+
+  detourTo(node: NodeName): NodeName | undefined {
+    return this.inner.detourTo(node);
+  }
+
+  get newestVersion(): number {
+    return this.inner.newestVersion;
+  }
+
+  stop(): Promise<void> {
+    return this.inner.stop();
+  }
+
+  follow(nodes: readonly TransportNode[]): void {
+    this.inner.follow(nodes);
+  }
+
+  requireVersion(version: number): void {
+    this.inner.requireVersion(version);
+  }
+
+  askVersions(): ReturnType<Transport['askVersions']> {
+    return this.inner.askVersions();
+  }
+
+  bufferedBytes(node: NodeName): number {
+    return this.inner.bufferedBytes(node);
+  }
+}

@@ -1,0 +1,37 @@
+import { CLUSTER_ID_SINCE } from '@meridian/core/protocol/protocol';
+import { Job } from '../runtime/job.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import type { LayoutAgreement } from './layout-agreement.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'bootstrap' | 'catalog' | 'clock' | 'hashes' | 'log' | 'membership' | 'peers' | 'self' | 'store' | 'upgrade'
+>;
+
+const AGREE: RequestOptions = { requestId: 'cluster-id', level: 'strong', timeoutMs: 5_000 };
+
+/**
+ * Gives a cluster its id, by consensus on the layout's definition. It waits until all stores are connected and none has told an id.
+ * Otherwise a majority that was rolled back to older snapshots would choose a second id, and reject the rest of its cluster.
+ */
+export function clusterIdJob(context: Dependencies, agreement: LayoutAgreement): Job {
+  const { bootstrap, catalog, hashes, membership, peers, self, store, upgrade } = context;
+  return new Job(context, {
+    name: 'cluster-id',
+    isDue: () =>
+      membership.id === null &&
+      upgrade.isOn(CLUSTER_ID_SINCE) &&
+      catalog.layout.latest !== undefined &&
+      bootstrap.isBootstrapped() &&
+      membership.isUnanimous &&
+      [...peers.all()].every((peer) => self.node < peer.node || !peers.isLive(peer)),
+    pass: async () => {
+      // A store's id is random.
+      const fresh = BigInt.asUintN(64, hashes.text(store.id)).toString(36);
+      await agreement.change(AGREE, (found) =>
+        found && !found.clusterId ? { ...found, clusterId: membership.id ?? fresh } : undefined,
+      );
+    },
+  });
+}

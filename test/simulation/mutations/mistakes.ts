@@ -1,0 +1,44 @@
+import { type Mutation, scenario } from './mutation.ts';
+
+const NODE = 'packages/server/src/node';
+const IDENTITY = 'packages/core/src/cluster/cluster-identity.ts';
+const MEMBERSHIP = `${NODE}/cluster/membership.ts`;
+
+export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'cluster-id-ignored': {
+    rule: 'stores with different cluster ids exchange nothing',
+    edits: [{ file: IDENTITY, find: 'one.id === other.id && namesFit', replacement: 'namesFit' }],
+    foundBy: scenario('other-cluster', 'storeOfClusterWithSameName'),
+  },
+  'clone-taken-for-original': {
+    rule: 'a renamed clone is another cluster',
+    edits: [{ file: IDENTITY, find: 'late.name !== nameInFile && ', replacement: '' }],
+    foundBy: scenario('other-cluster', 'diskOfRenamedClone'),
+  },
+  'unconfirmed-store-used': {
+    rule: 'a store that remembers another cluster name serves only once a peer has confirmed it',
+    edits: [{ file: MEMBERSHIP, find: 'this.#witnesses().length > 0', replacement: 'false' }],
+    foundBy: scenario('other-cluster', 'storeOfStagingWhileCutOff'),
+  },
+  'former-names-forgotten': {
+    rule: 'a snapshot from before a rename belongs to the cluster',
+    edits: [{ file: IDENTITY, find: 'renamed.formerNames.includes(late.name)', replacement: 'false' }],
+    foundBy: scenario('same-cluster', 'snapshotFromBeforeRename'),
+  },
+  'common-history-ignored': {
+    rule: 'a cluster can be renamed while some nodes run the previous release',
+    edits: [{ file: IDENTITY, find: 'other.storeIds.includes(id)', replacement: 'false' }],
+    foundBy: scenario('same-cluster', 'renamedDuringUpgrade'),
+  },
+  'swapped-database-used': {
+    rule: 'a running node does not follow its database address to another cluster',
+    edits: [
+      {
+        file: 'packages/server/src/adapters/shared-store/known-state.ts',
+        find: 'theirs !== ours',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('other-cluster', 'databaseIsSwappedWhileRunning'),
+  },
+};
