@@ -19,6 +19,7 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   NodeHistory: ['getHistory'],
   RingAnswer: ['getRing'],
   AcceptedLoss: ['acceptLoss'],
+  LoneStart: ['startAlone'],
   LayoutInfo: ['getLayout'],
   LayoutChange: ['getRebalance'],
   LayoutPlan: ['rebalance'],

@@ -131,6 +131,7 @@ export async function callsOfOperators(client: MeridianClient, folder: string): 
   expect(await client.steerLayoutChange('resume')).toMatchObject({ isPaused: false });
   await refused(client.retireStore('none'), 'INVALID_BODY');
   expect((await client.acceptLoss()).stores).toEqual([]);
+  expect((await client.startAlone()).wasWaiting).toBe(false);
   expect(await client.beginErasure('remove')).toHaveProperty('phase');
   expect((await client.startBackup(`file://${join(folder, 'backups')}`)).stores).not.toEqual([]);
 }

@@ -62,6 +62,7 @@ export function commandSteps(name: string, backups: string): readonly Step[] {
     ['layout cancel', 0, /not changing/],
     ['layout retire none --yes', 1, /none/],
     ['layout accept-loss --yes', 0, /version/],
+    ['layout start-alone --yes', 0, /already/],
     ['upgrade finish', 0, /finished/i],
     ['wan rtt us-east eu-central 1', 0, /ap-1/],
     ['wan limit us-east eu-central none', 0, /ap-1/],

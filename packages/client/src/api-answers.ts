@@ -219,6 +219,8 @@ export interface MachineFigures {
   readonly openFilesMax: number | null;
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
+  /** Whether the cluster file has that setting. */
+  readonly emptyNodesWait?: boolean;
   /** Redis commands that have run in parts. */
   readonly nonAtomic?: readonly {
     readonly namespace: string;
@@ -305,6 +307,12 @@ export interface AcceptedLoss {
   readonly namespaces: readonly string[];
   /** All strong namespaces, if their versions were raised because disks may have been put back. */
   readonly raised?: readonly string[];
+}
+
+export interface LoneStart {
+  readonly node: string;
+  /** `false` if the node was serving already. */
+  readonly wasWaiting: boolean;
 }
 
 export interface LayoutInfo {

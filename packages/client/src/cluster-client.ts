@@ -57,6 +57,7 @@ export class ClusterClient {
       sendTestAlert: 0,
       retireStore: 1,
       acceptLoss: 0,
+      startAlone: 0,
       beginErasure: 1,
       changeLayout: 2,
       steerLayoutChange: 1,
@@ -304,6 +305,14 @@ export class ClusterClient {
       repeated: 'same',
     });
     return this.#requests.withList<Api.AcceptedLoss>(answer, 'stores');
+  }
+
+  /** Lets the first node of a new or renamed cluster serve before it has met a peer. Use a client with only that node's endpoint. */
+  async startAlone(): Promise<Api.LoneStart> {
+    const answer = await this.#requests.ask('POST', path`/admin/start`, bodyOf({ action: 'alone' }), {
+      repeated: 'same',
+    });
+    return this.#requests.withField<Api.LoneStart>(answer, 'wasWaiting');
   }
 
   /**

@@ -98,7 +98,9 @@ const WATCHED = {
 const GET = { op: 'get', key: 'k' };
 const WITHOUT_ARGUMENTS =
   `namespaces droppedNamespaces health regions busiestKeys machine erasure sendTestAlert slowRequests history metricsSummary
-  grants tokens roles upgradeStatus finishUpgrade layout acceptLoss layoutChange metrics backups`.split(/\s+/);
+  grants tokens roles upgradeStatus finishUpgrade layout acceptLoss startAlone layoutChange metrics backups`.split(
+    /\s+/,
+  );
 
 /** The arguments before the options. A call is here twice if it takes options in two places. */
 const CALLS: readonly (readonly [method: string, Arguments])[] = [

@@ -41,4 +41,19 @@ export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('other-cluster', 'databaseIsSwappedWhileRunning'),
   },
+  'silence-founds-cluster': {
+    rule: 'an empty node that hears nobody serves nothing',
+    edits: [{ file: `${NODE}/store/bootstrap/empty-start.ts`, find: 'quorumOf(1 + others.length)', replacement: '1' }],
+    foundBy: scenario('empty-node', 'emptyNodeWaitsForItsCluster'),
+  },
+  'early-writes-purged': {
+    rule: 'what a new store has acknowledged alone is kept until it is carried over',
+    edits: [{ file: `${NODE}/admin/early-writes.ts`, find: 'id === BUILT_IN &&', replacement: 'false &&' }],
+    foundBy: scenario('empty-node', 'earlyWritesWaitForQuota'),
+  },
+  'replaced-values-carried-over': {
+    rule: 'values that a restore has replaced do not come back with early writes',
+    edits: [{ file: `${NODE}/admin/early-writes.ts`, find: 'writers.includes(dot.store)', replacement: 'true' }],
+    foundBy: scenario('empty-node', 'earlyWritesAreCarriedOver'),
+  },
 };

@@ -23,10 +23,7 @@ export function withData(regions: Regions, play: Play, prepare?: (cluster: TestC
     await play(cluster);
     await ensureWhole(cluster);
   };
-  return onCluster(regions, whole, (cluster) => {
-    cluster.simulated.keepsOldDefaults = false;
-    prepare?.(cluster);
-  });
+  return onCluster(regions, whole, prepare);
 }
 
 /** The store of the region `eu` is first an embedded one, and then a database of two nodes. */
@@ -37,7 +34,8 @@ export async function onBothEngines(play: Play, prepare?: (cluster: TestCluster)
 export async function ensureWhole(cluster: TestCluster): Promise<void> {
   await cluster.settle();
   for (const { name } of cluster.simulated.members) {
-    for (const where of [{}, LOCKS]) deepStrictEqual(await cluster.get(name, 'kept', where), ['real'], name);
+    for (const where of [{}, LOCKS])
+      deepStrictEqual(await cluster.get(name, 'kept', where).catch(String), ['real'], name);
     deepStrictEqual(await cluster.get(name, 'foreign'), [], name);
     equal((await healthOf(cluster, name)).state, 'serving', name);
   }

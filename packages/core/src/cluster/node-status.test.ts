@@ -12,6 +12,7 @@ const isInside = (is: NodeFacts): boolean =>
     is.isShutOut ||
     is.isFileDisputed ||
     is.isRefusedWhileEmpty ||
+    is.isEmptyAndAlone ||
     (is.isStranger && !is.isBootstrapped)
   );
 const isInTransit = (is: NodeFacts): boolean =>

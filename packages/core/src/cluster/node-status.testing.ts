@@ -11,6 +11,7 @@ export const WELL: NodeFacts = {
   isFileDisputed: false,
   isStranger: false,
   isRefusedWhileEmpty: false,
+  isEmptyAndAlone: false,
   isRefused: false,
   isCutOff: false,
   isCatchingUp: false,

@@ -21,6 +21,8 @@ export interface NodeFacts {
   readonly isStranger: boolean;
   /** Its store has never had the data, no connected peer has them, and a peer refuses its connections. */
   readonly isRefusedWhileEmpty: boolean;
+  /** Its store is empty, and its cluster file makes it wait for a peer with data, or for a majority. */
+  readonly isEmptyAndAlone: boolean;
   /** So many peers refuse its connections that the fault is probably its own. */
   readonly isRefused: boolean;
   readonly isCutOff: boolean;
@@ -104,6 +106,14 @@ const RULES = {
     isReady: false,
     subject: 'node',
     reason: 'it has no data yet, and another node refuses it',
+  },
+  'empty-alone': {
+    when: (facts) => facts.isEmptyAndAlone,
+    forbids: ['read', 'write'],
+    isReady: false,
+    subject: 'node',
+    reason:
+      'it has an empty store and has met no node with data; connect it to the others, or if the cluster is new: meridian layout start-alone',
   },
   stopping: {
     when: (facts) => facts.isDraining,

@@ -6,6 +6,7 @@ import { type AlertReceivers, alertReceiversOf } from './alerts-section.ts';
 import { backupPlacesOf, backupTargetsOf, type ClusterBackupTarget } from './backup-section.ts';
 import { checkClusterRules } from './cluster-rules.ts';
 import { ClusterDocument } from './cluster-schema.ts';
+import { emptyNodesWaitFromMs } from './empty-nodes.ts';
 import { digestsOf, type FileDigests } from './file-digests.ts';
 import { rateLimitsOf } from './limits-section.ts';
 import { readNamedFile } from './read-file.ts';
@@ -68,6 +69,8 @@ export interface ClusterFile {
   /** An absolute path. */
   readonly secretFile: string;
   readonly regions: readonly ClusterRegion[];
+  /** The wall time from which a node that starts with an empty store waits for its cluster. `undefined`: never. */
+  readonly emptyNodesWaitFromMs?: number | undefined;
   /** Round trips from the file, in milliseconds, by `linkName`. */
   readonly wanRttMs: ReadonlyMap<string, number>;
   /** The regions whose nodes may carry connections for others. `undefined`: all. */
@@ -108,6 +111,7 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
     cluster: written.cluster,
     secretFile: resolve(folder, written.secretFile),
     regions,
+    emptyNodesWaitFromMs: emptyNodesWaitFromMs(written.emptyNodesWait, complain),
     wanRttMs: byLinkName(written.wan?.rtt ?? {}),
     relayRegions: written.links?.relayRegions,
     bulkMbitMax: written.links?.bulkMbitMax,

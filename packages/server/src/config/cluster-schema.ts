@@ -169,6 +169,7 @@ export const ClusterDocument = Type.Object(
   {
     cluster: Name,
     secretFile: Text,
+    emptyNodesWait: Type.Optional(Type.Unknown()),
     regions: Type.Array(Region, { minItems: 1 }),
     wan: Type.Optional(
       Type.Object(

@@ -23,6 +23,8 @@ export interface MachineFigures {
   /** The earliest end among the node's certificates. */
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
+  /** Whether the cluster file has that setting. */
+  readonly emptyNodesWait: boolean;
   /** Digests of the settings and the secret with which the node runs, and of the layout that its cluster file has now. */
   readonly files: { readonly settings: string; readonly secret: string; readonly layout: string };
 }

@@ -173,6 +173,7 @@ export async function assembleNode(options: NodeStart) {
     openBackupTarget: backupTargetsOf(clusterFile),
     backupSchedules: clusterFile.backupTargets,
     accessRules: clusterFile.access,
+    emptyNodesWaitFromMs: clusterFile.emptyNodesWaitFromMs,
     rateLimits: clusterFile.limits,
     shedding,
     jwtVerifier,

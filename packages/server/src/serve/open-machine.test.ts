@@ -58,6 +58,7 @@ describe('a node tells its operator', () => {
     expect(await machine.figures()).toMatchObject({
       certificateExpiresAtMs: 5,
       hasAlertWebhook: false,
+      emptyNodesWait: false,
       files: { layout: grown.digests.layout },
     });
   });

@@ -50,6 +50,7 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
         ...(await openFileFigures()),
         certificateExpiresAtMs: ends ? Math.min(...ends) : null,
         hasAlertWebhook: webhook !== undefined,
+        emptyNodesWait: clusterFile.emptyNodesWaitFromMs !== undefined,
         files: {
           settings: clusterFile.digests.settings,
           secret: digestOfSecrets(secrets),

@@ -51,6 +51,7 @@ function takesAnyNode(command: Command): boolean {
   if (command.parent?.name() === 'wan') return cluster === undefined;
   switch (nameOf(command)) {
     case 'meridian bench':
+    case 'meridian layout start-alone':
       return false;
     case 'meridian status':
       return !jobs;

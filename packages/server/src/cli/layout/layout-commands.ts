@@ -69,4 +69,13 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     .option('--yes', 'do not ask')
     .addHelpText('after', examples('meridian layout accept-loss'))
     .action(async (flags) => (await import('./layout.ts')).acceptLoss(flags, dependencies));
+
+  command(
+    'start-alone',
+    'let the first node of a new cluster serve alone',
+    'Lets one node serve before it has met a peer, in a new or renamed cluster. If an empty node belongs to a cluster that has data, repair its network instead: alone, it reports existing keys as missing.',
+  )
+    .option('--yes', 'do not ask')
+    .addHelpText('after', examples('meridian layout start-alone --endpoint http://127.0.0.1:8001'))
+    .action(async (flags) => (await import('./layout.ts')).startAlone(flags, dependencies));
 }

@@ -106,3 +106,16 @@ export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependenci
   ].join(' ');
   await printOutcome(line, accepted, flags, dependencies);
 }
+
+export async function startAlone(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
+  await confirm(
+    'Serve without the other nodes? Keys that only they have will appear to be missing.',
+    flags,
+    dependencies,
+  );
+  const started = await clientOf(flags, dependencies).startAlone();
+  const line = started.wasWaiting
+    ? `${started.node} no longer waits for its peers.`
+    : `${started.node} is serving already.`;
+  await printOutcome(line, started, flags, dependencies);
+}

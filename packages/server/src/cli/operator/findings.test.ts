@@ -81,6 +81,8 @@ it.each<[string, Change]>([
   ['zones: advice', { zones: [undefined, undefined, undefined] }],
   ['survival: advice', { zones: ['a', 'a', 'b'] }],
   ['zones: advice, survival: advice', { zones: ['a', 'a', 'a', 'a'], hosts: ['x', 'x', 'y', 'z'] }],
+  ['new disks: advice', { machine: { emptyNodesWait: false } }],
+  ['nodes: advice', { machine: { emptyNodesWait: false }, health: { upgrade: { isFinished: false, waitingFor: [] } } }],
   ['alerts: advice', { machine: { hasAlertWebhook: false } }],
 ])('finds only "%s" for %j', (complaint, change) => {
   expect(complaintsAbout(change)).toBe(complaint);

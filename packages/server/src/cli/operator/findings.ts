@@ -334,6 +334,19 @@ function atomicityFindings({ nodes, agreed }: Examination): readonly Found[] {
   });
 }
 
+/** Earlier releases reject the setting, so it is recommended only once no node can go back. */
+function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly Found[] {
+  const unguarded = nodes.filter(({ machine }) => machine?.emptyNodesWait === false);
+  const isOneStore = typeof agreed !== 'string' && agreed.layout.regions.flatMap(({ stores }) => stores).length === 1;
+  if (unguarded.length === 0 || isOneStore || health.upgrade?.isFinished === false) return [];
+  return [
+    advice(
+      `with a new disk and no network, ${namesOf(unguarded)} would report existing keys as missing`,
+      'Add "emptyNodesWait: true" to the cluster file.',
+    ),
+  ];
+}
+
 function alertFindings({ nodes }: Examination): readonly Found[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
     return [ok('a webhook gets them; try it with --test-alert')];
@@ -352,6 +365,7 @@ const CHECKS = {
   certificates: certificateFindings,
   access: accessFindings,
   backups: backupFindings,
+  'new disks': emptyNodeFindings,
   zones: zoneFindings,
   survival: survivalFindings,
   latency: latencyFindings,

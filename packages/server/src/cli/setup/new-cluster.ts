@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { Document, stringify } from 'yaml';
+import { emptyNodesWaitOfNewCluster } from '../../config/empty-nodes.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { readNamedFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -41,6 +42,7 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingFo
   const document = new Document({
     cluster,
     secretFile: `./${NAMES.secret}`,
+    emptyNodesWait: emptyNodesWaitOfNewCluster(),
     regions: [],
     access: { tokens: [{ name: 'admin', sha256: hashOfToken(token), roles: ['admin'] }] },
     backup: backupOf(flags, await identityToRecipient(identity)),

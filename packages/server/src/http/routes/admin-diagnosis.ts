@@ -13,6 +13,7 @@ const MachineFigures = model('MachineFigures', {
   openFilesMax: Figure,
   certificateExpiresAtMs: Figure,
   hasAlertWebhook: Type.Boolean(),
+  emptyNodesWait: Type.Optional(Type.Boolean({ description: 'Whether the cluster file has that setting.' })),
   nonAtomic: Type.Optional(Type.Array(NonAtomic, { description: 'Redis commands that have run in parts.' })),
   files: model(
     'FileDigests',

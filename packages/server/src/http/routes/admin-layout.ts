@@ -46,6 +46,10 @@ const Layout = model('Layout', {
   }),
 });
 
+const LoneStart = model('LoneStart', {
+  node: Type.String(),
+  wasWaiting: Type.Boolean({ description: '`false` if the node was serving already.' }),
+});
 const AcceptedLoss = model('AcceptedLoss', {
   stores: Type.Array(Type.String(), { description: 'The stores that had lost their data; none if there was no loss.' }),
   namespaces: Type.Array(Type.String(), { description: 'The namespaces that may lack acknowledged writes.' }),
@@ -63,6 +67,7 @@ const LayoutErrors = ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABL
 export function layoutRoutes(app: App, http: HttpContext): void {
   changeRoute(app, http);
   lossRoute(app, http);
+  loneStartRoute(app, http);
   app.route({
     method: 'GET',
     url: '/admin/layout',
@@ -98,6 +103,28 @@ export function layoutRoutes(app: App, http: HttpContext): void {
       const { store } = request.body as { store: string };
       return outcomeOf(await service.layout.retire(store, options));
     }),
+  });
+}
+
+function loneStartRoute(app: App, http: HttpContext): void {
+  app.route({
+    method: 'POST',
+    url: '/admin/start',
+    config: { body: 'json', isIdempotent: true },
+    schema: {
+      tags,
+      operationId: 'startAlone',
+      summary: 'Let this node serve before it has met a peer',
+      description: 'For the first node of a new or renamed cluster. It does not apply to a later disk of this node.',
+      querystring: NoQuery,
+      headers: OptionsHeaders,
+      body: strictModel('LoneStartRequest', { action: oneOf(['alone']) }),
+      response: responses({ 200: jsonAnswer('The node serves.', LoneStart) }, ['LAYOUT_CONFLICT', ...WRITE_ERRORS]),
+    },
+    handler: jsonHandler(http, async (service, options) => ({
+      status: 200,
+      body: await service.layout.startAlone(options),
+    })),
   });
 }
 

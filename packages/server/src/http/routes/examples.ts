@@ -108,6 +108,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
     first: 'Fill in the name of a store that is down.',
   },
   acceptLoss: { body: { action: 'accept' } },
+  startAlone: { body: { action: 'alone' } },
   finishUpgrade: { body: { action: 'finish' } },
   beginErasure: { body: { step: 'remove' } },
   changeLinks: { body: { heal: true, everywhere: true } },

@@ -71,13 +71,13 @@ export class Membership {
       );
   }
 
-  confirm(): void {
+  /** Resolves when the node has finished its start. */
+  async confirm(): Promise<void> {
     if (!this.isUnconfirmed) return;
     this.isUnconfirmed = false;
     this.#isResuming = true;
-    void this.#onConfirmed().then(() => {
-      this.#isResuming = false;
-    });
+    await this.#onConfirmed();
+    this.#isResuming = false;
   }
 
   /** Whether the node must reject requests. After a confirmation, that lasts until it has finished its start. */
@@ -151,7 +151,7 @@ export class Membership {
     this.#announced = text;
     if (isChanged) for (const [node, origin] of this.#origins) this.#judge(node, origin);
     this.#countVotes();
-    if (!this.hasOtherName || (this.#hasMetWitness && !this.isOutvoted)) this.confirm();
+    if (!this.hasOtherName || (this.#hasMetWitness && !this.isOutvoted)) void this.confirm();
     if (!this.isUnconfirmed) this.#save();
     return isChanged;
   }

@@ -43,7 +43,7 @@ type Dependencies = Pick<
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls' | 'membership' | 'upgrade')
   // The process.
-  | ('clock' | 'clusterClock' | 'lifecycle' | 'hashes' | 'log')
+  | ('clock' | 'clusterClock' | 'lifecycle' | 'hashes' | 'log' | 'emptyStart' | 'status')
 >;
 
 interface Needs {

@@ -1,3 +1,4 @@
+import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { Job, WHOLE_STORE_MS } from '../runtime/job.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -13,8 +14,11 @@ export class Purge {
   readonly #context: Pick<NodeContext, 'store' | 'clock' | 'log'>;
   /** The purges to come, each with the monotonic time at which it is due. */
   readonly #planned = new Set<{ readonly id: NamespaceId; readonly atMs: number }>();
+  readonly #isNeeded: (id: NamespaceId) => boolean;
 
-  constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>) {
+  /** A purge is put off while its namespace `isNeeded`. */
+  constructor(context: Pick<NodeContext, 'store' | 'clock' | 'log'>, isNeeded = (_id: NamespaceId) => false) {
+    this.#isNeeded = isNeeded;
     this.#context = context;
     this.job = new Job(context, {
       name: 'purge',
@@ -33,7 +37,7 @@ export class Purge {
 
   #dueCount(): number {
     const nowMs = this.#context.clock.monotonicMs();
-    return new Set([...this.#planned].flatMap(({ id, atMs }) => (atMs <= nowMs ? id : []))).size;
+    return new Set([...this.#planned].flatMap(({ id, atMs }) => (atMs <= nowMs && !this.#isNeeded(id) ? id : []))).size;
   }
 
   /** A namespace that fails stays due, and does not hold up the others. */
@@ -41,7 +45,7 @@ export class Purge {
     const { clock, log } = this.#context;
     const errors: unknown[] = [];
     for (const planned of this.#planned) {
-      if (planned.atMs > clock.monotonicMs()) continue;
+      if (planned.atMs > clock.monotonicMs() || this.#isNeeded(planned.id)) continue;
       const removed = await this.removeAll(planned.id).catch((error: unknown) => void errors.push(error));
       if (this.job.isStopped) return;
       if (removed !== undefined) this.#planned.delete(planned);
@@ -53,6 +57,11 @@ export class Purge {
   /** Resolves with the number of rows that it has removed. It may run beside a purge of the same namespace. */
   async removeAll(id: NamespaceId): Promise<number> {
     const { store } = this.#context;
+    if (this.#isNeeded(id))
+      throw new MeridianError(
+        'REPLICA_UNAVAILABLE',
+        'This node has yet to carry over writes from a replaced namespace.',
+      );
     let removed = 0;
     for await (const rows of pagesOf(store, id, PAGE)) {
       if (this.job.isStopped) break;

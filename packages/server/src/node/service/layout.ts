@@ -24,6 +24,11 @@ export interface LayoutService {
    */
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss>;
   /**
+   * Lets this node serve although it has met no peer: with an empty store, or after a rename of the cluster.
+   * @throws LAYOUT_CONFLICT if something else keeps it from serving, such as peers that reject it
+   */
+  startAlone(options: RequestOptions): Promise<LoneStart>;
+  /**
    * Computes what a change to the layout `regions` would move, without changing anything. Without `regions`, it plans a layout that
    * balances the stores of each region.
    * @throws INVALID_BODY, LAYOUT_CONFLICT with the reason if the change is impossible
@@ -51,11 +56,18 @@ export const LAYOUT_RIGHTS: Rights<LayoutService> = {
   status: onCluster('monitor'),
   retire: onCluster('admin', { act: 'retire store', target: 0 }),
   acceptLoss: onCluster('admin', { act: 'accept loss' }),
+  startAlone: onCluster('admin', { act: 'start alone' }),
   // Planning changes nothing, but still needs `admin`: its answer names all namespaces, and computing it keeps the node busy.
   plan: onCluster('admin'),
   change: onCluster('admin', { act: 'change layout' }),
   steer: onCluster('admin', { act: (action: string) => `${action} change of layout` }),
 };
+
+export interface LoneStart {
+  readonly node: NodeName;
+  /** `false` if the node was serving already. */
+  readonly wasWaiting: boolean;
+}
 
 /** The stores that had lost their data, and the namespaces that may lack writes. */
 export interface AcceptedLoss {

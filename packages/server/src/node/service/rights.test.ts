@@ -158,6 +158,7 @@ describe('a call of an operator', () => {
     ['layout.steer', 'admin', expect.stringContaining('change of layout')],
     ['layout.retire', 'admin', 'retire store'],
     ['layout.acceptLoss', 'admin', 'accept loss'],
+    ['layout.startAlone', 'admin', 'start alone'],
     ['namespaces.nonAtomic', 'monitor'],
     ['recordImport.importRecords', 'admin', 'import records'],
     ['slowRequests.list', 'monitor'],

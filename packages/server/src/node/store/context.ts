@@ -21,6 +21,7 @@ import type { CacheLimits } from '../runtime/limits.ts';
 import type { LoadShedding } from '../runtime/load-window.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 import type { Bootstrap } from './bootstrap/bootstrap.ts';
+import type { EmptyStart } from './bootstrap/empty-start.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
@@ -93,6 +94,7 @@ export interface NodeContext {
   readonly storeChunks: StoreChunks;
   readonly appliedSequences: AppliedSequences;
   readonly bootstrap: Bootstrap;
+  readonly emptyStart: EmptyStart;
   readonly catchUp: CatchUp;
   readonly peers: Peers;
   readonly membership: Membership;

@@ -88,6 +88,8 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     replication.sender, // Streams this store's changes to the others.
     replication.receiver, // Merges their streams, and asks again for those that have stopped.
     bootstrap.job, // Ends the bootstrap once enough stores have been read.
+    context.emptyStart, // Notes that an empty store has met its cluster.
+    parts.earlyWrites.job, // Carries over what a new store has acknowledged before that.
     context.calls, // Forgets answers that have been sent.
     context.appliedSequences, // At the stop, ends the waits for the writes of a session.
 

@@ -1,3 +1,4 @@
+import { EarlyWrites } from '../admin/early-writes.ts';
 import { Backups } from '../backup/backups.ts';
 import { ClockMonitor } from '../cluster/clock-monitor.ts';
 import { CurrentPlacement } from '../cluster/current-placement.ts';
@@ -30,7 +31,7 @@ import type { NodeOptions } from './node-options.ts';
 import { connectService } from './service.ts';
 
 /**
- * Builds the subsystems of a node, each from those before it. Only the context and `greet` refer to later ones. That is safe, because no part
+ * Builds the subsystems of a node, each from those before it. Only the context, `greet` and `purge` refer to later ones. That is safe, because no part
  * does anything before `MeridianNode.start`.
  */
 export function connectParts(options: NodeOptions, jobs: () => readonly JobStatus[]) {
@@ -46,6 +47,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     mayLack: (key) => layout.arrivals.mayLack(key),
     onDamaged: (key) => repair.damagedRecords.onDamaged(key),
     hasPendingComparisons: () => repair.pending.hasAny,
+    earlyWriteProblems: () => earlyWrites.problems(),
     noteLosses: (): Promise<void> => repair.noteLostMajority(),
     backupProblems: () => backups.checks.problems(),
     removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),
@@ -86,7 +88,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   // Upkeep of the store.
   const repair = buildRepair(context, { namespaces, absentRecords, linkOwner }, options);
   const backups = new Backups(context, linkOwner, options);
-  const purge = new Purge(context);
+  const purge = new Purge(context, (id) => earlyWrites.needs(id));
   const { leftoverBytes } = layout;
   const gc = buildGc(
     context,
@@ -105,6 +107,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   const channels = new Channels(context, namespaces, new Relay(context.links, clock, random));
   const subsystems = { strong, replication, eventual, layout, repair, backups, gc, kv, watches, channels };
   const front = connectService(context, options, { ...subsystems, definitions, namespaces }, jobs);
+  const earlyWrites: EarlyWrites = new EarlyWrites(context, front.unguarded.recordImport);
 
   // Peers. The compiler checks that each kind of call and message has a handler.
   const heartbeat: Heartbeat = new Heartbeat(context, {
@@ -146,6 +149,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     defaultNamespace,
     catalogMonitor,
     purge,
+    earlyWrites,
     writeProbe: new WriteProbe(context),
     clockMonitor: new ClockMonitor(context),
   };

@@ -18,6 +18,7 @@ import { CACHE_LIMITS, GREETINGS_OF_COPY_MS, LINK_LIMITS } from '../runtime/limi
 import { Sleeps } from '../runtime/sleeps.ts';
 import { sleep } from '../runtime/timing.ts';
 import { Bootstrap, type RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
+import { EmptyStart } from '../store/bootstrap/empty-start.ts';
 import { Catalog } from '../store/catalog/catalog.ts';
 import { NamespaceQuotas } from '../store/chunks/namespace-quotas.ts';
 import { StoreChunks } from '../store/chunks/store-chunks.ts';
@@ -37,6 +38,7 @@ import type { NodeOptions } from './node-options.ts';
 interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onDamaged'> {
   readonly onCall: PeerCalls['onCall'];
   readonly backupProblems: () => readonly string[];
+  readonly earlyWriteProblems: () => readonly string[];
   readonly hasMetOthers: () => boolean;
   readonly mayLack: (key: RecordKey) => boolean;
   readonly hasPendingComparisons: () => boolean;
@@ -126,6 +128,11 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     ),
     bootstrap,
     peers,
+    emptyStart: new EmptyStart(
+      store,
+      peers,
+      clock.wallMs() >= (options.emptyNodesWaitFromMs ?? Number.POSITIVE_INFINITY),
+    ),
     catchUp: new CatchUp({ bootstrap, clock, isRetired, peers, region, store }),
     refusals,
     membership: new Membership({
@@ -153,7 +160,11 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     log,
     metrics,
     alertNews: options.alertNews,
-    adapterProblems: () => [...(options.adapterProblems?.() ?? []), ...above.backupProblems()],
+    adapterProblems: () => [
+      ...(options.adapterProblems?.() ?? []),
+      ...above.backupProblems(),
+      ...above.earlyWriteProblems(),
+    ],
     unstreamed: above.unstreamed,
     askToWrite: gate.wait,
   };

@@ -38,6 +38,8 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   /** The rules of access control. Without them the cluster is open: every client may do everything. */
   readonly accessRules?: AccessRules | undefined;
   readonly rateLimits?: RateLimits | undefined;
+  /** A node that starts with an empty store at or after this wall time waits for its cluster (`EmptyStart`). Default: never. */
+  readonly emptyNodesWaitFromMs?: number | undefined;
   readonly shedding?: LoadShedding;
   /** Verifies the JSON Web Tokens of the issuers that the access rules name. */
   readonly jwtVerifier?: JwtVerifier | undefined;

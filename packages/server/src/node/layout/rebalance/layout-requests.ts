@@ -13,6 +13,7 @@ import type {
   LayoutChangeStatus,
   LayoutPlanAnswer,
   LayoutService,
+  LoneStart,
   WantedRegion,
 } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
@@ -22,12 +23,14 @@ import { acceptLoss } from '../accept-loss.ts';
 import type { LayoutAgreement } from '../layout-agreement.ts';
 import { evenedLayout, planChange } from '../layout-planning.ts';
 import { retireStore } from '../retirement.ts';
+import { startAlone } from '../start-alone.ts';
 import { copiedByAll } from './copied-data.ts';
 import type { LayoutChanges } from './layout-changes.ts';
 import { completeRegions } from './wanted-regions.ts';
 
 type Dependencies = ClusterView &
   Clocks &
+  Pick<NodeContext, 'emptyStart' | 'membership' | 'status'> &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'hashes' | 'log' | 'losses' | 'placement' | 'storeChunks'>;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */
@@ -65,6 +68,10 @@ export class LayoutRequests implements LayoutService {
 
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss> {
     return acceptLoss(this.#context, this.#agreement, this.#definitions, options);
+  }
+
+  startAlone(_options: RequestOptions): Promise<LoneStart> {
+    return startAlone(this.#context);
   }
 
   /** A change could not end while strong keys are refused, because it proposes their values to the new replicas. */

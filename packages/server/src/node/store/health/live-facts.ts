@@ -7,6 +7,7 @@ type Sources = Pick<
   | 'bootstrap'
   | 'catchUp'
   | 'clock'
+  | 'emptyStart'
   | 'lifecycle'
   | 'localStore'
   | 'losses'
@@ -74,6 +75,10 @@ export class LiveFacts implements NodeFacts {
 
   get isRefusedWhileEmpty(): boolean {
     return this.#from.bootstrap.isNeverBootstrapped && this.#from.refusals.ofEmptyStore !== undefined;
+  }
+
+  get isEmptyAndAlone(): boolean {
+    return this.#from.emptyStart.isWaiting;
   }
 
   get isRefused(): boolean {

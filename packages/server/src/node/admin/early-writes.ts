@@ -1,0 +1,137 @@
+import { type NamespaceId, plainKeyOf, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
+import { shownValues } from '@meridian/core/record/view/whole-values';
+import type { StoredRow } from '../../ports/store.ts';
+import { Job, WHOLE_STORE_MS } from '../runtime/job.ts';
+import { publicReason } from '../runtime/public-reason.ts';
+import type { ImportService, PortableRecord } from '../service/replication.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import { pagesOf } from '../store/rows/pages.ts';
+import { toPortable } from './portable-record.ts';
+
+type Dependencies = Pick<
+  NodeContext,
+  'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'store' | 'valueCompressor'
+>;
+
+const BUILT_IN = namespaceIdFor(DEFAULT_NAMESPACE, DEFAULT_DEFINITION.generation);
+/** The ids under which this store may have written to `BUILT_IN` without knowing whether its cluster still uses it. */
+const WRITERS_NOTE = 'early-writers';
+const PAGE = { rowsMax: 128, bytesMax: 1024 * 1024 };
+const IMPORT: RequestOptions = { requestId: 'early-writes', level: 'eventual', timeoutMs: 10_000 };
+
+/**
+ * Saves the writes that a new store has acknowledged before it met its cluster. They are in the built-in `default`, which the cluster may
+ * have replaced by a restore. They are imported into the live one, as concurrent with whatever that holds.
+ */
+export class EarlyWrites {
+  readonly job: Job;
+  readonly #context: Dependencies;
+  readonly #importer: ImportService;
+  #problem: string | undefined;
+
+  constructor(context: Dependencies, importer: ImportService) {
+    this.#context = context;
+    this.#importer = importer;
+    this.job = new Job(context, {
+      name: 'early-writes',
+      isDue: () => this.#isUnnoted || (this.#writers.length > 0 && this.#isDecided),
+      pass: () => (this.#isUnnoted ? this.noteWriter() : this.#finish()),
+      behindAfterMs: WHOLE_STORE_MS,
+    });
+  }
+
+  /** Call it before the node serves. The job repeats it if the store takes a new id. */
+  async noteWriter(): Promise<void> {
+    const { store } = this.#context;
+    if (this.#isUnnoted) await store.setNote(WRITERS_NOTE, [...this.#writers, store.id].join(' '));
+  }
+
+  /** Whether the rows of a dropped namespace are still needed. */
+  needs(id: NamespaceId): boolean {
+    return id === BUILT_IN && this.#writers.length > 0;
+  }
+
+  problems(): readonly string[] {
+    if (this.#problem === undefined || this.#writers.length === 0) return [];
+    return [
+      `it keeps writes from before it met its cluster, and cannot carry them over to default yet: ${this.#problem}`,
+    ];
+  }
+
+  get #writers(): readonly StoreId[] {
+    const note = this.#context.store.note(WRITERS_NOTE);
+    return note ? (note.split(' ') as StoreId[]) : [];
+  }
+
+  get #isUnnoted(): boolean {
+    const { bootstrap, catalog, peers, store } = this.#context;
+    if (this.#writers.length > 0) return !this.#writers.includes(store.id);
+    return (
+      bootstrap.isNeverBootstrapped && !catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && peers.otherStores().length > 0
+    );
+  }
+
+  get #isReplaced(): boolean {
+    return (this.#context.catalog.get(DEFAULT_NAMESPACE)?.id ?? BUILT_IN) !== BUILT_IN;
+  }
+
+  /** Once the built-in `default` is known to be live, a later restore is meant to replace these writes too. */
+  get #isDecided(): boolean {
+    const { bootstrap, catalog } = this.#context;
+    return bootstrap.isBootstrapped() || (catalog.hasDefinitionOf(DEFAULT_NAMESPACE) && !this.#isReplaced);
+  }
+
+  async #finish(): Promise<void> {
+    const { store } = this.#context;
+    await store.shared?.refresh();
+    if (this.#isReplaced) await this.#carryOver();
+    if (!this.job.isStopped) await store.setNote(WRITERS_NOTE, '');
+  }
+
+  async #carryOver(): Promise<void> {
+    const { store, log } = this.#context;
+    let keys = 0;
+    for await (const rows of pagesOf(store, BUILT_IN, PAGE)) {
+      if (this.job.isStopped) return;
+      const records = rows.flatMap((row) => this.#carried(row) ?? []);
+      if (records.length === 0) continue;
+      await this.#importer.importRecords(records, IMPORT).catch((error: unknown) => {
+        this.#problem = publicReason(error);
+        throw error;
+      });
+      keys += records.length;
+    }
+    if (keys > 0)
+      log.warn({ keys }, 'writes from before this node met its cluster were carried over to the current default');
+  }
+
+  /** A store that is not bootstrapped takes no partial updates, so only whole values have to be carried over. */
+  #carried({ key, record: bytes }: StoredRow): PortableRecord | undefined {
+    const { catalog, clusterClock, valueCompressor } = this.#context;
+    const { decompress } = valueCompressor.atOnce;
+    const [record, writers] = [decodeRecord(bytes), this.#writers];
+    const last = Math.max(0, ...writers.map((id) => sequenceIn(record.vector, id)));
+    if (last === 0) return undefined;
+    const ttlSeconds = catalog.get(DEFAULT_NAMESPACE)?.defaultTtlSeconds;
+    // Replicas would drop the original dots as already seen. These are the same in each attempt, so a repeated import changes nothing.
+    const store = `early-writes.${writers[0]?.split('.')[1]}` as StoreId;
+    const siblings = shownValues(record, { nowMs: clusterClock.wallMs(), isLww: false, decompress })
+      .filter(({ dot }) => writers.includes(dot.store))
+      .map(({ body, contentType, timeMs, expiresAtMs }, at) => ({
+        dot: { store, sequence: (last + at) as Sequence },
+        body,
+        contentType,
+        timeMs,
+        expiresAtMs: expiresAtMs ?? (ttlSeconds ? timeMs + 1_000 * ttlSeconds : null),
+        session: EMPTY_VECTOR,
+      }));
+    if (siblings.length === 0) return undefined;
+    const vector = new Map([[store, (last + siblings.length - 1) as Sequence]]);
+    return toPortable(DEFAULT_NAMESPACE, plainKeyOf(key), { vector, siblings, ledger: [] }, decompress);
+  }
+}

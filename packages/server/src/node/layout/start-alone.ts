@@ -1,0 +1,14 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { LoneStart } from '../service/layout.ts';
+import type { NodeContext } from '../store/context.ts';
+import { asMeridianError } from '../store/store-errors.ts';
+
+type Dependencies = Pick<NodeContext, 'emptyStart' | 'membership' | 'self' | 'status'>;
+
+/** See `LayoutService.startAlone`. */
+export async function startAlone({ emptyStart, membership, self, status }: Dependencies): Promise<LoneStart> {
+  const wasWaiting = status.state === 'empty-alone' || (membership.isUnconfirmed && !membership.isOutvoted);
+  if (wasWaiting) await (membership.isUnconfirmed ? membership.confirm() : emptyStart.skip().catch(asMeridianError));
+  if (status.mayRead) return { node: self.node, wasWaiting };
+  throw new MeridianError('LAYOUT_CONFLICT', `${self.node} cannot start alone: ${status.refusal}.`);
+}
