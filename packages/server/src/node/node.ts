@@ -89,9 +89,10 @@ export class MeridianNode {
 
   async #useStore(): Promise<void> {
     const { store, clock } = this.#options;
-    const { context, replication, repair, peerMessages } = this.#parts;
+    const { context, replication, layout, repair, peerMessages } = this.#parts;
     const { identity, sender } = replication;
     const { bootstrap, lifecycle } = context;
+    layout.rejectStrandingFile();
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
     shareCommits(context);
     await context.upgrade.start();

@@ -16,6 +16,7 @@ import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { clusterIdJob } from './cluster-id.ts';
 import { LayoutAgreement } from './layout-agreement.ts';
+import { type FileChecks, fileChecks } from './offline-change.ts';
 import { Arrivals } from './rebalance/arrivals.ts';
 import { CaughtUp } from './rebalance/caught-up.ts';
 import { cleanUp } from './rebalance/cleaning.ts';
@@ -57,7 +58,7 @@ interface Needs {
   readonly defaultNamespace: DefaultNamespace;
 }
 
-export interface LayoutManager {
+export interface LayoutManager extends FileChecks {
   /** What operators ask for, and the move of a namespace to other regions. */
   readonly requests: LayoutService & Pick<LayoutRequests, 'move' | 'status'>;
   /** Begins a change of the layout, and takes it from phase to phase. */
@@ -132,6 +133,7 @@ export function buildLayout(context: Dependencies, needs: Needs): LayoutManager 
     news,
     arrivals,
     leftoverBytes,
+    ...fileChecks(context),
     copiedHere: () => copiedHere(context),
     follow(running) {
       placement.follow(running);

@@ -1,0 +1,109 @@
+// Checks a cluster file that differs from the agreed layout. No plan has checked such a change, because it was made while the nodes were stopped.
+
+import { MeridianError } from '@meridian/core/base/errors';
+import { recordKey, type StoreName } from '@meridian/core/base/ids';
+import { isSameLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { hasReplicas } from '@meridian/core/cluster/placement/layout';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
+import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { CLUSTER_NOTE } from '../cluster/membership.ts';
+import type { NodeContext } from '../store/context.ts';
+import { fingerprintOf } from './layout-agreement.ts';
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'hashes' | 'log' | 'losses' | 'placement' | 'store'>;
+
+export interface FileChecks {
+  rejectStrandingFile(): void;
+  noteStrandedKeys(): Promise<void>;
+}
+
+/** A copy of one store, which an operator opens alone and under another cluster name, is not checked: it is meant to be partial. */
+export function fileChecks(context: Dependencies): FileChecks {
+  const { cluster, regions } = context.placement.layout;
+  const isAlone = regions.flatMap(({ nodes }) => nodes).length === 1;
+  const isCopy = isAlone && (context.store.note(CLUSTER_NOTE) ?? cluster) !== cluster;
+  return {
+    rejectStrandingFile: () => (isCopy ? undefined : rejectStrandingFile(context)),
+    noteStrandedKeys: () => (isCopy ? Promise.resolve() : noteStrandedKeys(context)),
+  };
+}
+
+/**
+ * Rejects a file that keeps the stores of a namespace, but in none of its regions, as after renaming a region. Call it before the store is
+ * written.
+ * @throws LAYOUT_CONFLICT
+ */
+function rejectStrandingFile(context: Dependencies): void {
+  const { catalog, placement } = context;
+  const agreed = replacedPlacement(context);
+  if (!agreed) return;
+  const kept = catalog
+    .held()
+    .filter((namespace) => !hasReplicas(namespace.placement, placement.layout.regions))
+    .flatMap((namespace) =>
+      replicaSets(context, agreed, namespace)
+        .flat()
+        .map((store) => ({ namespace, store })),
+    )
+    .filter(({ store }) => remains(context, store));
+  if (kept.length === 0) return;
+  const namespaces = distinct(kept.map(({ namespace }) => namespace.name));
+  const regions = distinct(kept.flatMap(({ store }) => agreed.regionOfStore(store) ?? []));
+  throw new MeridianError(
+    'LAYOUT_CONFLICT',
+    `The cluster file would leave these namespaces without replicas: ${namespaces.join(', ')}. Their stores are no longer in ${regions.join(', ')}. No data was changed. Start with the previous file, and move or purge these namespaces first.`,
+    { namespaces },
+  );
+}
+
+/**
+ * Records a loss if the file leaves out all replicas of some keys. The file is not rejected, because these stores may be dead.
+ *
+ * Call it at the end of a bootstrap. All stores have the file by then, so one node with a wrong file cannot block a namespace. And the
+ * loss is durable before this store votes for the new layout.
+ */
+async function noteStrandedKeys(context: Dependencies): Promise<void> {
+  const { catalog, hashes, log, losses } = context;
+  const agreed = replacedPlacement(context);
+  if (!agreed) return;
+  const stranded = catalog.held().flatMap((namespace) =>
+    replicaSets(context, agreed, namespace)
+      .filter((stores) => !stores.some((store) => remains(context, store)))
+      .flat()
+      .map((store) => ({ namespace, store })),
+  );
+  if (stranded.length === 0) return;
+  const stores = distinct(stranded.map(({ store }) => store));
+  log.error(
+    { stores, namespaces: distinct(stranded.map(({ namespace }) => namespace.name)) },
+    'the cluster file leaves out all replicas of some keys: go back to the previous file, or accept the loss',
+  );
+  const loss = losses.describe(stores, distinct(stranded.map(({ namespace }) => namespace.id)), false);
+  await losses.learn([{ ...loss, placedBy: fingerprintOf(agreed.layout.regions, hashes) }]);
+}
+
+/** The agreed placement, if the cluster file is about to replace it. After an online change, files no longer do. */
+function replacedPlacement({ catalog, hashes, placement }: Dependencies): PlacementTable | undefined {
+  const { latest } = catalog.layout;
+  if (!latest || latest.running || isSameLayout(placement.layout, latest)) return undefined;
+  const regions = latest.regions.map((region) => ({ ...region, latitude: 0, longitude: 0, nodes: [] }));
+  return new PlacementTable({ ...placement.layout, regions }, hashes.text);
+}
+
+/** The different sets of stores that hold keys of the namespace. */
+function replicaSets({ catalog }: Dependencies, table: PlacementTable, namespace: Namespace): readonly StoreName[][] {
+  const { id, partitionBy, placement } = namespace;
+  const partitions = partitionBy === 'namespace' ? [catalog.partitionIn(namespace, recordKey(id, ''))] : ALL_PARTITIONS;
+  const lists = new Set(partitions.map((partition) => table.replicas(placement, partition)));
+  return [...lists].map((replicas) => replicas.map(({ store }) => store));
+}
+
+/** A retired store is not read by a bootstrap, even if the file still lists it. */
+function remains({ catalog, placement }: Dependencies, store: StoreName): boolean {
+  return placement.regionOfStore(store) !== undefined && !catalog.layout.isWithout(store);
+}
+
+function distinct<Name extends string>(names: readonly Name[]): Name[] {
+  return [...new Set(names)].sort();
+}
