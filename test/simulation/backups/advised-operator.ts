@@ -1,3 +1,4 @@
+import { fail } from 'node:assert';
 import { explained, warningText } from '@meridian/server/cli/backup/backup-reports';
 import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/plan-restore';
 import { planOrAdvise } from '@meridian/server/restore/plan/ways-out';
@@ -78,7 +79,7 @@ export async function checkNothingBetter(error: string, command: Command, timesM
 /** The values that a command would restore into its first namespace, and its warnings. */
 export async function restoredBy(command: Command): Promise<{ values: Record<string, string>; notes: string }> {
   const answer = await ask(command);
-  if (!answer.plan) throw new InvariantBroken(11, `a restore is refused: ${answer.error}`);
+  if (!answer.plan) return fail(`a restore is refused: ${answer.error}`);
   const { rows, namespaces } = answer.plan;
   const texts: Record<string, string> = {};
   for await (const { key, values } of rows.keys(namespaces[0]!.from))

@@ -173,5 +173,13 @@ export function nodesOfOneDatabaseAreNoClones(): Promise<void> {
       await ensureOneWriter(production, { order: member.name });
       await production.start();
     }
+    // Both copy until they have met.
+    production.stop();
+    await production.start();
+    const { entries } = await WriterLog.read(cluster.backups);
+    deepStrictEqual(
+      entries.filter(({ rival }) => rival),
+      [],
+    );
   });
 }
