@@ -4,7 +4,15 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MERGE, READ } from '@meridian/core/protocol/calls';
-import { ANSWER, FOLLOW, GREETING, type Message, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import {
+  ANSWER,
+  FOLLOW,
+  GREETING,
+  type Message,
+  ORIGIN,
+  REPLICATION_BATCH,
+  REQUEST,
+} from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { packSmall } from '@meridian/server/adapters/tcp/message-codec';
 import { readSecret } from '@meridian/server/config/secret-file';
@@ -180,6 +188,7 @@ describe('a connection to the peer port', () => {
   it('does no harm if it sends false claims after the handshake', async () => {
     const impostor = stranger();
     expect(await impostor.handshake(HOST, claims())).toBe(true);
+    await impostor.send(packed([ORIGIN, null, 'test', [], true, [], false]));
     await impostor.send(packed([GREETING, 'no-such-store', 'no-such-store.xxxxxxxx', 1, true, []]));
     await impostor.send(packed([FOLLOW, 'no-such-store.xxxxxxxx', 'no-such-store.yyyyyyyy', 0, 0, true, 1]));
     await impostor.send(
