@@ -42,6 +42,10 @@ export interface HttpRequest extends Target {
    * called first. Without it, the doubt is reported in place of the refusal.
    */
   readonly onDoubt?: (() => void) | undefined;
+  /** Returns the `Accept` header with the id of a write. */
+  readonly identify?: (isRetry: boolean) => string;
+  /** Set on a copy of a write that is sent while another may be applied. */
+  readonly isRetry?: boolean;
   /** Of several endpoints, only these are asked. */
   readonly among?: readonly string[] | undefined;
   /** With several endpoints, it is called with those that come after the one that has answered. */
@@ -63,7 +67,7 @@ export interface HttpAnswer {
 /** How much longer the client waits than the server's deadline, for the time on the network. */
 export const TRAVEL_MS = 2_000;
 /** Large bodies take longer. This is a link of 1 Mbit/s. */
-const BODY_BYTES_PER_MS = 125;
+export const BODY_BYTES_PER_MS = 125;
 
 /** After a node has refused the new form of a request, its endpoint gets the older one for this long. It may be upgraded at any time. */
 const OLDER_FORM_MS = 10_000;
@@ -281,5 +285,6 @@ function headersOf(
 ): Record<string, string> {
   const headers: Record<string, string> = { ...common, 'meridian-timeout': String(timeoutMs) };
   for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers[name] = value;
+  if (request.identify) headers.accept = request.identify(request.isRetry === true);
   return headers;
 }

@@ -3,6 +3,7 @@ import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender
 import { Holders } from './holders.ts';
 import { withSecondTry } from './lost-answers.ts';
 import { pause } from './patience.ts';
+import { isRetryable } from './retries.ts';
 
 /** A node that answers this fast is near enough, and is not compared with others. */
 const NEAR_MS = 10;
@@ -32,7 +33,20 @@ export function senderTo(
   const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, fetchFunction, maxInFlight));
   const [first, ...others] = shuffled([...new Map(nodes.map((node) => [node.endpoint, node])).values()]);
   if (!first) throw new TypeError("Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).");
-  return others.length === 0 ? withSecondTry(first, timeoutMs) : new Endpoints([first, ...others], timeoutMs);
+  return others.length === 0 ? onlyEndpoint(first, timeoutMs) : new Endpoints([first, ...others], timeoutMs);
+}
+
+/** The only endpoint is often a load balancer, so a retry there may reach another node. */
+function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number): Sender {
+  const sender = withSecondTry(node, defaultTimeoutMs);
+  return {
+    endpoint: node.endpoint,
+    send: (request) => {
+      if (!isRetryable(request)) return sender.send(request);
+      const { timeoutMs = defaultTimeoutMs } = request;
+      return new Attempts([node], request, { timeoutMs, patienceMs: timeoutMs / 3 }).run().then(({ answer }) => answer);
+    },
+  };
 }
 
 /** Spreads clients over nodes that are equally near. */

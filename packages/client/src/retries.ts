@@ -19,6 +19,11 @@ export function repeatedEffectOf({ method, headers, repeated }: HttpRequest): Re
   return headers?.['idempotency-key'] === undefined ? 'again' : 'same';
 }
 
+/** Whether this is a write with an id and a ticket. Any node can settle its outcome. */
+export function isRetryable({ identify, repeated }: HttpRequest): boolean {
+  return identify !== undefined && repeated === 'same';
+}
+
 export function outcomeOfAnswer(answer: HttpAnswer): Outcome {
   if (answer.status < 500 && answer.status !== 408) return 'decided';
   return outcomeOfCode(problemOf(answer).code);

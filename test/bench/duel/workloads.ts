@@ -1,3 +1,4 @@
+import { acceptHeaderOf } from '@meridian/core/base/write-id';
 import type { HeldKeys } from '../held-keys.ts';
 import { incrementsOf, newIdempotencyKey } from '../transfers.ts';
 import { CLIENT_HEADERS, KEYS, STRONG_NAMESPACE, VALUE } from '../workload.ts';
@@ -84,6 +85,26 @@ function gets(query = '') {
 
 function puts(path: string, keys: number, query = '') {
   return { request: (index: number) => http('PUT', `${path}/kv/${keyOf(index, keys)}${query}`, { value: VALUE }) };
+}
+
+let sequence = 0;
+
+/** Puts with ids, as one client sends them. Older releases ignore the ids. */
+function putsWithIds(path: string, keys: number) {
+  const request = (index: number): string => {
+    const ticket = path === STRONG ? { timeMs: Date.now(), epoch: '1_0' } : undefined;
+    const lane = keys === 1 ? index % CONNECTIONS : 0;
+    const id = {
+      client: '0123456789abcdef',
+      lane,
+      sequence: ++sequence,
+      nonce: 'n'.repeat(14),
+      ticket,
+      isRetry: false,
+    };
+    return http('PUT', `${path}/kv/${keyOf(index, keys)}`, { value: VALUE }, { Accept: acceptHeaderOf(id) });
+  };
+  return { request };
 }
 
 /** Each sets one field of an object. */
@@ -197,6 +218,9 @@ const SATURATED = {
   },
   'strong-put-alone': { waves: 6, ...puts(STRONG, ACCOUNTS) },
   'strong-put': { regions: 3, waves: 4, ...puts(STRONG, ACCOUNTS) },
+  'put-id': { waves: 8, ...putsWithIds('', KEYS) },
+  'strong-put-id': { regions: 3, waves: 4, ...putsWithIds(STRONG, ACCOUNTS) },
+  'strong-hot-put-id': { regions: 3, waves: 4, ...putsWithIds(STRONG, 1) },
   'strong-first-put': { regions: 3, waves: 4, ...puts(STRONG, Number.MAX_SAFE_INTEGER) },
   transfer: { turns: 4, ...transfers(() => ({ 'Idempotency-Key': newIdempotencyKey() })) },
   'transfer-no-key': transfers(() => ({})),

@@ -81,6 +81,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   IntentResolver: '#pauses',
   PartialExpiries: '*',
   RecentValues: '*',
+  RecentWrites: '*',
   RemovedKeys: '*',
   RemovedRegisters: '*',
   ReplacedRows: '*',

@@ -17,6 +17,7 @@ import { READINESS_MUTATIONS } from './readiness.ts';
 import { REGION_MUTATIONS } from './region.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
+import { RETRY_MUTATIONS } from './retries.ts';
 import { RIGHTS_MUTATIONS } from './rights.ts';
 import { SETTING_MUTATIONS } from './settings.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
@@ -50,6 +51,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,
   ...LINK_MUTATIONS,
+  ...RETRY_MUTATIONS,
   ...OFFER_MUTATIONS,
   ...BUSY_KEY_MUTATIONS,
   ...SETTING_MUTATIONS,

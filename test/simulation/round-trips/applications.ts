@@ -47,6 +47,12 @@ export class Applications {
     return new MeridianClient({ endpoint: 'http://127.0.0.1:1', token: `${region}-1`, namespace, fetch });
   }
 
+  /** Sends a request of a client to this node, whatever its URL says. */
+  fetchAt(node: string, url: unknown, init: RequestInit = {}): Promise<Response> {
+    const headers = { ...(init.headers as Record<string, string>), authorization: `Bearer ${node}` };
+    return this.#fetch(new URL(String(url)), { ...init, headers });
+  }
+
   /** A new connection to the Redis port. */
   redis(region: string, namespace: string): FrontEnds['redis'] {
     const options = optionsOf({ requestId: `redis-${++this.#connections}`, timeoutMs: 5_000 });

@@ -1,6 +1,7 @@
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Spec, Workload } from '../runner/parts.ts';
 import { BoundedReadWorkload } from './bounded-reads.ts';
+import { DuplicateWorkload } from './duplicates.ts';
 import { KeyValueWorkload } from './key-values/workload.ts';
 import { LargeValueWorkload } from './large-values.ts';
 import { MixedWorkload } from './mixed/workload.ts';
@@ -96,6 +97,15 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     needs: ['wide-windows'],
     // A store that has lost its disk, or is left out, vouches for nothing that it had.
     excludes: ['lost-disks', 'retirements'],
+  },
+  duplicates: {
+    about: 'writes that are duplicated, delayed and retried at other nodes',
+    create: (run, random) => new DuplicateWorkload(run, random),
+    share: 0.2,
+    round: 3,
+    faultsMs: 16_000,
+    restMs: 3_000,
+    needs: ['wide-windows'],
   },
   'watch-all': {
     about: 'two watchers of the namespaces of the other workloads',

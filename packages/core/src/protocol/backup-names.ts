@@ -1,4 +1,5 @@
 import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
+import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
 
 /**
  * The version of the backup format. A backup consists of immutable objects, called segments, each with rows of one store. A segment's name
@@ -10,14 +11,18 @@ import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
  *
  * `stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar`
  */
-export const BACKUP_FORMAT = 4;
+export const BACKUP_FORMAT = 5;
 
-/** What nodes write until the upgrade is finished, so that release 0.6.0 can still read it. */
-export const PREVIOUS_BACKUP_FORMAT = 3;
+/** The format that nodes write. Until an upgrade is finished, the previous release must be able to read it. */
+export function backupFormatWith(isOn: (since: number) => boolean): number {
+  if (isOn(RETRYABLE_WRITES_SINCE)) return BACKUP_FORMAT;
+  return isOn(NULL_FIELDS_SINCE) ? 4 : 3;
+}
 
 /**
- * Formats differ only in what their rows may have: changes in place from 2 on, causal metadata from 3 on, and fields that a merge has set
- * to `null` from 4 on. Each segment has its own format, so a backup that was begun before an upgrade goes on after it.
+ * Formats differ only in what their rows may have: changes in place from 2 on, causal metadata from 3 on, fields that a merge has set
+ * to `null` from 4 on, and the results of clients' writes from 5 on.
+ * Each segment has its own format, so a backup that was begun before an upgrade goes on after it.
  */
 export const FIRST_BACKUP_FORMAT = 1;
 

@@ -3,10 +3,12 @@ import type { Sequence, StoreId } from '../../base/ids.ts';
 import { plainBytesOf } from '../../record/values/compressed-value.ts';
 import { extendedForRetries } from '../paxos/applied-requests.ts';
 import { type Ballot, compareBallots, sameBallot } from '../paxos/ballot.ts';
+import { keptUntilMs } from '../paxos/client-writes.ts';
 import type { Proposal, RegisterState, RegisterValue } from '../paxos/register.ts';
 import { readBallot, writeBallot } from './register-ballot-codec.ts';
 import {
   addSessionOfValue,
+  clientWritesNext,
   EncodedValue,
   foldRequests,
   hasBodyNext,
@@ -316,11 +318,12 @@ export function registerDeadFromMs(bytes: Uint8Array): number | undefined {
   return deadFromMsOf(bytes, readerOfAccepted(bytes));
 }
 
-/** Like `registerDeadFromMs`, but a register without a value is needed for as long as it remembers idempotency keys. @throws MalformedBytes */
+/** Like `registerDeadFromMs`, but a register without a value is needed for as long as clients may retry its requests. @throws MalformedBytes */
 export function registerNeededUntilMs(bytes: Uint8Array): number | undefined {
   const atAccepted = readerOfAccepted(bytes);
   const fromMs = deadFromMsOf(bytes, atAccepted);
-  return fromMs === 0 && atAccepted ? foldRequests(atAccepted, extendedForRetries) : fromMs;
+  if (fromMs !== 0 || !atAccepted) return fromMs;
+  return Math.max(keptUntilMs(clientWritesNext(atAccepted)), foldRequests(atAccepted, extendedForRetries));
 }
 
 function deadFromMsOf(bytes: Uint8Array, atAccepted: ByteReader | undefined): number | undefined {

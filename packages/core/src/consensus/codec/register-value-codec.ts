@@ -21,6 +21,7 @@ const VALUE = 1;
 const FLAG_TOMBSTONE = 2;
 const FLAG_EXPIRES = 4;
 const FLAG_SESSION = 8;
+/** Set if requests follow, or the writes of clients and then requests. */
 const FLAG_REQUESTS = 16;
 /** Set if the value is compressed. Its type is then written as an empty text. */
 const FLAG_COMPRESSED = 32;
@@ -28,6 +29,9 @@ const FLAG_COMPRESSED = 32;
 const FLAG_MARKERS = 64;
 /** Set once the key has been in a transaction. */
 const FLAG_TRANSACTED = 128;
+
+/** All flags are taken, so this byte announces `clientWrites`. Without them, the number of requests is in its place, and is never 0. */
+const CLIENT_WRITES = 0;
 
 const REQUEST_HAS_KEY = 1;
 const REQUEST_EXISTED = 2;
@@ -60,7 +64,7 @@ const LISTED_MAX = REQUESTS_MAX + OWN_REQUEST_VERSIONS;
 const skippedIds = new Int32Array(2 * LISTED_MAX);
 
 /** A register's value without its list of recently applied requests. Only writes need that list, to recognize retries. */
-type ShownValue = Omit<RegisterValue, 'requests' | 'markers'>;
+type ShownValue = Omit<RegisterValue, 'requests' | 'clientWrites' | 'markers'>;
 
 /**
  * A value that is decoded when one of its fields is first read. An acceptor stores and sends values, but compares only their
@@ -124,6 +128,10 @@ export class EncodedValue implements RegisterValue {
     return this.decoded.requests;
   }
 
+  get clientWrites(): Uint8Array | undefined {
+    return this.decoded.clientWrites;
+  }
+
   get markers(): Markers | undefined {
     const flags = this.#flags;
     if (flags & FLAG_MARKERS) return this.decoded.markers;
@@ -141,13 +149,13 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
     writer.raw(value.bytes);
     return;
   }
-  const { version, timeMs, body, contentType, expiresAtMs, session, requests, markers } = value;
+  const { version, timeMs, body, contentType, expiresAtMs, session, requests, clientWrites, markers } = value;
   const flags =
     VALUE |
     (body === null ? FLAG_TOMBSTONE : 0) |
     (expiresAtMs === null ? 0 : FLAG_EXPIRES) |
     (session.size === 0 ? 0 : FLAG_SESSION) |
-    (requests.length === 0 ? 0 : FLAG_REQUESTS) |
+    (requests.length === 0 && !clientWrites ? 0 : FLAG_REQUESTS) |
     (contentType === COMPRESSED ? FLAG_COMPRESSED : 0) |
     (markers ? FLAG_TRANSACTED : 0) |
     (hasMarkers(value) ? FLAG_MARKERS : 0);
@@ -159,7 +167,11 @@ export function writeValue(writer: ByteWriter, value: RegisterValue | null): voi
   writer.shortText(contentType === COMPRESSED ? '' : contentType);
   if (expiresAtMs !== null) writeTime(writer, expiresAtMs);
   if (session.size > 0) writeVector(writer, session);
-  if (requests.length > 0) writeRequests(writer, value);
+  if (clientWrites) {
+    writer.uint8(CLIENT_WRITES);
+    writer.blob(clientWrites);
+  }
+  if (flags & FLAG_REQUESTS) writeRequests(writer, value);
   if (body !== null) writer.blob(body);
   if (flags & FLAG_MARKERS) writeMarkers(writer, markers as Markers, writeNext);
 }
@@ -263,9 +275,20 @@ export function readValue(reader: ByteReader): RegisterValue | null {
   if (flags === VALUE_NONE) return null;
   if (!isKnownKind(flags)) throw new MalformedBytes('a value has an unknown kind');
   const head = readHead(reader, flags);
+  const clientWrites = flags & FLAG_REQUESTS && entersClientWrites(reader) ? reader.blob() : undefined;
   const requests = flags & FLAG_REQUESTS ? readRequests(reader, head) : [];
   const { version, writer, timeMs, contentType, expiresAtMs, session } = head;
-  const value = { version, writer, timeMs, body: readBody(reader, flags), contentType, expiresAtMs, session, requests };
+  const value = {
+    version,
+    writer,
+    timeMs,
+    body: readBody(reader, flags),
+    contentType,
+    expiresAtMs,
+    session,
+    requests,
+    clientWrites,
+  };
   checkCompressed(value);
   const wrong = flags & FLAG_REQUESTS ? wrongRequests(value) : undefined;
   if (wrong) throw new MalformedBytes(wrong);
@@ -424,6 +447,7 @@ function skipOrReadValue(reader: ByteReader): RegisterValue | undefined {
  * @throws MalformedBytes
  */
 function skipRequests(reader: ByteReader, valuesVersion: number, writerHash: number): boolean {
+  if (entersClientWrites(reader)) reader.skipBlob();
   const count = reader.varint();
   if (count === 0 || count > LISTED_MAX || writerHash === 0) return false;
   for (let place = 0; place < 2 * count; place++) skippedIds[place] = 0;
@@ -475,8 +499,27 @@ export function foldRequests(reader: ByteReader, fold: RequestFold): number {
   return passRequests(reader, fold, timeMs);
 }
 
+/** The `clientWrites` of the next value. Does not move the reader. @throws MalformedBytes */
+export function clientWritesNext(reader: ByteReader): Uint8Array | undefined {
+  if (!(reader.peek() & FLAG_REQUESTS)) return undefined;
+  const from = reader.at;
+  const flags = reader.uint8();
+  passToSession(reader, flags);
+  if (flags & FLAG_SESSION) readVector(reader);
+  const clientWrites = entersClientWrites(reader) ? reader.blob() : undefined;
+  reader.rewind(from);
+  return clientWrites;
+}
+
+function entersClientWrites(reader: ByteReader): boolean {
+  if (reader.peek() !== CLIENT_WRITES) return false;
+  reader.uint8();
+  return true;
+}
+
 /** Skips a list of requests without checking it. Returns the total of `fold`, if that is given. */
 function passRequests(reader: ByteReader, fold?: RequestFold, valuesTimeMs = 0): number {
+  if (entersClientWrites(reader)) reader.skipBlob();
   let total = 0;
   for (let left = reader.count(); left > 0; left--) {
     const flags = reader.uint8();
@@ -500,7 +543,6 @@ function readRequests(
   value: Pick<RegisterValue, 'version' | 'writer' | 'timeMs' | 'expiresAtMs'>,
 ): readonly AppliedRequest[] {
   const count = reader.count();
-  if (count === 0) throw new MalformedBytes('the requests are missing');
   if (count > LISTED_MAX) throw new MalformedBytes('a value has too many requests');
   const requests = new Array<AppliedRequest>(count);
   let writerBefore = value.writer;

@@ -5,6 +5,7 @@
 
 import { unitAt } from '../../base/key-map.ts';
 import { type ProposerId, splitProposerId } from './ballot.ts';
+import { keptUntilMs } from './client-writes.ts';
 import type { Floor } from './floor.ts';
 import type { AppliedRequest, RegisterValue } from './register.ts';
 
@@ -123,9 +124,9 @@ export function mayBeForgotten(current: RegisterValue | null, version: number, f
   return versionBefore(current, floor) - version >= OWN_REQUEST_VERSIONS;
 }
 
-/** The time until which the value must be kept because clients may still retry with its idempotency keys; 0 if it has none. */
-export function rememberedUntilMs({ requests }: RegisterValue): number {
-  let untilMs = 0;
+/** The time until which the value must be kept because clients may still retry its requests; 0 if there are none. */
+export function rememberedUntilMs({ requests, clientWrites }: RegisterValue): number {
+  let untilMs = keptUntilMs(clientWrites);
   for (const { hasIdempotencyKey, timeMs } of requests)
     untilMs = extendedForRetries(untilMs, hasIdempotencyKey, timeMs);
   return untilMs;

@@ -1,7 +1,6 @@
 // Applies a client's change to the value of a register: recognizes retries, checks the condition, and builds the next version.
 // The result is only a proposal. Its verdict, the answer for the client, may be sent only once the value is known to be chosen.
 
-import type { StoreId } from '../../base/ids.ts';
 import { TIME_MS_MAX } from '../../record/causality/hybrid-clock.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../../record/causality/version-vector.ts';
 import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
@@ -9,13 +8,15 @@ import { editValue, endOf, type PlainValue } from '../../record/edits/edit-value
 import type { Mutation } from '../../record/mutation.ts';
 import { amountIn, amountText } from '../../record/values/amount.ts';
 import type { Compression } from '../../record/values/compressed-value.ts';
-import { unlessBlank } from '../transactions/markers.ts';
+import { unlessBlank, withMarkers } from '../transactions/markers.ts';
 import { appliedUnderKey, keptRequests, mayBeSame, versionBefore } from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
+import { type ClientWrite, ClientWrites, keptUntilMs } from './client-writes.ts';
 import type { Floor } from './floor.ts';
 import { hasOverflowed, isFull } from './overflowed-requests.ts';
 import { type AppliedRequest, isAbsent, type RegisterValue } from './register.ts';
 import { type RegisterPast, restoredBase, withRestored } from './restored-requests.ts';
+import type { Verdict, VerdictKind } from './verdict.ts';
 
 export type Condition =
   | { readonly kind: 'always' }
@@ -57,6 +58,8 @@ export interface ChangeRequest {
    * of the namespace, and both can change.
    */
   readonly otherIds?: readonly string[] | undefined;
+  /** Identifies the copies of a write that has no idempotency key. */
+  readonly clientWrite?: ClientWrite | undefined;
   /** The new version is above this: see `Namespace.versionBase`. */
   readonly versionBase?: number | undefined;
   /** Set by a restore. With it, a delete of an absent key leaves a tombstone if there are idempotency keys to bring back. */
@@ -79,41 +82,6 @@ export interface ChangeSetting {
    */
   readonly floor: Floor;
   readonly compression: Compression;
-}
-
-export type VerdictKind =
-  /** The change was applied, and made a new version. */
-  | 'changed'
-  /** A delete found no live value. */
-  | 'unchanged'
-  | 'condition-failed'
-  /** A create found a live value. */
-  | 'exists'
-  /** The same request was applied before. */
-  | 'repeated'
-  /** Another request was applied with the same idempotency key. */
-  | 'key-reused'
-  /** Only a transaction can apply this request: see `overflowed-requests.ts`. */
-  | 'too-many-requests'
-  | EditRefusal;
-
-export interface Verdict {
-  readonly kind: VerdictKind;
-  /** The new version, or the current one if the request changed nothing; 0 for a register that was never written. */
-  readonly version: number;
-  readonly timeMs: number;
-  readonly expiresAtMs: number | null;
-  /** Whether there was a live value before. */
-  readonly existed: boolean;
-  /** The store that made this version; `null` for a register never written. */
-  readonly writer: StoreId | null;
-  /**
-   * The session token stored with the current value, if that value caused the write to be refused (by a failed condition, say). The
-   * client's session must merge this token, because the refusal reveals the value just as a read does.
-   */
-  readonly seen: VersionVector;
-  /** The numbers after an increment (`Edited.counter`). If the increment was refused as out of bounds, the unchanged number. */
-  readonly counter?: string | undefined;
 }
 
 export interface ChangeOutcome {
@@ -139,12 +107,44 @@ export function applyChanges(
 ): ChangesOutcome {
   const verdicts: Verdict[] = [];
   let value = current;
+  let writes: ClientWrites | undefined;
   for (const request of requests) {
-    const outcome = applyChange(value, request, value === current ? setting : { ...setting, isExpired: false });
+    const now = value === current ? setting : { ...setting, isExpired: false };
+    const { clientWrite } = request;
+    if (clientWrite)
+      writes ??= new ClientWrites(current?.clientWrites, Math.max(setting.wallMs, setting.agreedMs ?? 0));
+    const outcome =
+      writes && clientWrite ? applyOnce(value, request, now, writes, clientWrite) : applyChange(value, request, now);
     verdicts.push(outcome.verdict);
     value = outcome.value;
   }
-  return { verdicts, value };
+  if (!value || !writes?.hasChanged) return { verdicts, value };
+  return { verdicts, value: { ...withMarkers(value, value.markers), clientWrites: writes.encode() } };
+}
+
+/** Applies a write unless the register knows of another copy of it, and adds its result to `writes`. */
+function applyOnce(
+  current: RegisterValue | null,
+  request: ChangeRequest,
+  setting: ChangeSetting,
+  writes: ClientWrites,
+  write: ClientWrite,
+): ChangeOutcome {
+  const known = writes.resultOf(write);
+  if (typeof known === 'string') return { verdict: foundVerdict(known, current, false), value: current };
+  if (known) return { verdict: { ...known, seen: current?.session ?? EMPTY_VECTOR }, value: current };
+  const outcome = applyChange(current, request, setting);
+  // Rule 2 of retries: the rejection of a retry is stored too, or a delayed copy could still be applied after it.
+  if (outcome.verdict.kind !== 'changed' && !write.isRetry) return outcome;
+  const stored = unlessBlank(outcome.value) ? outcome : onTombstone(outcome, request, setting);
+  writes.add(write, stored.verdict);
+  return stored;
+}
+
+/** A key that was never written needs a tombstone to store a rejection in. */
+function onTombstone({ verdict, value }: ChangeOutcome, request: ChangeRequest, setting: ChangeSetting): ChangeOutcome {
+  const deleted = changed(value, request, NO_VALUE, setting, [], false);
+  return { verdict: { ...deleted.verdict, kind: verdict.kind, counter: verdict.counter }, value: deleted.value };
 }
 
 /** Applies a request to the value of a register. The client may get the answer (`verdict`) only once the returned value is chosen. */
@@ -210,7 +210,9 @@ export function conditionRefusal(
 }
 
 /** The verdict if the request's condition fails on the value that a linearizable read has returned. */
-export function refusalBy(read: RegisterValue | null, { condition }: ChangeRequest): Verdict | undefined {
+export function refusalBy(read: RegisterValue | null, { condition, clientWrite }: ChangeRequest): Verdict | undefined {
+  // Another copy of this write may be the reason why the condition fails.
+  if (clientWrite && new ClientWrites(read?.clientWrites, 0).resultOf(clientWrite)) return undefined;
   const live = isAbsent(read) ? null : read;
   const kind = conditionRefusal(read, live, condition);
   return kind && foundVerdict(kind, read, live !== null);
@@ -304,6 +306,7 @@ function changed(
       expiresAtMs,
       session,
       requests: [...before, made],
+      clientWrites: keptUntilMs(current?.clientWrites) < wallMs ? undefined : current?.clientWrites,
       markers: current?.markers,
     },
   };
@@ -311,7 +314,7 @@ function changed(
 
 /** The tombstone that replaces an expired value. */
 export function expireValue(value: RegisterValue, proposer: ProposerId, wallMs: number): RegisterValue {
-  const { version, session, requests, markers } = value;
+  const { version, session, requests, clientWrites, markers } = value;
   return {
     version: version + 1,
     writer: proposerStoreOf(proposer),
@@ -321,6 +324,7 @@ export function expireValue(value: RegisterValue, proposer: ProposerId, wallMs: 
     expiresAtMs: null,
     session,
     requests,
+    clientWrites,
     markers,
   };
 }

@@ -1,10 +1,11 @@
 import { EMPTY_VECTOR } from '../../record/causality/version-vector.ts';
 import { isEditRefusal } from '../../record/edits/edit-refusals.ts';
 import { DELETE, type Mutation } from '../../record/mutation.ts';
-import type { ChangeRequest, Condition, Verdict } from './change.ts';
+import type { ChangeRequest, Condition } from './change.ts';
 import type { PlainAnswer, PlainCall } from './linearizable.testing.ts';
 import type { OperationResult } from './operation.ts';
 import type { RegisterValue } from './register.ts';
+import type { Verdict } from './verdict.ts';
 
 const TTL_MS = 300;
 
@@ -32,7 +33,8 @@ export function answerOf(result: OperationResult, at = 0): PlainAnswer | undefin
   if (result.kind === 'read')
     return { kind: 'read', version: result.value?.version ?? 0, found: tokenOf(result.value) };
   const { kind, version, existed, counter } = result.verdicts[at] as Verdict;
-  if (kind === 'too-many-requests' || kind === 'key-reused') return undefined;
+  if (kind === 'too-many-requests' || kind === 'superseded' || kind === 'forgotten' || kind === 'key-reused')
+    return undefined;
   if (isEditRefusal(kind) && kind !== 'out-of-bounds') throw new Error(`an increment of what is a number: ${kind}`);
   return { kind: kind === 'repeated' ? 'changed' : kind, version, found: counter ?? existed };
 }

@@ -52,6 +52,8 @@ export interface RegisterValue {
   readonly session: VersionVector;
   /** The recent changes that the register remembers in order to recognize retries, oldest first. */
   readonly requests: readonly AppliedRequest[];
+  /** The results of recent writes by their clients' ids, encoded by `client-writes-codec.ts`. Only proposers decode them. */
+  readonly clientWrites?: Uint8Array | undefined;
   /** Set from the key's first transaction on, also when nothing is left of it. A restore treats such keys with more care. */
   readonly markers?: Markers | undefined;
 }

@@ -52,8 +52,8 @@ export function mayResolveIntent(key: RecordKey, value: RegisterValue | null): b
 
 /** Copies field by field, because a value that was read from bytes has getters, which a spread would leave out. */
 export function withMarkers(value: RegisterValue, markers: Markers | undefined): RegisterValue {
-  const { version, writer, timeMs, body, contentType, expiresAtMs, session, requests } = value;
-  return { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, markers };
+  const { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, clientWrites } = value;
+  return { version, writer, timeMs, body, contentType, expiresAtMs, session, requests, clientWrites, markers };
 }
 
 /**

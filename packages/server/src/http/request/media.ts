@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { essenceOf, JSON_MEDIA } from '@meridian/core/base/media-types';
+import { ACCEPT_TICKET } from '@meridian/core/base/write-id';
 import { CONTENT_TYPE_LENGTH_MAX } from '../limits.ts';
 
 export const BYTES_MEDIA = 'application/octet-stream';
@@ -39,7 +40,7 @@ export type WantedForm = 'envelope' | 'bytes';
  * `application/octet-stream`. @throws NOT_ACCEPTABLE if it accepts neither form
  */
 export function wantedForm(accept: string | undefined, type: string): WantedForm {
-  if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA) return 'envelope';
+  if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA || accept === ACCEPT_TICKET) return 'envelope';
   if (accept === BYTES_MEDIA) return 'bytes';
   const envelope = qualityOf(accept, JSON_MEDIA);
   const bytes = Math.max(namedQualityOf(accept, BYTES_MEDIA), namedQualityOf(accept, essenceOf(type)));

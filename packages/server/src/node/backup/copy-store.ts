@@ -1,5 +1,5 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import { BACKUP_FORMAT, folderOf, PREVIOUS_BACKUP_FORMAT, segmentName } from '@meridian/core/protocol/backup-names';
+import { backupFormatWith, folderOf, segmentName } from '@meridian/core/protocol/backup-names';
 import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -154,7 +154,7 @@ async function addSegments(
     const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
     recent = [...recent.slice(-2), name];
-    const format = context.upgrade.isOn(NULL_FIELDS_SINCE) ? BACKUP_FORMAT : PREVIOUS_BACKUP_FORMAT;
+    const format = backupFormatWith((since) => context.upgrade.isOn(since));
     const [stored] = await Promise.all([
       backup.encode(segment.take(format)),
       remember(store, options.targetName, recent),

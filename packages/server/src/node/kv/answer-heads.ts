@@ -1,4 +1,5 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import type { Ticket } from '@meridian/core/base/write-id';
 import type { Context } from '@meridian/core/record/causality/context';
 import { join, withDot } from '@meridian/core/record/causality/version-vector';
 import { contextOfAll } from '@meridian/core/record/view/contexts';
@@ -21,6 +22,7 @@ export interface Seen {
   /** Appended to an ETag that is derived from the context. It makes the ETag change when a value expires, which the context does not. */
   readonly etagSuffix?: string;
   readonly version?: number;
+  readonly ticket?: Ticket | undefined;
   /** Set for a read, whose tokens other readers of the key will get too. */
   readonly isRead?: boolean;
 }
@@ -128,6 +130,10 @@ class MadeWhenRead implements AnswerHead {
       stalenessMs: this.#seen.stalenessMs,
       isByLease,
     };
+  }
+
+  get ticket(): Ticket | undefined {
+    return this.#seen.ticket;
   }
 
   get isGuess(): boolean {

@@ -82,7 +82,7 @@ export class Preparer {
     const refusal = value && refusalIfExpired(value, this.#context.clusterClock);
     // A value that keeps the TTL that was read has run out since. The next attempt finds the key without it.
     if (refusal && checks) throw new Conflict();
-    if (refusal && request.conditions?.idempotencyKey === undefined) throw refusal;
+    if (refusal && !mayBeRetry(request)) throw refusal;
     const mutation = this.#toStore(namespace, action);
     return mutation instanceof Promise
       ? mutation.then((later) => this.#prepared(run, asked, found, later, refusal))
@@ -152,13 +152,16 @@ function withChecks({ operations, checks }: ClientCommit): readonly CommitOperat
 }
 
 /** Turns refusals into failures, unless they have to be held back. @throws the first failure of an atomic commit */
-function admitted(prepared: Prepared, { kind }: ClientCommit, { conditions }: RunningRequest): Prepared {
-  const mayBeRetry = conditions?.idempotencyKey !== undefined;
+function admitted(prepared: Prepared, { kind }: ClientCommit, request: RunningRequest): Prepared {
   if (prepared.every(isUnrefused)) return prepared;
   return prepared.map((operation) => {
-    const outcome = operation instanceof Error || mayBeRetry ? operation : (operation.refusal ?? operation);
+    const outcome = operation instanceof Error || mayBeRetry(request) ? operation : (operation.refusal ?? operation);
     return kind === 'each' ? outcome : resultOf(outcome);
   });
+}
+
+function mayBeRetry({ conditions, writeId }: RunningRequest): boolean {
+  return conditions?.idempotencyKey !== undefined || writeId?.isRetry === true;
 }
 
 function isUnrefused(operation: Outcome<PreparedOperation>): boolean {

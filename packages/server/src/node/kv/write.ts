@@ -26,8 +26,9 @@ import type { Reads } from './read.ts';
 import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
+import { checkTicket } from './write-ids.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'upgrade' | 'sleeps'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'peers' | 'upgrade' | 'sleeps'>;
 
 export interface WriteParts {
   readonly throttle: Gc['throttle'];
@@ -89,6 +90,7 @@ export class Writes {
     try {
       if (!catalogMonitor.isFresh(request.deadline.startedAtMs)) await catalogMonitor.untilFresh(request.deadline);
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
+      if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
       if (!upgrade.isOn(NULL_FIELDS_SINCE) && commit.operations.some(maySetNull))
         await upgrade.ensureOn(NULL_FIELDS_SINCE, 'A merge can have "removeWith"', request);
       const throttled = throttle.holds(namespace.id)

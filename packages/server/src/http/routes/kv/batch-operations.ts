@@ -1,6 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
 import { KeyMap } from '@meridian/core/base/key-map';
+import type { WriteId } from '@meridian/core/base/write-id';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { DELETE } from '@meridian/core/record/mutation';
 import { checkKey } from '../../../admission/check-key.ts';
@@ -22,6 +23,7 @@ export interface BatchContext {
   readonly http: HttpContext;
   readonly service: Service;
   readonly namespace: string;
+  readonly writeId?: WriteId | undefined;
   readonly reads: BatchReads;
   /** No operation begins later, in terms of `performance.now()`. */
   readonly beginsUntilMs: number;
@@ -175,10 +177,12 @@ async function performRun(
   options: RequestOptions,
   results: Result[],
 ): Promise<void> {
-  const { http, service, namespace } = batch;
+  const { http, service, namespace, writeId } = batch;
   try {
     checkTime(batch);
-    const outcomes = await service.keyValues.writeEach(namespace, run, options);
+    // A duplicate of the batch is divided into the same runs.
+    const identified = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
+    const outcomes = await service.keyValues.writeEach(namespace, run, identified);
     run.forEach((planned, place) => {
       const outcome = outcomes[place] as Outcome<WriteAnswer>;
       results[planned.at] =

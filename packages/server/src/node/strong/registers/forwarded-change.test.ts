@@ -1,6 +1,7 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import type { Condition, Verdict } from '@meridian/core/consensus/paxos/change';
+import type { Condition } from '@meridian/core/consensus/paxos/change';
 import { applied, request, value } from '@meridian/core/consensus/paxos/register.testing';
+import type { Verdict } from '@meridian/core/consensus/paxos/verdict';
 import { withExtras } from '@meridian/core/protocol/extra-fields';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';

@@ -4,15 +4,11 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey } from '@meridian/core/base/ids';
 import { bytes, whole } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
-import {
-  type ChangeRequest,
-  type Condition,
-  type Verdict,
-  type VerdictKind,
-  versionsIn,
-} from '@meridian/core/consensus/paxos/change';
+import { type ChangeRequest, type Condition, versionsIn } from '@meridian/core/consensus/paxos/change';
+import type { ClientWrite } from '@meridian/core/consensus/paxos/client-writes';
+import type { Verdict, VerdictKind } from '@meridian/core/consensus/paxos/verdict';
 import { CHANGE, type ChangeCall, type EditedChangeResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, extraOf, otherRequestIds } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, type Extras, extraOf, otherRequestIds, sentClientWrite } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { mutationEntries, mutationOf } from '@meridian/core/protocol/mutation-entries';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
@@ -26,12 +22,13 @@ export function changeCall(
   proposed: ChangeRequest,
   versionBase: number,
 ): readonly [ChangeCall, Extras] {
-  const { idempotencyId, otherIds, mutation, session, condition, past } = proposed;
+  const { idempotencyId, otherIds, mutation, session, condition, past, clientWrite } = proposed;
   const { body, contentType, ttlMs, extras: ofChange } = mutationEntries(mutation, undefined);
   const [entries, versions] = [vectorEntries(session), versionsToWire(condition)];
   const extras: Extras = [
     ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
     ...ofChange,
+    ...(clientWrite ? [clientWriteExtra(clientWrite)] : []),
     ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
     ...(past ? [[EXTRA.past, encodeRegisterValue(past)] as const] : []),
   ];
@@ -47,7 +44,27 @@ export function changeIn(message: Request, call: ChangeCall): ChangeRequest {
   const versionBase = extraOf(message, EXTRA.versionBase, whole);
   const sentPast = extraOf(message, EXTRA.past, bytes);
   const past = (sentPast && decodeRegisterValue(sentPast)) ?? undefined;
-  return { mutation, condition, session: vectorOf(session), idempotencyId, otherIds, versionBase, past };
+  return {
+    mutation,
+    condition,
+    session: vectorOf(session),
+    idempotencyId,
+    otherIds,
+    versionBase,
+    past,
+    clientWrite: clientWriteIn(message),
+  };
+}
+
+function clientWriteExtra({ lane, sequence, nonce, sentAtMs, hasTicket, isRetry }: ClientWrite): Extras[number] {
+  return [EXTRA.clientWrite, [lane, sequence, nonce, sentAtMs, hasTicket, isRetry]];
+}
+
+function clientWriteIn(message: Request): ClientWrite | undefined {
+  const sent = extraOf(message, EXTRA.clientWrite, sentClientWrite);
+  if (!sent) return undefined;
+  const [lane, sequence, nonce, sentAtMs, hasTicket, isRetry] = sent;
+  return { lane, sequence, nonce, sentAtMs, hasTicket, isRetry };
 }
 
 export function sentVerdict(

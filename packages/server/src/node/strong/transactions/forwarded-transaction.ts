@@ -1,6 +1,6 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { decodeResults, encodeResults } from '@meridian/core/consensus/codec/transaction-codec';
-import type { VerdictKind } from '@meridian/core/consensus/paxos/change';
+import type { VerdictKind } from '@meridian/core/consensus/paxos/verdict';
 import type {
   StepResult,
   Transaction,

@@ -1,7 +1,8 @@
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import { namespaceIdOf, plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
 import { IDEMPOTENCY_KEY_LENGTH } from '@meridian/core/consensus/paxos/applied-requests';
-import type { ChangeRequest, Verdict, VerdictKind } from '@meridian/core/consensus/paxos/change';
+import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
+import type { Verdict, VerdictKind } from '@meridian/core/consensus/paxos/verdict';
 import { overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { StepResult, Transaction } from '@meridian/core/consensus/transactions/transaction';
 import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';

@@ -67,5 +67,7 @@ export class BallotCache {
 
 function bytesOf({ proposal }: BallotCacheEntry): number {
   const value = proposal?.value;
-  return value ? ENTRY_BYTES + (value.body?.length ?? 0) + value.requests.length * REQUEST_BYTES : ENTRY_BYTES;
+  if (!value) return ENTRY_BYTES;
+  const { body, clientWrites, requests } = value;
+  return ENTRY_BYTES + (body?.length ?? 0) + (clientWrites?.length ?? 0) + requests.length * REQUEST_BYTES;
 }

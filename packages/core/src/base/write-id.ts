@@ -1,0 +1,63 @@
+// How the client identifies a write over HTTP, so that nodes can recognize its copies. docs/internals/retries.md has the protocol.
+//
+// The id is a parameter of the `Accept` header. A header of its own would be blocked by a gateway's fixed CORS list, and a query
+// parameter would be rejected by older nodes, and would cost browsers a preflight per write.
+
+export interface WriteId {
+  /** Random, and the same for all writes of a client. */
+  readonly client: string;
+  /** Concurrent writes of a client to one key use different lanes. A lane is reused once its call has ended. */
+  readonly lane: number;
+  /** Rises with each write of the client. */
+  readonly sequence: number;
+  /** Tells apart the writes of two processes that were started from one memory snapshot. */
+  readonly nonce: string;
+  /** Its time is that of the first copy. Only a write with a ticket is retried. */
+  readonly ticket: Ticket | undefined;
+  /** Whether the client has sent another copy, whose outcome it does not know. */
+  readonly isRetry: boolean;
+}
+
+/** A node's statement that writes to a namespace can be retried at any node. */
+export interface Ticket {
+  /** The cluster's time. */
+  readonly timeMs: number;
+  /** Changes when the namespace's keys may have forgotten writes, as in a restore. */
+  readonly epoch: string;
+}
+
+/** The `parameter` of the error `INVALID_PARAMETER` for an id that cannot be used. That copy of the write had no effect. */
+export const WRITE_ID = 'write-id';
+
+/** The `Accept` header of a read that asks for a ticket. A proxy that removes ids removes this too, so its clients never retry. */
+export const ACCEPT_TICKET = `application/json;${WRITE_ID}=0`;
+
+const ID = /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\w{1,32})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;
+
+export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry }: WriteId): string {
+  const retryable = ticket ? `.${ticketText(ticket)}${isRetry ? '.r' : ''}` : '';
+  return `application/json;${WRITE_ID}=${client}.${lane}.${sequence}.${nonce}${retryable}`;
+}
+
+/** Ids are scoped to the `principal`, so that no client can get the result of another. */
+export function writeIdIn(accept: string, principal: string): WriteId | undefined {
+  const [, client, lane, sequence, nonce, timeMs, epoch, retry] = ID.exec(accept) ?? [];
+  if (nonce === undefined) return undefined;
+  return {
+    client: `${client} ${principal}`,
+    lane: Number(lane),
+    sequence: Number(sequence),
+    nonce,
+    ticket: epoch === undefined ? undefined : { timeMs: Number(timeMs), epoch },
+    isRetry: retry !== undefined,
+  };
+}
+
+export function ticketText({ timeMs, epoch }: Ticket): string {
+  return `${timeMs}.${epoch}`;
+}
+
+export function ticketIn(text: string): Ticket | undefined {
+  const [, timeMs, epoch] = /^(\d{1,13})\.(\w{1,32})$/.exec(text) ?? [];
+  return epoch === undefined ? undefined : { timeMs: Number(timeMs), epoch };
+}

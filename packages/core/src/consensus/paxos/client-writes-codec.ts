@@ -1,0 +1,108 @@
+// The stored form of `RegisterValue.clientWrites`.
+
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { StoreId } from '../../base/ids.ts';
+import type { Verdict, VerdictKind } from './verdict.ts';
+
+export interface StoredWrite {
+  /** A hash of the principal, the client and its lane. */
+  readonly lane: number;
+  readonly sequence: number;
+  /** A hash of the nonce. */
+  readonly nonce: number;
+  /** When the first copy was sent, by the cluster's clock. Without a ticket, when it arrived. */
+  readonly sentAtMs: number;
+  /** The `sentAtMs` of the lane's last write that a retry has decided, or 0. */
+  readonly retriedAtMs: number;
+  readonly hasTicket: boolean;
+  readonly result: Omit<Verdict, 'seen'>;
+}
+
+export interface StoredWrites {
+  /** Oldest first. */
+  writes: StoredWrite[];
+  /** The highest `sentAtMs` of the dropped writes that had a ticket. */
+  droppedUpToMs: number;
+  /** The highest `retriedAtMs` of the dropped writes. */
+  droppedRetriesUpToMs: number;
+}
+
+const HAS_TICKET = 1;
+const EXISTED = 2;
+// Each of the other flags announces a field.
+const RETRIED = 4;
+const REJECTED = 8;
+const EXPIRES = 16;
+const OTHER_WRITER = 32;
+const COUNTED = 64;
+
+/** Longer results of an increment do not fit a short text. The client then reads the key. */
+const COUNTER_LENGTH_MAX = 255;
+
+const sharedWriter = new ByteWriter();
+
+export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs }: StoredWrites): Uint8Array {
+  const bytes = sharedWriter;
+  const newestMs = writes.reduce((newest, { sentAtMs }) => Math.max(newest, sentAtMs), droppedUpToMs);
+  for (const number of [newestMs, droppedUpToMs, droppedRetriesUpToMs, writes.length]) bytes.varint(number);
+  let lastWriter: StoreId | null = null;
+  for (const { lane, sequence, nonce, sentAtMs, retriedAtMs, hasTicket, result } of writes) {
+    const { kind, version, timeMs, expiresAtMs, existed, writer, counter = '' } = result;
+    const flags =
+      (hasTicket ? HAS_TICKET : 0) |
+      (existed ? EXISTED : 0) |
+      (retriedAtMs > 0 ? RETRIED : 0) |
+      (kind === 'repeated' ? 0 : REJECTED) |
+      (expiresAtMs === null ? 0 : EXPIRES) |
+      (writer === lastWriter ? 0 : OTHER_WRITER) |
+      (counter !== '' && counter.length <= COUNTER_LENGTH_MAX ? COUNTED : 0);
+    bytes.uint8(flags);
+    bytes.varint(lane);
+    bytes.varint(sequence);
+    bytes.varint(nonce);
+    bytes.varint(newestMs - sentAtMs);
+    if (flags & RETRIED) bytes.varint(retriedAtMs);
+    if (flags & REJECTED) bytes.shortText(kind);
+    bytes.varint(version);
+    bytes.varint(timeMs);
+    if (expiresAtMs !== null) bytes.varint(expiresAtMs);
+    if (flags & OTHER_WRITER) bytes.shortText(writer ?? '');
+    if (flags & COUNTED) bytes.shortText(counter);
+    lastWriter = writer;
+  }
+  // A view would keep the writer's whole buffer alive in the proposer's cache.
+  return bytes.take().slice();
+}
+
+/** @throws MalformedBytes */
+export function decodeClientWrites(encoded: Uint8Array): StoredWrites {
+  const bytes = new ByteReader(encoded);
+  const [newestMs, droppedUpToMs, droppedRetriesUpToMs] = [bytes.varint(), bytes.varint(), bytes.varint()];
+  const writes = new Array<StoredWrite>(bytes.count());
+  for (let at = 0; at < writes.length; at++) {
+    const flags = bytes.uint8();
+    writes[at] = {
+      lane: bytes.varint(),
+      sequence: bytes.varint(),
+      nonce: bytes.varint(),
+      sentAtMs: newestMs - bytes.varint(),
+      retriedAtMs: flags & RETRIED ? bytes.varint() : 0,
+      hasTicket: (flags & HAS_TICKET) !== 0,
+      result: {
+        kind: flags & REJECTED ? (bytes.shortText() as VerdictKind) : 'repeated',
+        version: bytes.varint(),
+        timeMs: bytes.varint(),
+        expiresAtMs: flags & EXPIRES ? bytes.varint() : null,
+        existed: (flags & EXISTED) !== 0,
+        writer: flags & OTHER_WRITER ? (bytes.shortText() as StoreId) : (writes[at - 1]?.result.writer ?? null),
+        counter: flags & COUNTED ? bytes.shortText() : undefined,
+      },
+    };
+  }
+  return { writes, droppedUpToMs, droppedRetriesUpToMs };
+}
+
+/** The highest `sentAtMs`, also of dropped writes. @throws MalformedBytes */
+export function newestSentAtMs(encoded: Uint8Array): number {
+  return new ByteReader(encoded).varint();
+}

@@ -1,0 +1,64 @@
+import { expect, it } from 'vitest';
+import type { StoreId } from '../../base/ids.ts';
+import {
+  type ClientWrite,
+  ClientWrites,
+  RESULT_KEEP_MS,
+  RESULTS_MAX,
+  RESULTS_WITHOUT_TICKET_MAX,
+  WRITE_AGE_MS_MAX,
+} from './client-writes.ts';
+import { decodeClientWrites } from './client-writes-codec.ts';
+
+const NOW = 1_800_000_000_000;
+const FIRST: ClientWrite = { lane: 0, sequence: 5, nonce: 9, sentAtMs: NOW, hasTicket: true, isRetry: false };
+const RETRY = { ...FIRST, isRetry: true };
+const RESULT = {
+  kind: 'out-of-bounds',
+  version: 7,
+  timeMs: NOW,
+  expiresAtMs: NOW + 5,
+  existed: true,
+  writer: 'us-1.a' as StoreId,
+  counter: '-1.5',
+} as const;
+
+function storing(writes: readonly ClientWrite[], nowMs = NOW): ClientWrites {
+  const stored = new ClientWrites(undefined, nowMs);
+  for (const write of writes) stored.add(write, RESULT);
+  return new ClientWrites(stored.encode(), nowMs);
+}
+
+const others = (like: ClientWrite) => Array.from({ length: RESULTS_MAX }, (_none, at) => ({ ...like, lane: at + 1 }));
+const countIn = (stored: ClientWrites) => decodeClientWrites(stored.encode()).writes.length;
+
+it('gives a copy the stored result, but not a cloned process or an earlier call', () => {
+  const stored = storing([{ ...FIRST, sequence: 4 }, FIRST]);
+  const results = [{}, { nonce: 8 }, { sequence: 4 }, { sequence: 6 }].map((other) =>
+    stored.resultOf({ ...RETRY, ...other }),
+  );
+  expect([countIn(stored), ...results]).toEqual([1, RESULT, 'superseded', 'superseded', undefined]);
+});
+
+it('does not apply a retry whose result may have been dropped, while new writes go on', () => {
+  const stored = storing([FIRST, ...others(FIRST)]);
+  expect([countIn(stored), stored.resultOf(RETRY)]).toEqual([RESULTS_MAX, 'forgotten']);
+  expect(stored.resultOf({ ...FIRST, lane: 9_999 })).toBeUndefined();
+  expect(stored.resultOf({ ...RETRY, sentAtMs: NOW + 1 })).toBeUndefined();
+});
+
+it('keeps a delayed first copy out, however many clients have written since its retry', () => {
+  expect(storing([RETRY, ...others(FIRST)]).resultOf(FIRST)).toEqual(RESULT);
+  expect(storing([RETRY, { ...FIRST, sequence: 6 }, ...others(FIRST)]).resultOf(FIRST)).toBe('superseded');
+  expect(storing([RETRY, ...others(RETRY)]).resultOf(FIRST)).toBe('forgotten');
+});
+
+it('keeps few results of one-shot clients, which displace no others', () => {
+  const stored = storing([FIRST, ...others({ ...FIRST, hasTicket: false })]);
+  expect([countIn(stored), stored.resultOf(RETRY)]).toEqual([RESULTS_WITHOUT_TICKET_MAX + 1, RESULT]);
+});
+
+it('drops old results, and applies no write that old', () => {
+  expect(countIn(storing([FIRST], NOW + RESULT_KEEP_MS + 1))).toBe(0);
+  expect(storing([], NOW + WRITE_AGE_MS_MAX + 1).resultOf(FIRST)).toBe('forgotten');
+});

@@ -1,0 +1,43 @@
+import type { StoreId } from '../../base/ids.ts';
+import type { VersionVector } from '../../record/causality/version-vector.ts';
+import type { EditRefusal } from '../../record/edits/edit-refusals.ts';
+
+export type VerdictKind =
+  /** The change was applied, and made a new version. */
+  | 'changed'
+  /** A delete found no live value. */
+  | 'unchanged'
+  | 'condition-failed'
+  /** A create found a live value. */
+  | 'exists'
+  /** The same request was applied before. */
+  | 'repeated'
+  /** Another request was applied with the same idempotency key. */
+  | 'key-reused'
+  /** Only a transaction can apply this request: see `overflowed-requests.ts`. */
+  | 'too-many-requests'
+  /** A later write has taken the lane of this one: see `client-writes.ts`. This copy is not applied. */
+  | 'superseded'
+  /** The register cannot tell whether another copy of this write was applied. This copy is not applied. */
+  | 'forgotten'
+  | EditRefusal;
+
+/** The result of a change, for its client. */
+export interface Verdict {
+  readonly kind: VerdictKind;
+  /** The new version, or the current one if the request changed nothing; 0 for a register that was never written. */
+  readonly version: number;
+  readonly timeMs: number;
+  readonly expiresAtMs: number | null;
+  /** Whether there was a live value before. */
+  readonly existed: boolean;
+  /** The store that made this version; `null` for a register never written. */
+  readonly writer: StoreId | null;
+  /**
+   * The session token stored with the current value, if that value caused the write to be refused (by a failed condition, say). The
+   * client's session must merge this token, because the refusal reveals the value just as a read does.
+   */
+  readonly seen: VersionVector;
+  /** The numbers after an increment (`Edited.counter`). If the increment was refused as out of bounds, the unchanged number. */
+  readonly counter?: string | undefined;
+}

@@ -1,0 +1,54 @@
+// Issues tickets, and checks the ids of writes against them (docs/internals/retries.md).
+
+import { MeridianError } from '@meridian/core/base/errors';
+import { type Ticket, WRITE_ID } from '@meridian/core/base/write-id';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { type ClientWrite, WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
+import { RETRYABLE_WRITES_SINCE } from '@meridian/core/protocol/protocol';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'upgrade'>;
+
+/** The other half is for the write itself. */
+const TICKET_AGE_MS_MAX = WRITE_AGE_MS_MAX / 2;
+/** The clocks of nodes agree within about a second, and that of a client drifts. */
+const TICKET_AHEAD_MS_MAX = 5_000;
+
+/** `undefined` if some node would not recognize a retry in this namespace. */
+export function ticketFor({ clusterClock, upgrade }: Dependencies, namespace: Namespace): Ticket | undefined {
+  if (namespace.mode !== 'strong' || !upgrade.isOn(RETRYABLE_WRITES_SINCE)) return undefined;
+  const { id, versionBase = 0 } = namespace;
+  return { timeMs: clusterClock.wallMs(), epoch: `${id.slice(id.lastIndexOf('.') + 1)}_${versionBase}` };
+}
+
+/** Rule 6. @throws INVALID_PARAMETER */
+export function checkTicket(context: Dependencies, namespace: Namespace, { timeMs, epoch }: Ticket): void {
+  const now = ticketFor(context, namespace);
+  if (now?.epoch !== epoch || timeMs < now.timeMs - TICKET_AGE_MS_MAX || timeMs > now.timeMs + TICKET_AHEAD_MS_MAX)
+    throw outdatedWriteId();
+}
+
+export function outdatedWriteId(): MeridianError {
+  const detail = 'The id of this write is out of date, so this request had no effect.';
+  return new MeridianError('INVALID_PARAMETER', detail, { parameter: WRITE_ID });
+}
+
+/** What the key's register stores of this write, if anything. */
+export function clientWriteOf(
+  { clusterClock, hashes, upgrade }: Dependencies & Pick<NodeContext, 'hashes'>,
+  { writeId, batchPart, conditions }: RequestOptions,
+): ClientWrite | undefined {
+  if (!writeId || batchPart !== undefined || conditions?.idempotencyKey !== undefined) return undefined;
+  if (!upgrade.isOn(RETRYABLE_WRITES_SINCE)) return undefined;
+  const { client, lane, sequence, nonce, ticket, isRetry } = writeId;
+  return {
+    // A varint holds seven bits per byte.
+    lane: Number(BigInt.asUintN(49, hashes.text(`${lane} ${client}`))),
+    sequence,
+    nonce: Number(BigInt.asUintN(28, hashes.text(nonce))),
+    sentAtMs: ticket?.timeMs ?? clusterClock.wallMs(),
+    hasTicket: ticket !== undefined,
+    isRetry,
+  };
+}
