@@ -202,7 +202,11 @@ it('writes, imports and backs up causal metadata before the upgrade is finished 
           hasCausalMetadata(
             decodeRecord(cluster.disk('us-1').durableRecord(recordKey(namespaceIdFor('default', 1), 'k'))!),
           ),
-          Math.max(...[...cluster.simulated.backups.objects.values()].map((bytes) => bytes[0]!)),
+          Math.max(
+            ...[...cluster.simulated.backups.objects].map(([name, bytes]) =>
+              name.startsWith('stores/') ? bytes[0]! : 0,
+            ),
+          ),
           await codeOf(service.recordImport.importRecords([imported], optionsOf())),
         ];
       };
