@@ -98,7 +98,7 @@ function putsWithIds(path: string, keys: number) {
       client: '0123456789abcdef',
       lane,
       sequence: ++sequence,
-      nonce: 'n'.repeat(14),
+      nonce: 123_456_789,
       ticket,
       isRetry: false,
     };
@@ -220,7 +220,7 @@ const SATURATED = {
   'strong-put': { regions: 3, waves: 4, ...puts(STRONG, ACCOUNTS) },
   'put-id': { waves: 8, ...putsWithIds('', KEYS) },
   'strong-put-id': { regions: 3, waves: 4, ...putsWithIds(STRONG, ACCOUNTS) },
-  'strong-hot-put-id': { regions: 3, waves: 4, ...putsWithIds(STRONG, 1) },
+  'strong-hot-id': { regions: 3, waves: 4, ...putsWithIds(STRONG, 1) },
   'strong-first-put': { regions: 3, waves: 4, ...puts(STRONG, Number.MAX_SAFE_INTEGER) },
   transfer: { turns: 4, ...transfers(() => ({ 'Idempotency-Key': newIdempotencyKey() })) },
   'transfer-no-key': transfers(() => ({})),

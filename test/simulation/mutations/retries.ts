@@ -70,7 +70,11 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'node-applies-duplicate-again': {
     rule: 'a node recognizes a duplicate in an eventual namespace',
     edits: [
-      { file: 'packages/server/src/node/kv/recent-writes.ts', find: 'if (known) return known;', replacement: '' },
+      {
+        file: 'packages/server/src/node/kv/recent-writes.ts',
+        find: 'if (known?.result && known.check === check) return known.result;',
+        replacement: '',
+      },
     ],
     foundBy: seeds('duplicates+crashes+two-stores+plain'),
   },

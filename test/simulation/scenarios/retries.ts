@@ -20,7 +20,7 @@ const value = { body: Buffer.from('copied'), contentType: 'text/plain' };
 async function copiesOf(clients: StrongClients, action: KeyMutation['action']) {
   const { ticket } = (await clients.read('us-1', 'key')).head;
   const send = (isRetry: boolean) => async (node: string) => {
-    const options = strongOptions({ writeId: { client: 'c', lane: 0, sequence: 1, nonce: 'n', ticket, isRetry } });
+    const options = strongOptions({ writeId: { client: 'c', lane: 0, sequence: 1, nonce: 1, ticket, isRetry } });
     const { keyValues } = clients.cluster.node(node).service;
     return resultOf((await keyValues.writeEach(EXACT, [{ key: 'key', action, context: undefined }], options))[0]!);
   };

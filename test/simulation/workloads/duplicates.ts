@@ -174,7 +174,7 @@ export class DuplicateWorkload implements Workload {
 
   #idOf({ name }: Client, known: Ticket | undefined): WriteId {
     const ticket = known && { ...known, timeMs: Math.floor(known.timeMs + this.#run.cluster.time.nowMs) };
-    return { client: name, lane: 0, sequence: this.#requests.next(), nonce: 'n', ticket, isRetry: false };
+    return { client: name, lane: 0, sequence: this.#requests.next(), nonce: 1, ticket, isRetry: false };
   }
 
   async #send(

@@ -8,6 +8,7 @@ import { repeatedEffectOf } from '../retries.ts';
 import { randomHex } from '../runtimes.ts';
 
 const NAMESPACES_MAX = 1_000;
+const NONCES = 2 ** 28;
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
 
 /** The lanes of a key that has writes in flight. */
@@ -86,7 +87,7 @@ export class WriteIds implements Sender {
       lane: lanes.free.pop() ?? lanes.count++,
       sequence: ++this.#sequence,
       // A memory snapshot can include the state of the random generator, so the clock takes part.
-      nonce: randomHex(4) + Math.floor(nowMs * 1_000).toString(36),
+      nonce: Math.floor(Number.parseInt(randomHex(4), 16) + nowMs * 1_000) % NONCES,
       ticket: ticket && { epoch: ticket.epoch, timeMs: Math.floor(ticket.timeMs + nowMs) },
       isRetry: false,
     };

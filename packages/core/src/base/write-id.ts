@@ -11,7 +11,7 @@ export interface WriteId {
   /** Rises with each write of the client. */
   readonly sequence: number;
   /** Tells apart the writes of two processes that were started from one memory snapshot. */
-  readonly nonce: string;
+  readonly nonce: number;
   /** Its time is that of the first copy. Only a write with a ticket is retried. */
   readonly ticket: Ticket | undefined;
   /** Whether the client has sent another copy, whose outcome it does not know. */
@@ -32,7 +32,7 @@ export const WRITE_ID = 'write-id';
 /** The `Accept` header of a read that asks for a ticket. A proxy that removes ids removes this too, so its clients never retry. */
 export const ACCEPT_TICKET = `application/json;${WRITE_ID}=0`;
 
-const ID = /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\w{1,32})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;
+const ID = /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\d{1,9})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;
 
 export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry }: WriteId): string {
   const retryable = ticket ? `.${ticketText(ticket)}${isRetry ? '.r' : ''}` : '';
@@ -41,13 +41,14 @@ export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry 
 
 /** Ids are scoped to the `principal`, so that no client can get the result of another. */
 export function writeIdIn(accept: string, principal: string): WriteId | undefined {
-  const [, client, lane, sequence, nonce, timeMs, epoch, retry] = ID.exec(accept) ?? [];
-  if (nonce === undefined) return undefined;
+  const parts = ID.exec(accept);
+  if (!parts) return undefined;
+  const { 1: client, 2: lane, 3: sequence, 4: nonce, 5: timeMs, 6: epoch, 7: retry } = parts;
   return {
     client: `${client} ${principal}`,
     lane: Number(lane),
     sequence: Number(sequence),
-    nonce,
+    nonce: Number(nonce),
     ticket: epoch === undefined ? undefined : { timeMs: Number(timeMs), epoch },
     isRetry: retry !== undefined,
   };

@@ -8,7 +8,6 @@ export interface StoredWrite {
   /** A hash of the principal, the client and its lane. */
   readonly lane: number;
   readonly sequence: number;
-  /** A hash of the nonce. */
   readonly nonce: number;
   /** When the first copy was sent, by the cluster's clock. Without a ticket, when it arrived. */
   readonly sentAtMs: number;

@@ -17,7 +17,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { KeysUpdater } from '../service/several-keys.ts';
 import type { CommitResult } from './commit.ts';
 import type { Reads } from './read.ts';
-import { RecentWrites } from './recent-writes.ts';
+import type { RecentWrites } from './recent-writes.ts';
 import type { Updates } from './update.ts';
 import type { Writes } from './write.ts';
 
@@ -25,13 +25,13 @@ interface Parts {
   readonly reads: Reads;
   readonly writes: Writes;
   readonly updates: Updates;
+  readonly recent: RecentWrites;
   readonly locks: KeyLocks;
 }
 
 /** The service for keys that are read and written one by one. `read.ts`, `write.ts` and `update.ts` do the work. */
 export class KeyValues implements KeyValueService {
   readonly #parts: Parts;
-  readonly #recent = new RecentWrites();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -95,10 +95,10 @@ export class KeyValues implements KeyValueService {
   }
 
   #commit(namespace: string, operations: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
-    const { writes, locks } = this.#parts;
+    const { writes, recent, locks } = this.#parts;
     const commit = { kind: 'each', operations } as const;
     if (options.writeId)
-      return this.#recent.once(namespace, operations, options, () => writes.commit(namespace, commit, options));
+      return recent.once(namespace, operations, options, () => writes.commit(namespace, commit, options));
     if (!options.isOrderedWithUpdates) return writes.commit(namespace, commit, options);
     const wanted = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
     const keys = operations.map(({ key }) => key);

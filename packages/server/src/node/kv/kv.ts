@@ -16,6 +16,7 @@ import { OperationRecords } from './operation-records.ts';
 import { Preparer } from './preparer.ts';
 import { QuotaCheck } from './quota-check.ts';
 import { Reads } from './read.ts';
+import { RecentWrites } from './recent-writes.ts';
 import { SeveralKeys } from './several-keys.ts';
 import { ShortStoreIds } from './short-store-ids.ts';
 import { SlowRequests } from './slow-requests.ts';
@@ -86,7 +87,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
   });
   const locks = new KeyLocks(context.clock);
   const updates = new Updates(context, { namespaces, reads, writes, locks, registerRequests, decidedReads, random });
-  const keyValues = new KeyValues({ reads, writes, updates, locks });
+  const keyValues = new KeyValues({ reads, writes, updates, locks, recent: new RecentWrites(context.clock) });
   const listing = new Listing(context, { namespaces, keyValues, view, tokens, operations });
   return {
     keyValues,

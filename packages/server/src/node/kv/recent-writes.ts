@@ -1,4 +1,7 @@
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
+import { hashOfKey } from '@meridian/core/base/key-map';
+import { WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
+import type { Clock } from '../../ports/clock.ts';
 import type { KeyMutation } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { CommitResult } from './commit.ts';
@@ -8,15 +11,30 @@ export const RECENT_WRITES_MIN = 8_192;
 /** About what a result takes in memory. One with a longer text counts as several. */
 const RESULT_BYTES = 1_024;
 
+interface Entry {
+  /** Of the nonce and the key. The texts themselves could keep the whole request in memory. */
+  readonly check: number;
+  result: Promise<CommitResult> | undefined;
+}
+
+/** By client, and then by sequence. */
+type Generation = Map<string, Map<number | string, Entry>>;
+
 /**
  * The results of this node's last writes, by their ids. A duplicate that a runtime or proxy sends to the same node gets the first result,
  * or waits for it. This works in all namespaces and for batches, but does not survive a restart.
  */
 export class RecentWrites {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
   // Two generations, because a map that loses an entry per write is costly to collect (docs/internals/runtime.md).
-  #newer = new Map<string, Promise<CommitResult>>();
-  #older = new Map<string, Promise<CommitResult>>();
+  #newer: Generation = new Map();
+  #older: Generation | undefined;
   #newerCount = 0;
+  #newerSinceMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
 
   once(
     namespace: string,
@@ -26,21 +44,35 @@ export class RecentWrites {
   ): Promise<CommitResult> {
     // A retry asks the key's register, which can settle what the first copy has left unknown.
     if (!writeId || writeId.isRetry) return commit();
-    const { client, sequence, nonce } = writeId;
-    const name = [client, sequence, nonce, batchPart, operations.length, namespace, operations[0]?.key].join('\0');
-    const known = this.#newer.get(name) ?? this.#older.get(name);
-    if (known) return known;
-    if (this.#newerCount >= RECENT_WRITES_MIN)
-      [this.#older, this.#newer, this.#newerCount] = [this.#newer, new Map(), 0];
+    this.#rotateIfDue();
+    const { client, sequence, nonce, ticket } = writeId;
+    const name = batchPart === undefined ? sequence : `${sequence} ${batchPart} ${operations.length}`;
+    const check = hashOfKey(operations[0]?.key ?? '', hashOfKey(namespace, nonce));
+    const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
+    const known = entries.get(name) ?? this.#older?.get(client)?.get(name);
+    if (known?.result && known.check === check) return known.result;
+    if (entries.size === 0) this.#newer.set(client, entries);
+    const entry: Entry = { check, result: undefined };
+    entries.set(name, entry);
     this.#newerCount += operations.length;
-    const committing = commit().then((result) => this.#onResult(name, result));
-    this.#newer.set(name, committing);
-    return committing;
+    const isStored = ticket !== undefined && batchPart === undefined && operations[0]?.action.kind !== 'delete';
+    entry.result = commit().then((result) => this.#onResult(entry, result, isStored));
+    return entry.result;
   }
 
-  #onResult(name: string, result: CommitResult): CommitResult {
-    if (result.outcomes.every(invitesRetry)) for (const results of [this.#newer, this.#older]) results.delete(name);
-    for (const outcome of result.outcomes) {
+  #rotateIfDue(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const ageMs = nowMs - this.#newerSinceMs;
+    if (this.#newerCount < RECENT_WRITES_MIN && ageMs < WRITE_AGE_MS_MAX) return;
+    this.#older = ageMs < 2 * WRITE_AGE_MS_MAX ? this.#newer : undefined;
+    [this.#newer, this.#newerCount, this.#newerSinceMs] = [new Map(), 0, nowMs];
+  }
+
+  /** `isStored`: the key's register stores any success of this write, so memory need not. */
+  #onResult(entry: Entry, result: CommitResult, isStored: boolean): CommitResult {
+    const { outcomes } = result;
+    if (outcomes.every(invitesRetry) || (isStored && !(outcomes[0] instanceof Error))) entry.result = undefined;
+    for (const outcome of outcomes) {
       // Until its stack is read, an error keeps the closures of its request alive, and with them the value.
       const text = outcome instanceof Error ? outcome.stack : outcome.counter;
       this.#newerCount += Math.floor((text?.length ?? 0) / RESULT_BYTES);

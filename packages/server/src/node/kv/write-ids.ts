@@ -46,7 +46,7 @@ export function clientWriteOf(
     // A varint holds seven bits per byte.
     lane: Number(BigInt.asUintN(49, hashes.text(`${lane} ${client}`))),
     sequence,
-    nonce: Number(BigInt.asUintN(28, hashes.text(nonce))),
+    nonce,
     sentAtMs: ticket?.timeMs ?? clusterClock.wallMs(),
     hasTicket: ticket !== undefined,
     isRetry,

@@ -3,7 +3,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyWriteOptionsOf, namespaceOf, serviceOf } from '../../request/call.ts';
+import { contextOf, namespaceOf, serviceOf, writeIdOf, writeOptionsOf } from '../../request/call.ts';
 import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sendWritten } from '../../response/envelope.ts';
 import { routeHandler } from '../../response/handler.ts';
@@ -52,7 +52,7 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
 async function create(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const { key, ...envelope } = request.body as SentEnvelope & { key: string };
   checkKey(key);
-  const { conditions, ...options } = keyWriteOptionsOf(http, request);
+  const { conditions, ...options } = writeOptionsOf(http, request, writeIdOf(http, request));
   if (conditions?.ifMatch !== undefined) {
     throw new MeridianError(
       'CONDITION_FAILED',
