@@ -48,6 +48,11 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: GUESSES, find: ' || !this.#isInTouch(key)', replacement: '' }],
     foundBy: scenario('guesses', 'aReplicaThatIsCutOff'),
   },
+  'guess-near-majority': {
+    rule: 'a replica near a majority makes no guess',
+    edits: [{ file: GUESSES, find: ' || this.#isMajorityNear(key)', replacement: '' }],
+    foundBy: scenario('guesses', 'aMajorityInOneRegion'),
+  },
   'guess-adds-keys-to-script': {
     rule: 'the keys that a discarded run of a script has asked for do not count as read',
     edits: [

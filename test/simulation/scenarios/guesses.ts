@@ -181,3 +181,29 @@ export function aRegionWithoutAReplica(): Promise<void> {
     deepStrictEqual([head.isGuess, head.receipt.rounds, head.receipt.level], [true, 1, 'eventual']);
   });
 }
+
+/** `behind` misses the last write, and must still return it. */
+function readsFromMajority(regions: Regions, behind: string, delayMs: number): Promise<void> {
+  return onStrongCluster(
+    regions,
+    { placement: regions as Record<string, number> },
+    async (clients, cluster) => {
+      await clients.put('us-1', 'k', 'old');
+      await cluster.time.sleep(3_000);
+      cluster.passes = (_from, to, message) => to !== behind || !(isAccept(message) || isChosenNotice(message));
+      await clients.put('us-1', 'k', 'new');
+      deepStrictEqual(await guessOf(clients, behind), 'read new');
+    },
+    ({ simulated }) => {
+      simulated.network.delayMs = (from, to) => (from === 'ap-1' || to === 'ap-1' ? 80 : delayMs);
+    },
+  );
+}
+
+export function aMajorityInOneRegion(): Promise<void> {
+  return readsFromMajority({ us: 3 }, 'us-3', 10);
+}
+
+export function aMajorityInNearbyRegions(): Promise<void> {
+  return readsFromMajority(THREE_REGIONS, 'eu-1', 1);
+}

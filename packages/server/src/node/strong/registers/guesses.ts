@@ -35,6 +35,8 @@ export interface Guess {
 
 /** After a new connection, replication needs about this long to bring what a short outage has kept from a store. */
 const STEADY_MS = 2_000;
+/** A round trip up to this long is too cheap to risk an outdated value for. It covers the data centers of one city. */
+const NEAR_RTT_MS = 5;
 /** Another replica gets this share of a read's time for a guess. The rest is for a linearizable read. */
 const FORWARDED_SHARE = 1 / 4;
 /** So many keys are guessed at once, so that large values are given up before they are all in memory. */
@@ -75,7 +77,7 @@ export class Guesses {
 
   /** The guess of this node's own store, which must be a replica of the key. */
   async here(key: RecordKey, hasTurn = false): Promise<Guess | undefined> {
-    if ((!hasTurn && this.#isBusy(key)) || !this.#isInTouch(key)) return undefined;
+    if ((!hasTurn && this.#isBusy(key)) || !this.#isInTouch(key) || this.#isMajorityNear(key)) return undefined;
     const [chosen, accepted = null] = await this.#parts.localRequests.latestValues(key);
     if (chosen === undefined || isChanging(chosen, accepted)) return undefined;
     // Only a majority decides that a value has expired.
@@ -112,14 +114,28 @@ export class Guesses {
    * staleness would be the wrong measure, because that rises while writes keep coming, although their notices arrive.
    */
   #isInTouch(key: RecordKey): boolean {
-    const { catalog, clock, peers, self, status } = this.#context;
+    const { catalog, clock, status } = this.#context;
     if (!status.mayVote || !status.isReady || catalog.layout.isChanging) return false;
     const nowMs = clock.monotonicMs();
-    const isSteady = ({ isUp, upAtMs }: Peer): boolean => isUp && nowMs - upAtMs >= STEADY_MS;
+    return this.#hasMajority(key, ({ isUp, upAtMs }) => isUp && nowMs - upAtMs >= STEADY_MS);
+  }
+
+  /** The node's own region counts as near whatever was measured, so that load does not change what callers see. */
+  #isMajorityNear(key: RecordKey): boolean {
+    return this.#hasMajority(
+      key,
+      ({ isUp, region, nearestRttMs = Number.POSITIVE_INFINITY }) =>
+        isUp && (region === this.#context.self.region || nearestRttMs <= NEAR_RTT_MS),
+    );
+  }
+
+  /** Whether this store and those with a matching node form a majority of the key's replicas. */
+  #hasMajority(key: RecordKey, matches: (peer: Peer) => boolean): boolean {
+    const { catalog, peers, self } = this.#context;
     const replicas = catalog.replicas(key);
     const stores = replicas
       .map(({ store }) => store)
-      .filter((store) => store === self.store || peers.nodesOf(store).some(isSteady));
+      .filter((store) => store === self.store || peers.nodesOf(store).some(matches));
     return isEnough(catalog.quorum(replicas), new Set(stores));
   }
 }
