@@ -1,4 +1,4 @@
-import { type Doubt, foreign, MeridianUnreachableError } from './errors.ts';
+import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
 import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
@@ -159,6 +159,10 @@ export class HttpConnection implements Sender {
     if (target.isNew && refusesNewForm(answer)) {
       this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
       answer = await this.#exchange({ ...request, ...olderForm(request) }, endMs - performance.now());
+    } else if (target.isNew && isForbiddenByGateway(answer)) {
+      answer = await this.#exchange({ ...request, ...olderForm(request) }, endMs - performance.now());
+      // The gateway may forbid this request in any form. That must not expose other writes to a proxy's retries.
+      if (answer.status >= 200 && answer.status < 300) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
     }
     if (isRedirect(answer)) throw foreign(this.endpoint, answer.status, `it redirects to ${this.#targetOf(answer)}`);
     return answer;
@@ -243,7 +247,8 @@ export class HttpConnection implements Sender {
 /** What a request needs to wait for a slot. `undefined` if it takes none. */
 export function claimOf(request: HttpRequest, startedMs: number, timeoutMs: number): Claim | undefined {
   if (request.skipsQueue || request.isStream || request.holdMs !== undefined) return undefined;
-  return { startedMs, timeoutMs, overtimeMs: overtimeOf(request), signal: request.signal };
+  const isRead = request.method === 'GET' || request.repeated === 'none';
+  return { startedMs, timeoutMs, overtimeMs: overtimeOf(request), signal: request.signal, isRead };
 }
 
 /** How much longer than its timeout the client waits for an answer to begin, in milliseconds. */
@@ -264,6 +269,10 @@ function urlOf(endpoint: string): URL {
   if (/^\/(namespaces\/[^/]+\/)?kv\/*$/.test(url.pathname))
     throw new TypeError(`${text} is the address of keys, not of a node. Leave out the path: ${url.origin}`);
   return url;
+}
+
+function isForbiddenByGateway(answer: HttpAnswer): boolean {
+  return answer.status === 403 && problemOf(answer).code !== 'FORBIDDEN';
 }
 
 /** Browsers hide redirects from the page: their status is 0. */

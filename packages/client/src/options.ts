@@ -22,7 +22,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * How many requests may be in flight to each node. Others wait in order, within their timeouts. Watches and the requests that keep a lock
-   * do not count. By default 512, or 300 with several endpoints.
+   * do not count, and reads may exceed the bound by a sixteenth rather than wait for writes. By default 512, or 300 with several endpoints.
    */
   readonly maxInFlight?: number | undefined;
   /**

@@ -1,6 +1,8 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { MeridianError } from '../../core/src/base/errors.ts';
 import { toUsualForm } from '../../server/src/http/request/proxy-safe-form.ts';
+import { renderProblem } from '../../server/src/http/response/problem.ts';
 import { MeridianClient } from './client.ts';
 
 const OF_A_NODE = { headers: { 'meridian-region': 'us-east' } };
@@ -78,9 +80,33 @@ describe('with a node that knows only the older form', () => {
     ]);
   });
 
-  it.each([400, 403, 412, 502])('takes no other answer with status %i for its refusal', async (status) => {
+  it.each([400, 412, 502])('takes no other answer with status %i for its refusal', async (status) => {
     const { client, lines } = recording(() => Response.json({ code: 'INVALID_PARAMETER' }, { status }));
     await expect(client.put('a//b', 1)).rejects.toMatchObject({ status });
     expect(lines).toHaveLength(1);
+  });
+});
+
+describe('after a 403', () => {
+  const forbidden = (body: string) => new Response(body, { status: 403 });
+  const [POST, PUT] = ['POST /kv/a?method=PUT', 'PUT /kv/a'];
+
+  it.each(['', '<h1>Forbidden</h1>', '{"message":"Forbidden"}'])(
+    'of a gateway (%j), sends plain methods',
+    async (body) => {
+      const { client, lines } = recording((line) => (line === POST ? forbidden(body) : accepted()));
+      await client.put('a', 1);
+      await client.put('a', 2);
+      expect(lines).toEqual([POST, PUT, PUT]);
+    },
+  );
+
+  it.each([
+    ['of a gateway for both forms', '', [POST, PUT]],
+    ['of a node', renderProblem(new MeridianError('FORBIDDEN', 'No.'), 'id'), [POST]],
+  ])('%s, keeps the proxy-safe form', async (_title, body, ofEachWrite) => {
+    const { client, lines } = recording(() => forbidden(body));
+    for (const value of [1, 2]) await expect(client.put('a', value)).rejects.toMatchObject({ status: 403 });
+    expect(lines).toEqual([...ofEachWrite, ...ofEachWrite]);
   });
 });

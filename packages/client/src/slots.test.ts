@@ -110,6 +110,40 @@ describe('requests beyond `maxInFlight`', () => {
   });
 });
 
+describe('reads and writes', () => {
+  it.each([ofOne, ofTwo])('have separate queues, so a read passes a burst of writes (%#)', async (create) => {
+    const client = create(2);
+    delaysMs.a = 900;
+    await after(
+      10,
+      keys(8).map((key) => client.put(key, 1)),
+    );
+    delaysMs.a = 10;
+    expect(
+      await after(
+        50,
+        keys(3).map((key) => client.get(key)),
+      ),
+    ).toEqual(Array(3).fill('done'));
+    expect(mostInFlight).toEqual({ a: 3 });
+  });
+
+  it.each([1, 4])('share %i slots, so a burst of reads does not starve a write', async (bound) => {
+    const client = ofOne(bound);
+    await after(
+      10,
+      keys(40).map((key) => client.get(key)),
+    );
+    expect(await after(200, [client.put('k', 1)])).toEqual(['done']);
+  });
+
+  it.each([ofOne, ofTwo])('point to `batch` when they time out in the queue (%#)', async (create) => {
+    const client = create(1);
+    await after(10, [client.put('first', 1)]);
+    expect(String(await after(50, [client.put('late', 1, { timeoutMs: 50 })]))).toContain('`batch`');
+  });
+});
+
 describe('with several nodes, a long queue', () => {
   it('does not make its node look slow', async () => {
     delaysMs.a = 600;

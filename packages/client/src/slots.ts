@@ -11,6 +11,8 @@ export interface WithSkipsQueue {
 const QUEUED_SHARE = 0.9;
 /** How often a waiting request looks for slots that nobody has handed on. */
 const LOOK_EVERY_MS = 500;
+/** Reads always get this share of the bound, on top of it if necessary. A full second bound would exceed common limits on open files. */
+const READ_RESERVE_SHARE = 1 / 16;
 
 /** The right to have one request in flight. */
 export interface Slot {
@@ -27,6 +29,7 @@ export interface Claim {
   /** How much longer than its timeout the request may be in flight. */
   readonly overtimeMs: number;
   readonly signal: AbortSignal | undefined;
+  readonly isRead?: boolean;
 }
 
 interface Waiter {
@@ -36,8 +39,15 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
+interface Queue {
+  /** The slots in use, with the time at which each lapses. */
+  readonly taken: Map<Slot, number>;
+  readonly waiters: Set<Waiter>;
+}
+
 /**
- * Bounds the requests in flight to one node, and lets the others wait in order.
+ * Bounds the requests in flight to one node, and lets the others wait in order. Reads have their own queue and a reserve of slots, because
+ * writes may hold theirs for a round trip between regions.
  *
  * Edge runtimes drop the timers and promises of a request that has ended, so a slot may never be released, and a waiter may never wake.
  * Therefore a slot lapses when its request must be over, and each waiter has a timer of its own.
@@ -45,9 +55,8 @@ interface Waiter {
 export class Slots {
   readonly #endpoint: string;
   readonly #max: number;
-  /** The slots in use, with the time at which each lapses. */
-  readonly #taken = new Map<Slot, number>();
-  readonly #waiters = new Set<Waiter>();
+  readonly #reads: Queue = { taken: new Map(), waiters: new Set() };
+  readonly #writes: Queue = { taken: new Map(), waiters: new Set() };
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(endpoint: string, max: number) {
@@ -56,13 +65,14 @@ export class Slots {
   }
 
   get hasWaiters(): boolean {
-    return this.#waiters.size > 0;
+    return this.#reads.waiters.size + this.#writes.waiters.size > 0;
   }
 
   /** `undefined` if the request has to wait. */
   takeNow(claim: Claim): Slot | undefined {
     this.#look();
-    return this.#taken.size < this.#max && !this.hasWaiters ? this.#take(claim) : undefined;
+    const queue = this.#queueOf(claim);
+    return this.#hasRoom(queue) && queue.waiters.size === 0 ? this.#take(claim) : undefined;
   }
 
   /** @throws MeridianUnreachableError if the time is over first; the reason of the signal if it aborts */
@@ -77,7 +87,19 @@ export class Slots {
 
   /** Makes the callers of `waitOrMove` choose their node again, in the order of their arrival. */
   dismiss(): void {
-    for (const waiter of this.#waiters) if (waiter.mayMove) this.#end(waiter, undefined);
+    for (const { waiters } of [this.#reads, this.#writes])
+      for (const waiter of waiters) if (waiter.mayMove) this.#end(waiter, undefined);
+  }
+
+  #queueOf({ isRead }: Claim): Queue {
+    return isRead ? this.#reads : this.#writes;
+  }
+
+  #hasRoom(queue: Queue): boolean {
+    const reads = this.#reads.taken.size;
+    return (
+      reads + this.#writes.taken.size < this.#max || (queue === this.#reads && reads < this.#max * READ_RESERVE_SHARE)
+    );
   }
 
   async #wait(claim: Claim, mayMove: boolean): Promise<Slot | undefined> {
@@ -96,7 +118,7 @@ export class Slots {
         };
         abort = () => this.#fail(waiter, signal?.reason);
         signal?.addEventListener('abort', abort);
-        this.#waiters.add(waiter);
+        this.#queueOf(claim).waiters.add(waiter);
         wake();
       });
     } finally {
@@ -105,27 +127,29 @@ export class Slots {
     }
   }
 
-  #take({ startedMs, timeoutMs, overtimeMs }: Claim): Slot {
+  #take(claim: Claim): Slot {
+    const { startedMs, timeoutMs, overtimeMs } = claim;
+    const { taken } = this.#queueOf(claim);
     const slot: Slot = {
       release: () => {
         // Node's `fetch` frees a connection only in the next turn of the event loop. A request that came sooner would open another.
-        if (this.#taken.has(slot) && this.hasWaiters) {
+        if (taken.has(slot) && this.hasWaiters) {
           // The timer may be dropped too.
-          this.#taken.set(slot, performance.now() + LOOK_EVERY_MS);
-          setTimeout(() => this.#handOn(slot), 0);
-        } else this.#taken.delete(slot);
+          taken.set(slot, performance.now() + LOOK_EVERY_MS);
+          setTimeout(() => this.#handOn(slot, claim), 0);
+        } else taken.delete(slot);
       },
       prolong: (ms) => {
-        const lapsesAtMs = this.#taken.get(slot);
-        if (lapsesAtMs !== undefined && ms > 0) this.#taken.set(slot, lapsesAtMs + ms);
+        const lapsesAtMs = taken.get(slot);
+        if (lapsesAtMs !== undefined && ms > 0) taken.set(slot, lapsesAtMs + ms);
       },
     };
-    this.#taken.set(slot, startedMs + timeoutMs + overtimeMs);
+    taken.set(slot, startedMs + timeoutMs + overtimeMs);
     return slot;
   }
 
-  #handOn(slot: Slot): void {
-    this.#taken.delete(slot);
+  #handOn(slot: Slot, claim: Claim): void {
+    this.#queueOf(claim).taken.delete(slot);
     this.#admit();
   }
 
@@ -133,31 +157,38 @@ export class Slots {
     const nowMs = performance.now();
     if (nowMs - this.#lookedAtMs < LOOK_EVERY_MS / 2) return;
     this.#lookedAtMs = nowMs;
-    for (const [slot, lapsesAtMs] of this.#taken) if (lapsesAtMs <= nowMs) this.#taken.delete(slot);
+    for (const { taken } of [this.#reads, this.#writes])
+      for (const [slot, lapsesAtMs] of taken) if (lapsesAtMs <= nowMs) taken.delete(slot);
     this.#admit();
   }
 
   #admit(): void {
-    for (const waiter of this.#waiters) {
-      if (this.#taken.size >= this.#max) return;
+    for (let waiter = this.#next(); waiter; waiter = this.#next()) {
       if (performance.now() < lastChanceMs(waiter.claim)) this.#end(waiter, this.#take(waiter.claim));
       else this.#fail(waiter, this.#notSent(waiter.claim));
     }
   }
 
+  /** A free slot goes to the queue that holds fewer, so that neither starves. */
+  #next(): Waiter | undefined {
+    const queues = [this.#writes, this.#reads].filter((queue) => queue.waiters.size > 0 && this.#hasRoom(queue));
+    const [first] = queues.sort((one, other) => one.taken.size - other.taken.size);
+    return first?.waiters.values().next().value;
+  }
+
   #end(waiter: Waiter, slot: Slot | undefined): void {
-    this.#waiters.delete(waiter);
+    this.#queueOf(waiter.claim).waiters.delete(waiter);
     waiter.resolve(slot);
   }
 
   #fail(waiter: Waiter, error: unknown): void {
-    this.#waiters.delete(waiter);
+    this.#queueOf(waiter.claim).waiters.delete(waiter);
     waiter.reject(error);
   }
 
   #notSent({ startedMs }: Claim): MeridianUnreachableError {
     const waitedMs = Math.round(performance.now() - startedMs);
-    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight there (\`maxInFlight\`)`;
+    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight there (\`maxInFlight\`). Use \`batch\` to send many operations in one request`;
     const message = `A request to ${this.#endpoint} was ${reason}.`;
     return new MeridianUnreachableError(this.#endpoint, reason, { isTimeout: true, wasSent: false, message });
   }
