@@ -32,6 +32,9 @@ const KIB = 1_024;
 const MIB = 1_024 * KIB;
 const name = matching(new RegExp(NAME_PATTERN), 'a name of 1 to 63 characters a-z, 0-9 and -');
 
+/** No node can be configured to accept a larger value. */
+export const LARGEST_VALUE_BYTES = 64 * MIB;
+
 /**
  * All settings. The setting `valueBytesMax` has the flag `--value-bytes-max`, the variable `MERIDIAN_VALUE_BYTES_MAX`,
  * and the key `value-bytes-max` in meridian.yaml. A test compares `docs/reference/settings.md` with this table.
@@ -60,7 +63,7 @@ export const SETTINGS = {
   },
   valueBytesMax: {
     scope: 'node',
-    kind: bytes(KIB, 64 * MIB),
+    kind: bytes(KIB, LARGEST_VALUE_BYTES),
     placeholder: 'BYTES',
     fallback: '8MiB',
     unit: 'bytes',

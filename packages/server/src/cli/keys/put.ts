@@ -1,20 +1,25 @@
 import { isUtf8 } from 'node:buffer';
-import { readFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
-import { buffer } from 'node:stream/consumers';
 import type { MeridianClient } from '@meridian/client/client';
+import { MeridianRequestError } from '@meridian/client/errors';
 import type { Written } from '@meridian/client/types';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
+import { LARGEST_VALUE_BYTES } from '../../config/settings.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { readInput } from '../input/read-input.ts';
 import { ttlOf } from '../input/ttl.ts';
 import { printLine, printNote } from '../output/print.ts';
 import { printable } from '../output/printable.ts';
 import { type ConditionFlags, conditionsOf } from './condition-flags.ts';
 import { bareTag } from './entity-tag.ts';
 import { printReceipt } from './receipt.ts';
+
+/** The node's own limit is unknown here. The margin is for the whitespace around JSON, which is not stored. */
+const INPUT_BYTES_MAX = LARGEST_VALUE_BYTES + 64 * 1024;
 
 interface PutFlags extends ClientFlags, ConditionFlags {
   readonly file?: string;
@@ -87,14 +92,12 @@ async function bytesOf(
   if ((value === undefined) === (flags.file === undefined)) {
     throw new CommandFailure(EXIT.usage, 'Give exactly one value to write: VALUE, - for stdin, or --file FILE.');
   }
-  if (flags.file !== undefined) return readBytes(resolve(folder, flags.file), flags.file);
-  return value === '-' ? buffer(stdin) : new TextEncoder().encode(value);
-}
-
-async function readBytes(path: string, shown: string): Promise<Uint8Array> {
-  return readFile(path).catch((error: NodeJS.ErrnoException) => {
-    throw new SettingError(shown, error.code === 'ENOENT' ? 'there is no such file' : `cannot be read (${error.code})`);
-  });
+  if (value !== undefined && value !== '-') return new TextEncoder().encode(value);
+  const content = flags.file === undefined ? stdin : createReadStream(resolve(folder, flags.file));
+  const bytes = await readInput(flags.file ?? 'stdin', content, INPUT_BYTES_MAX);
+  if (bytes) return bytes;
+  const detail = `The value has more than ${LARGEST_VALUE_BYTES} bytes, which no node accepts. Nothing was sent.`;
+  throw new MeridianRequestError(413, 'VALUE_TOO_LARGE', detail, { bytesMax: LARGEST_VALUE_BYTES });
 }
 
 /** The JSON text exactly as it was written, or `undefined` if the bytes are not JSON. */

@@ -1,6 +1,7 @@
 import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { parseObject } from '../input/json-object.ts';
+import { readInput } from '../input/read-input.ts';
 import { jsonTextsOf } from '../transfer/formats/json-texts.ts';
 import { decoded, encodingOf, UNREADABLE } from '../transfer/formats/text-encoding.ts';
 import { type ImportSource, sourceOf } from '../transfer/source.ts';
@@ -47,18 +48,9 @@ export async function readTransaction(file: string | undefined, dependencies: De
   return { operations: items.map((item) => operationOf(item, name)), forUpdate: body?.fields.forUpdate === true };
 }
 
-async function textOf({ name, content, bytesRead }: ImportSource): Promise<string> {
-  const pieces: Uint8Array[] = [];
-  try {
-    for await (const piece of content) {
-      if (bytesRead() > INPUT_BYTES_MAX) throw new SettingError(name, 'too large for one transaction');
-      pieces.push(piece);
-    }
-  } catch (error) {
-    if (error instanceof SettingError) throw error;
-    throw new SettingError(name, `cannot be read (${(error as NodeJS.ErrnoException).code})`);
-  }
-  const bytes = Buffer.concat(pieces);
+async function textOf({ name, content }: ImportSource): Promise<string> {
+  const bytes = await readInput(name, content, INPUT_BYTES_MAX);
+  if (!bytes) throw new SettingError(name, 'too large for one transaction');
   let text = '';
   for await (const part of decoded([bytes], encodingOf(bytes.subarray(0, HEAD_BYTES), undefined))) text += part;
   if (text.includes(UNREADABLE)) throw new SettingError(name, 'expected text in UTF-8, found other bytes');
