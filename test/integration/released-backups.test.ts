@@ -76,4 +76,13 @@ it('restores an encrypted backup of format 4, with a field that a merge has set 
   expect((await client.get('profile'))?.value).toEqual({ name: 'Grace', town: null });
 });
 
+// A client in each region wrote each key, so the registers hold the results of both clients' writes.
+it('restores an encrypted backup of format 5, with the results of retryable writes', async () => {
+  const client = (await restored(5)).cluster.client('sa-1', { namespace: 'stock' });
+  expect(await client.namespace('stock')).toMatchObject({ mode: 'strong' });
+  expect((await client.get('lamp'))?.value).toEqual({ price: 30, color: 'red' });
+  expect(await client.get('deleted')).toBeUndefined();
+  expect(await client.increment('tea')).toBe(42);
+});
+
 itRestoresBackupsOf([NEWEST]);
