@@ -11,12 +11,14 @@ import {
   HAPROXY_OF_MANUAL,
   NGINX_DEFAULTS,
   NGINX_OF_MANUAL,
+  NGINX_WITHOUT_TICKETS,
   OF_MANUAL,
 } from '../proxies/configurations.ts';
 import { AUTHORIZED, clientAt, freshName, ProxiedCluster, STRONG } from '../proxies/proxied-cluster.ts';
 import { startProxy } from '../proxies/proxy.ts';
 import { SINGLE_WRITES, type SingleWrite, Trial } from '../proxies/single-writes.ts';
 import { eventually } from '../support/eventually.ts';
+import { freeBasePort } from '../support/free-ports.ts';
 import { ask } from '../support/http.ts';
 import { Watching } from '../support/watching.ts';
 
@@ -105,13 +107,29 @@ describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
         await using proxy = await startProxy(configuration, cutter.addresses);
         const trial = new Trial(write);
         await trial.prepare(clientsAt(nodes.cluster.url('us-1')));
+        const client = clientAt(proxy.url, { namespace: write.namespace });
+        // Any response gives the client its ticket.
+        await client.get('none');
         cutter.cutAfter(passed);
-        await trial.run(clientsAt(proxy.url));
+        await trial.run(() => client);
+        // A transaction's first POST is a read, which a client with one endpoint does not retry.
+        const isRead = write.name === 'transaction' && passed === 0;
+        if (write.namespace === STRONG && !isRead) expect.soft(trial.error, write.name).toBeUndefined();
         expect(cutter.hasCut || (passed > 0 && trial.error === undefined), write.name).toBe(true);
         trials.push(trial);
       }
     expect(await breachesOf(trials)).toEqual([]);
   });
+});
+
+it.each(NGINX_WITHOUT_TICKETS)('a strong write is not retried behind $name', async (configuration) => {
+  using cutter = await AnswerCutter.before(nodes.addresses);
+  await using proxy = await startProxy(configuration, cutter.addresses);
+  const [client, key] = [clientAt(proxy.url, { namespace: STRONG }), freshName()];
+  await client.increment(key);
+  cutter.cutAfter(0);
+  await expect(client.increment(key)).rejects.toMatchObject({ status: 502, retry: 'check' });
+  expect((await client.get(key))?.value).toBe(2);
 });
 
 describe('the limits of proxies', () => {
@@ -150,6 +168,37 @@ describe('a plain PUT whose answer is lost', () => {
       body: 'text',
     });
     expect(answer.status).toBe(configuration.status);
+  });
+});
+
+describe('a plain write behind nginx as in the manual, while two of three nodes are stopped', () => {
+  /** The readiness check goes to the first node, so the next request meets both stopped ones. */
+  async function proxyBefore([running]: readonly string[]) {
+    const port = await freeBasePort(2);
+    return startProxy(NGINX_OF_MANUAL, [running as string, `127.0.0.1:${port}`, `127.0.0.1:${port + 1}`]);
+  }
+
+  it.each([
+    { name: 'PUT', method: 'PUT', body: { value: 1 }, status: 200 },
+    { name: 'PUT that nginx buffers on disk', method: 'PUT', body: { value: LARGE_VALUE }, status: 200 },
+    { name: 'DELETE', method: 'DELETE', body: undefined, status: 204 },
+  ] as const)('succeeds as a $name', async ({ method, body, status }) => {
+    await using proxy = await proxyBefore(nodes.addresses);
+    const key = `${freshName()}//../a`;
+    await nodes.direct.put(key, 0);
+    const response = await ask(`${proxy.url}/kv/${encodeURIComponent(key)}`, { method, headers: AUTHORIZED, body });
+    expect(response.status).toBe(status);
+    expect((await nodes.direct.get(key))?.value === body?.value).toBe(true);
+  });
+
+  it('gets a 502 if the third is stopped too', async () => {
+    const cutter = await AnswerCutter.before(nodes.addresses);
+    await using proxy = await proxyBefore(cutter.addresses);
+    cutter[Symbol.dispose]();
+    // This ends the connection that nginx has kept alive.
+    cutter.cutAfter(0);
+    const put = async () => (await fetch(`${proxy.url}/kv/a`, { method: 'PUT', body: 'text' })).status;
+    expect([await put(), await put()]).toEqual([502, 502]);
   });
 });
 

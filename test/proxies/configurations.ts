@@ -62,6 +62,15 @@ export const NGINX_OF_MANUAL: Configuration = {
   text: (place) => fromManual('nginx', 'nginx', place),
 };
 
+/** Each drops one of the headers that retryable writes need. */
+export const NGINX_WITHOUT_TICKETS = ['proxy_set_header Accept ""', 'proxy_hide_header Meridian-Ticket'].map(
+  (directive): Configuration => ({
+    name: `nginx with ${directive}`,
+    program: 'nginx',
+    text: (place) => NGINX_DEFAULTS.text(place).replace('proxy_pass', `${directive}; proxy_pass`),
+  }),
+);
+
 export const HAPROXY_OF_MANUAL: Configuration = {
   name: 'HAProxy as in the manual',
   program: 'haproxy',
