@@ -17,7 +17,7 @@ export const RELEASE_PARTS: Readonly<Record<string, string>> = {
   recovery: 'backups, lost stores, and what older releases have left',
   runbooks: 'the recoveries of the manual, played on real nodes',
   operations: 'setting up, changing and monitoring a cluster, and its deployments',
-  clients: 'libraries and applications for Redis, other languages, imports and recipes',
+  clients: 'libraries and applications for Redis, other languages and runtimes, imports and recipes',
   containers: 'the image and compose.yaml in Docker, and the unit under systemd',
 };
 

@@ -1,5 +1,6 @@
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
+import { resendGuardFor } from './internal/resends.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
 import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
 import { type Claim, type Slot, Slots } from './slots.ts';
@@ -173,6 +174,7 @@ export class HttpConnection implements Sender {
     // Round up, because nodes accept whole milliseconds only.
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     const uncached = this.#uncached();
+    const guard = resendGuardFor(request);
     const startedMs = performance.now();
     let waitedMs = timeoutMs + overtimeOf(request);
     const end = new AbortController();
@@ -193,6 +195,7 @@ export class HttpConnection implements Sender {
         signal: end.signal,
         redirect: 'manual',
         ...(request.body === undefined ? {} : { body: request.body as string | Uint8Array<ArrayBuffer> }),
+        ...guard.options,
       });
       request.onHead?.();
       if (request.isStream && response.status === 200 && response.body)
@@ -210,7 +213,7 @@ export class HttpConnection implements Sender {
     } catch (error) {
       request.signal?.throwIfAborted();
       if (isFrameworkSignal(error)) throw error;
-      throw isLate ? this.#late(error, Math.round(waitedMs)) : this.#unreachable(error);
+      throw isLate ? this.#late(error, Math.round(waitedMs)) : this.#unreachable(error, guard.mayResend);
     } finally {
       clearTimeout(timer);
       request.signal?.removeEventListener('abort', abort);
@@ -238,9 +241,13 @@ export class HttpConnection implements Sender {
     return new MeridianUnreachableError(this.endpoint, reason, { isTimeout: true, wasSent: true, cause });
   }
 
-  #unreachable(error: unknown): MeridianUnreachableError {
+  #unreachable(error: unknown, mayResend = false): MeridianUnreachableError {
     const { cause, reason, wasSent } = failureOf(error);
-    return new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
+    return new MeridianUnreachableError(this.endpoint, reason, {
+      isTimeout: false,
+      wasSent: wasSent || mayResend,
+      cause,
+    });
   }
 }
 

@@ -30,6 +30,7 @@ describe('failureOf', () => {
 
   it.each([
     ['Node', failed('fetch failed', { code: 'UND_ERR_SOCKET' }), 'the connection broke'],
+    ['Node, when a route is lost', failed('fetch failed', { code: 'EHOSTUNREACH', syscall: 'read' }), 'why'],
     ['Node, later', failed('fetch failed', { code: 'ETIMEDOUT', syscall: 'read' }), 'why'],
     [
       'Deno',

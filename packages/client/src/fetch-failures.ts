@@ -13,8 +13,11 @@ interface SystemError {
 
 /** Node gives no code for a port that `fetch` blocks, only a message. */
 const BLOCKED_PORT = 'bad port';
+/** The code of Bun before 1.5. */
+const BUN_REFUSED = 'ConnectionRefused';
 const NEVER_SENT = new Set([
   BLOCKED_PORT,
+  BUN_REFUSED,
   'ECONNREFUSED',
   'ENOTFOUND',
   'EAI_AGAIN',
@@ -36,6 +39,7 @@ const NOT_TRUSTED =
   "the server's certificate is from an authority that is not trusted. Name its root with `ca` or --ca-file";
 const REASONS: Readonly<Record<string, string>> = {
   [BLOCKED_PORT]: '`fetch` blocks this port',
+  [BUN_REFUSED]: 'nothing listens there',
   ECONNREFUSED: 'nothing listens there',
   ENOTFOUND: 'the host name is unknown',
   ECONNRESET: 'the connection broke',
@@ -64,10 +68,12 @@ export function failureOf(error: unknown): FetchFailure {
   const [, connectReason] = message.split(DENO_CONNECT);
   const name = typeof code === 'string' ? code : message;
   const isHidden = cause === error && code === undefined && 'location' in globalThis;
+  // An open connection can fail with `EHOSTUNREACH` too.
+  const wasConnected = syscall === 'read' || syscall === 'write';
   return {
     cause,
     reason: REASONS[name] ?? connectReason ?? `${message || String(code)}${isHidden ? BROWSER_HINT : ''}`,
-    wasSent: !NEVER_SENT.has(name) && syscall !== 'connect' && connectReason === undefined,
+    wasSent: wasConnected || (!NEVER_SENT.has(name) && syscall !== 'connect' && connectReason === undefined),
   };
 }
 

@@ -1,0 +1,32 @@
+// Some runtimes resend a request when a reused connection closes without a response. If the second connection is refused, their error
+// looks as if nothing had been sent, and a failover would apply the write twice (docs/internals/retries.md).
+
+import type { Target } from '../proxy-safe-form.ts';
+
+interface ResendGuard {
+  /** They override the request's options of `fetch`. */
+  readonly options?: { readonly body?: Blob; readonly keepalive?: false };
+  /** The resend cannot be prevented, so a failure to connect does not prove that the write was not sent. */
+  readonly mayResend?: true;
+}
+
+type Outgoing = Target & { readonly body?: string | Uint8Array };
+
+/** Browsers resend too. That cannot be prevented, but their errors never claim that nothing was sent. */
+export function resendGuardFor(request: Outgoing): ResendGuard {
+  const { method } = request;
+  if (method === 'GET') return {};
+  if ('Deno' in globalThis) return guardInDeno(request);
+  const bun = globalThis.process?.versions?.bun;
+  // Bun resends idempotent methods, and before 1.4 all. Only a new connection prevents that: a streamed body makes 1.3 hang.
+  const resends = bun !== undefined && (method === 'PUT' || method === 'DELETE' || /^1\.[0-3]\./.test(bun));
+  return resends ? { options: { keepalive: false } } : {};
+}
+
+/** Deno cannot resend a `Blob`. It sends a stream or an empty `Blob` without `Content-Length`, which some gateways reject. */
+function guardInDeno({ body, query }: Outgoing): ResendGuard {
+  if (body?.length) return { options: { body: new Blob([body as string | Uint8Array<ArrayBuffer>]) } };
+  // Nodes ignore this body. A plain `DELETE` gets none, because some gateways reject that too.
+  if (query?.method === 'DELETE') return { options: { body: new Blob(['{}'], { type: 'application/json' }) } };
+  return { mayResend: true };
+}

@@ -1,0 +1,91 @@
+import { once } from 'node:events';
+import {
+  createServer,
+  request as forward,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
+import { freeBasePort } from '../support/free-ports.ts';
+
+/**
+ * - `lost-response`: the next write is applied, and its connection closes without a response.
+ * - `crash`: the same, and the endpoint accepts no more connections.
+ * - `down`: the endpoint closes now.
+ */
+export type Fault = 'lost-response' | 'crash' | 'down';
+
+export interface GatewayRules {
+  /** They replace the node's response headers. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Rejects `?method=`, as nodes before 0.8.0 do, so that the client sends `PUT` and `DELETE`. */
+  readonly needsPlainMethods?: boolean;
+}
+
+/** A gateway in front of each node. It resends nothing, and rejects chunked requests as some real ones do. */
+export class Network implements Disposable {
+  readonly endpoints: string[] = [];
+  /** Serves an empty page, and takes the parameters `fault` and `endpoint`. */
+  control = '';
+  forwardedWrites = 0;
+  lostResponses = 0;
+  readonly #servers = new Map<string, Server>();
+  #nextFault: string | null = null;
+
+  static async before(nodes: readonly string[], rules: GatewayRules): Promise<Network> {
+    const network = new Network();
+    for (const node of nodes)
+      network.endpoints.push(
+        await network.#listen((request, response) => network.#relay(node, rules, request, response)),
+      );
+    network.control = await network.#listen((request, response) => {
+      const query = new URL(request.url ?? '', network.control).searchParams;
+      if (query.get('fault') === 'down') network.#close(query.get('endpoint') ?? '');
+      else network.#nextFault ??= query.get('fault');
+      response.writeHead(200, { 'content-type': 'text/html', 'cache-control': 'no-store' }).end('<!doctype html>');
+    });
+    return network;
+  }
+
+  async #listen(listener: RequestListener): Promise<string> {
+    const port = await freeBasePort(1);
+    const server = createServer({ keepAliveTimeout: 60_000 }, listener);
+    await once(server.listen(port, '127.0.0.1'), 'listening');
+    const url = `http://127.0.0.1:${port}`;
+    this.#servers.set(url, server);
+    return url;
+  }
+
+  #relay(node: string, rules: GatewayRules, request: IncomingMessage, response: ServerResponse): void {
+    const { method, url = '', headers } = request;
+    const reject = (status: number) => void response.writeHead(status, { 'access-control-allow-origin': '*' }).end();
+    const isWrite = method !== 'GET' && method !== 'OPTIONS';
+    if (headers['transfer-encoding']) reject(411);
+    else if (isWrite && rules.needsPlainMethods && url.includes('method=')) reject(405);
+    else {
+      const fault = isWrite && this.#nextFault;
+      if (fault) this.#nextFault = null;
+      if (isWrite) this.forwardedWrites += 1;
+      const forwarded = forward(node + url, { method, headers }, (reply) => {
+        if (!fault)
+          return void reply.pipe(
+            response.writeHead(reply.statusCode as number, { ...reply.headers, ...rules.headers }),
+          );
+        reply.resume();
+        this.lostResponses += 1;
+        if (fault === 'crash') this.#close(`http://${headers.host}`);
+        response.destroy();
+      });
+      request.pipe(forwarded).on('error', () => response.destroy());
+    }
+  }
+
+  #close(url: string): void {
+    this.#servers.get(url)?.close().closeAllConnections();
+  }
+
+  [Symbol.dispose](): void {
+    for (const url of this.#servers.keys()) this.#close(url);
+  }
+}
