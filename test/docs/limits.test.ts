@@ -4,6 +4,7 @@ import { REPLICAS_PER_REGION_MAX } from '@meridian/core/cluster/placement/layout
 import { TTL_SECONDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { REQUEST_KEEP_MS, REQUESTS_MAX } from '@meridian/core/consensus/paxos/applied-requests';
+import { RESULT_KEEP_MS, RESULTS_MAX, RESULTS_WITHOUT_TICKET_MAX } from '@meridian/core/consensus/paxos/client-writes';
 import { RESTORED_REQUESTS_MAX } from '@meridian/core/consensus/paxos/restored-requests';
 import {
   IDEMPOTENCY_RECORD_BYTES_MAX,
@@ -25,6 +26,7 @@ import { SCRIPT_HEAP_BYTES } from '@meridian/server/adapters/lua/lua-module';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
 import { KEY_BYTES_MAX } from '@meridian/server/admission/check-key';
 import * as http from '@meridian/server/http/limits';
+import { RECENT_WRITES_MIN } from '@meridian/server/node/kv/recent-writes';
 import * as node from '@meridian/server/node/runtime/limits';
 import { LARGE_STEP_KEYS_MAX, STEP_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/server/node/service/several-keys';
 import { COMPRESSED_FROM_BYTES } from '@meridian/server/node/store/writes/value-compressor';
@@ -112,6 +114,10 @@ const constants = new Map([
     REPLICAS_PER_REGION_MAX,
     REQUEST_KEEP_MS,
     REQUESTS_MAX,
+    RECENT_WRITES_MIN,
+    RESULT_KEEP_MS,
+    RESULTS_MAX,
+    RESULTS_WITHOUT_TICKET_MAX,
     SIBLINGS_MAX,
     TCP_LIMITS,
     WAITING_MAX,
