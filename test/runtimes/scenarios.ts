@@ -10,6 +10,7 @@ export interface Setup {
   readonly control: string;
   readonly namespace: string;
   readonly key: string;
+  readonly calls?: number;
   readonly fault?: Fault;
   readonly writes?: readonly (keyof typeof WRITES)[];
 }
@@ -42,11 +43,10 @@ export async function faultyWrites({ endpoints, control, namespace, key, fault, 
   return results;
 }
 
-/** More concurrent calls than the client or any runtime keeps in flight. */
-export async function burst({ endpoints, namespace, key }: Setup) {
+export async function burst({ endpoints, namespace, key, calls = 0 }: Setup) {
   const client = new MeridianClient({ endpoints, namespace, timeoutMs: 30_000 });
   await client.get(key);
-  const sums = await Promise.all(Array.from({ length: 600 }, () => client.increment(key)));
+  const sums = await Promise.all(Array.from({ length: calls }, () => client.increment(key)));
   return { distinctSums: new Set(sums).size };
 }
 

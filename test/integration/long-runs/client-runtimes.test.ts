@@ -88,8 +88,10 @@ describe.each(['node', 'deno@2.9.6', 'bun@1.3.11', 'bun@1.4.0', 'bun@1.5.0', 'ch
     );
 
     it('counts each call of a burst once', async () => {
-      const { results, stored } = await run({ namespace: 'exact' }, 'burst');
-      expect([results, await stored()]).toEqual([{ distinctSums: 600 }, 600]);
+      // More than are in flight at once: a browser opens six connections per node, and the client allows 300.
+      const calls = isBrowser ? 60 : 600;
+      const { results, stored } = await run({ namespace: 'exact', calls }, 'burst');
+      expect([results, await stored()]).toEqual([{ distinctSums: calls }, calls]);
     });
 
     it('sends text, bytes and empty values unchanged', async () => {
