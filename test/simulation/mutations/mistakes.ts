@@ -20,6 +20,11 @@ export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: MEMBERSHIP, find: 'this.#witnesses().length > 0', replacement: 'false' }],
     foundBy: scenario('other-cluster', 'storeOfStagingWhileCutOff'),
   },
+  'blank-stores-confirm-rename': {
+    rule: 'with emptyNodesWait, a new cluster does not take over the store of another',
+    edits: [{ file: MEMBERSHIP, find: 'mayRename && ', replacement: '' }],
+    foundBy: scenario('other-cluster', 'storeOfStagingInNewCluster'),
+  },
   'former-names-forgotten': {
     rule: 'a snapshot from before a rename belongs to the cluster',
     edits: [{ file: IDENTITY, find: 'renamed.formerNames.includes(late.name)', replacement: 'false' }],

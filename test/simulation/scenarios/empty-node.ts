@@ -157,3 +157,28 @@ export function earlyWritesWaitForQuota(): Promise<void> {
   };
   return withData(THREE_REGIONS, play, ({ simulated }) => Object.assign(simulated, { dropRetentionMs: 0 }));
 }
+
+export function onlySurvivorIsRenamedOnRequest(): Promise<void> {
+  return onBothEngines(async (cluster) => {
+    stopAll(cluster);
+    rename(cluster, 'shop');
+    for (const store of ['us-1', 'ap-1']) await restartOn(cluster, store);
+    await restart(cluster);
+    await cluster.settle();
+    match((await healthOf(cluster, 'eu-1')).problems.join(), /layout start-alone/);
+    equal((await startAlone(cluster)).wasWaiting, true);
+    await cluster.settle();
+    await cluster.node('eu-1').service.layout.acceptLoss(optionsOf());
+  }, guarded);
+}
+
+export async function renameWithDataNeedsNoCommand(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    stopAll(cluster);
+    rename(cluster, 'shop');
+    await cluster.startAll();
+    await cluster.settle();
+    for (const { disk } of cluster.simulated.members) equal(disk.durableNote('cluster'), 'shop');
+  };
+  for (const regions of [{ us: 1 }, { us: { sharing: 2 } }, THREE_REGIONS]) await withData(regions, play, guarded);
+}

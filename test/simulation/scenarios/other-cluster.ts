@@ -160,3 +160,23 @@ export function databaseIsSwappedWhileRunning(): Promise<void> {
     equal(contentOf(wrong), before);
   });
 }
+
+/** The cluster is new, so none of its stores can contradict the wrong one. */
+export function storeOfStagingInNewCluster(): Promise<void> {
+  return onBothEngines(async (cluster) => {
+    const wrong = (await otherDisks(cluster, 'staging'))('eu-1');
+    const before = contentOf(wrong);
+    const rights = new Map<string, Member['disk']>();
+    stopAll(cluster);
+    // As in a file that `init` has just written.
+    cluster.simulated.emptyNodesWaitFromMs = Number.MAX_SAFE_INTEGER;
+    for (const store of ['us-1', 'ap-1']) rights.set(store, await restartOn(cluster, store));
+    rights.set('eu-1', await restartOn(cluster, 'eu-1', wrong));
+    await cluster.settle();
+    await ensureRejects(cluster, 'eu-1', 'other-cluster');
+    equal(contentOf(wrong), before);
+    equal(wrong.durableNote('cluster'), 'staging');
+    stopAll(cluster);
+    for (const [store, disk] of rights) await restartOn(cluster, store, disk);
+  });
+}

@@ -68,7 +68,7 @@ const RULES = {
     isReady: false,
     subject: 'node',
     reason:
-      'it has the store of another cluster{}; restart it with its own store or an empty one, or start a second node if you have renamed the cluster',
+      'it has the store of another cluster{}; restart it with its own store or an empty one; only if you have renamed the cluster, start a second node with data, or run: meridian layout start-alone',
   },
   // It need not be kept from voting, because it is a replica of no key.
   left: {

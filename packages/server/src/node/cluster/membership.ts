@@ -27,6 +27,8 @@ interface Parts {
   readonly refusals: Refusals;
   readonly layout: KnownLayout;
   readonly isNeverBootstrapped: () => boolean;
+  /** Whether a store takes the file's cluster name if all others are blank, as it does in releases before 0.9.0. */
+  readonly blanksConfirmRename: boolean;
   readonly log: Log;
 }
 
@@ -142,10 +144,11 @@ export class Membership {
 
   /** Draws the conclusions from what is known now. Returns whether the identity has changed, so that the peers must be told. */
   update(): boolean {
-    const { layout, nameInFile } = this.#parts;
+    const { blanksConfirmRename, layout, nameInFile } = this.#parts;
     if (this.id === null && layout.clusterId) this.#identity = { ...this.#identity, id: layout.clusterId };
+    const mayRename = blanksConfirmRename || !this.isUnconfirmed;
     // A majority would not do: two wrong disks of three would take this cluster's name.
-    if (this.hasOtherName && this.isUnanimous) this.#identity = renamed(this.#identity, nameInFile);
+    if (this.hasOtherName && mayRename && this.isUnanimous) this.#identity = renamed(this.#identity, nameInFile);
     const text = JSON.stringify([this.#isBlank, this.id, this.#identity.name, this.#identity.formerNames]);
     const isChanged = text !== this.#announced;
     this.#announced = text;

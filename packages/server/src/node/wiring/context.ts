@@ -142,6 +142,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       refusals,
       layout: catalog.layout,
       isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
+      blanksConfirmRename: options.emptyNodesWaitFromMs === undefined,
       log,
     }),
     links,
