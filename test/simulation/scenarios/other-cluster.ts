@@ -1,10 +1,10 @@
 // A node starts on the store of another cluster. That changes no data, is reported, and can be undone.
 
-import { deepStrictEqual, equal, match } from 'node:assert';
+import { deepStrictEqual, equal, match, rejects } from 'node:assert';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { ORIGIN } from '@meridian/core/protocol/messages';
 import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
-import { type TestCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
+import { optionsOf, type TestCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import type { Member } from '../cluster/member.ts';
 import { contentOf, disksOfOtherCluster } from '../cluster/other-cluster.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
@@ -32,6 +32,7 @@ async function mountAndUndo(cluster: TestCluster, wrong: Member['disk'], both: R
   await cluster.settle();
   await ensureRejects(cluster, 'eu-1', 'other-cluster');
   match((await healthOf(cluster, 'eu-1')).problems.join(), both);
+  await rejects(cluster.node('eu-1').service.layout.startAlone(optionsOf()), both);
   await cluster.put('us-1', 'meanwhile', 'real', LOCKS);
   await cluster.put('us-1', 'meanwhile', 'real');
   await cluster.settle();
@@ -178,5 +179,18 @@ export function storeOfStagingInNewCluster(): Promise<void> {
     equal(wrong.durableNote('cluster'), 'staging');
     stopAll(cluster);
     for (const [store, disk] of rights) await restartOn(cluster, store, disk);
+  });
+}
+
+/** The only node of staging takes the database for a copy, and records its own cluster name there. */
+export function databaseIsOpenedByStaging(): Promise<void> {
+  return withData(WITH_DATABASE, async (cluster) => {
+    await cluster.member('eu-2').process?.store.setNote('cluster', 'staging');
+    cluster.crash('eu-2');
+    await cluster.settle();
+    match((await healthOf(cluster, 'eu-1')).problems.join(), /cluster staging has used this database of test/);
+    await restartOn(cluster, 'eu-1', cluster.member('eu-1').disk);
+    await cluster.settle();
+    deepStrictEqual((await healthOf(cluster, 'eu-1')).problems, []);
   });
 }

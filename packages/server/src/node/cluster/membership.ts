@@ -46,6 +46,9 @@ export class Membership {
   #hasAdopted = false;
   #hasMetWitness = false;
   #isSaving = false;
+  #wasNameStored = false;
+  /** The report that another cluster has used this node's database. It stays until the node restarts. */
+  #foreignUse: string | undefined;
   #announced = '';
   #onConfirmed: () => Promise<void> = () => Promise.resolve();
 
@@ -155,6 +158,7 @@ export class Membership {
     if (isChanged) for (const [node, origin] of this.#origins) this.#judge(node, origin);
     this.#countVotes();
     if (!this.hasOtherName || (this.#hasMetWitness && !this.isOutvoted)) void this.confirm();
+    this.#checkStoredName();
     if (!this.isUnconfirmed) this.#save();
     return isChanged;
   }
@@ -167,7 +171,20 @@ export class Membership {
   }
 
   problems(): readonly string[] {
-    return this.isOutvoted ? [] : [...this.#foreign].map(([node, origin]) => this.#rejection(node, origin));
+    const rejections = this.isOutvoted ? [] : [...this.#foreign].map(([node, origin]) => this.#rejection(node, origin));
+    return this.#foreignUse ? [...rejections, this.#foreignUse] : rejections;
+  }
+
+  /** A node of another cluster cannot connect to this one. If it shares the database, only the name that it stores there reveals it. */
+  #checkStoredName(): void {
+    const { store, nameInFile, log } = this.#parts;
+    if (!store.shared || this.#foreignUse || this.#isBlank || this.hasOtherName) return;
+    const stored = store.note(CLUSTER_NOTE) ?? nameInFile;
+    this.#wasNameStored ||= stored === nameInFile;
+    // A database that was rolled back may have a former name.
+    if (!this.#wasNameStored || stored === nameInFile || this.#identity.formerNames.includes(stored)) return;
+    this.#foreignUse = `a node of the cluster ${stored} has used this database of ${nameInFile}; give each cluster its own database, check the data, and restart this node`;
+    log.error({ cluster: stored }, this.#foreignUse);
   }
 
   #rejection(node: NodeName, origin: StoreOrigin): string {

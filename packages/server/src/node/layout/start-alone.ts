@@ -10,5 +10,8 @@ export async function startAlone({ emptyStart, membership, self, status }: Depen
   const wasWaiting = status.state === 'empty-alone' || (membership.isUnconfirmed && !membership.isOutvoted);
   if (wasWaiting) await (membership.isUnconfirmed ? membership.confirm() : emptyStart.skip().catch(asMeridianError));
   if (status.mayRead) return { node: self.node, wasWaiting };
-  throw new MeridianError('LAYOUT_CONFLICT', `${self.node} cannot start alone: ${status.refusal}.`);
+  const reason = membership.isOutvoted
+    ? `its store belongs to the cluster ${membership.bothClusters()}; restart it with its own store or an empty one`
+    : status.refusal;
+  throw new MeridianError('LAYOUT_CONFLICT', `${self.node} cannot start alone: ${reason}.`);
 }
