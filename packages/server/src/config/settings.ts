@@ -141,6 +141,14 @@ export const SETTINGS = {
     description:
       'The host names that the node answers to over HTTP, besides its own IP address. This guards against DNS rebinding. By default any, and in the demo only those of loopback',
   },
+  queryOverrides: {
+    scope: 'node',
+    kind: choice('on', 'off'),
+    placeholder: 'MODE',
+    fallback: 'on',
+    description:
+      'Whether a request may name its method or key in the query (?method=, ?key=). Turn it off if a gateway controls access by method or path',
+  },
   console: {
     scope: 'node',
     kind: choice('on', 'off'),

@@ -48,6 +48,7 @@ export interface Opening {
   readonly limits?: Partial<HttpLimits>;
   readonly isCutOff?: () => boolean;
   readonly withWan?: boolean;
+  readonly allowsQueryOverrides?: boolean;
   readonly hasConsole?: boolean;
   readonly corsOrigins?: readonly string[];
   readonly allowedHosts?: readonly string[];
@@ -95,6 +96,7 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
     corsOrigins,
     spans: opening.spans,
     isCutOff: opening.isCutOff,
+    allowsQueryOverrides: opening.allowsQueryOverrides,
     allowedHosts: opening.allowedHosts,
     tls,
     wan: withWan ? wan : undefined,

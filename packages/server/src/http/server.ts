@@ -62,6 +62,8 @@ export interface HttpServerOptions {
   readonly corsOrigins?: CorsOrigins | undefined;
   /** The names in `Host` that the node answers to. Default: `*`, which is any. */
   readonly allowedHosts?: readonly string[] | undefined;
+  /** Whether `?method=` and `?key=` are accepted. Default: true. */
+  readonly allowsQueryOverrides?: boolean | undefined;
   /** Without it, clients speak without TLS. */
   readonly tls?: (TlsHandshakes & ClientCertificates) | undefined;
 }
@@ -200,7 +202,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
     closesConnections: false,
   };
   const paths = new PathMethods();
-  const app = newApp(http, options.allowedHosts ?? ['*']);
+  const app = newApp(http, options);
   app.addHook('onRoute', ({ url, method }) => paths.add(url, method));
   app.addHook('onRoute', refuseIgnoredConditions);
   await installOpenApi(app, version);
@@ -211,7 +213,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   return new HttpServer(app, http);
 }
 
-function newApp(http: HttpContext, allowedHosts: readonly string[]): App {
+function newApp(http: HttpContext, { allowedHosts = ['*'], allowsQueryOverrides = true }: HttpServerOptions): App {
   const app = fastify({
     // A request passes these in turn: the guard against other sites, the queue, the limit of its address, authentication, and the limit
     // of its token. Then it reaches its route.
@@ -219,7 +221,8 @@ function newApp(http: HttpContext, allowedHosts: readonly string[]): App {
       const authentic = authenticated(http, limitedByToken(http, handle));
       const { onConnection, onRequest } = queued(http, limitedByAddress(http, authentic));
       const guarded = guardedFromOtherSites(http, allowedHosts, onRequest);
-      return createListener(http, withOptionsAsHealthCheck(fromProxySafeForm(guarded))).on('connection', onConnection);
+      const listener = allowsQueryOverrides ? fromProxySafeForm(guarded) : guarded;
+      return createListener(http, withOptionsAsHealthCheck(listener)).on('connection', onConnection);
     },
     // Fastify would create a logger for each request. `response/` logs slow and failed ones itself.
     logger: false,

@@ -46,7 +46,13 @@ async function start(sections: object, flags: object) {
 
 it('both front ends of a node follow its cluster file and its settings', async () => {
   const access = { tokens: [{ name: 'ops', sha256: sha256(TOKEN), roles: ['admin'] }] };
-  const flags = { allowedHosts: 'kv.example', corsOrigins: ORIGIN, console: 'off', valueBytesMax: '1KiB' };
+  const flags = {
+    allowedHosts: 'kv.example',
+    corsOrigins: ORIGIN,
+    console: 'off',
+    queryOverrides: 'off',
+    valueBytesMax: '1KiB',
+  };
   const { ask, redis } = await start({ access }, flags);
 
   expect(await redis.send('GET a')).toMatch(/^-NOAUTH/);
@@ -62,5 +68,6 @@ it('both front ends of a node follow its cluster file and its settings', async (
   expect((await ask('/kv/a', { host: 'other.example' })).status).toBe(403);
   const allowed = await ask('/kv/a', { host: 'kv.example', origin: ORIGIN });
   expect(allowed).toMatchObject({ status: 200, headers: { 'access-control-allow-origin': ORIGIN } });
+  expect((await ask('/kv/-?key=a')).status).toBe(400);
   for (const path of ['/console/', '/admin/wan']) expect((await ask(path)).status, path).toBe(404);
 });

@@ -262,6 +262,7 @@ export async function assembleNode(options: NodeStart) {
     trustedProxies: settings.trustedProxies,
     corsOrigins: settings.corsOrigins,
     allowedHosts: settings.allowedHosts,
+    allowsQueryOverrides: settings.queryOverrides === 'on',
     hasConsole: settings.console === 'on',
     tls: tls?.httpPort,
   });

@@ -30,10 +30,6 @@ const TAKEN: Readonly<Record<string, readonly string[]>> = {
   putNamespace: ['If-None-Match', 'Idempotency-Key'],
   putLayout: ['If-Match', 'Idempotency-Key'],
   batch: [],
-  createToken: [],
-  prepareRestore: [],
-  restoreFromLedger: [],
-  sendTestAlert: [],
 };
 
 /** Each call that writes, with its example from the description of the API. */
@@ -97,11 +93,15 @@ it('creates a namespace with `If-None-Match: *` only once', async () => {
 });
 
 it.each([
-  ['PUT', '/namespaces/acme', { 'If-None-Match': '*' }],
-  ['DELETE', '/kv/?prefix=a&limit=1', {}],
-])('refuses an idempotency key for %s %s %j, whose repeat is not the same', async (method, url, headers) => {
-  const answer = await answerTo(method, url, { ...headers, 'Idempotency-Key': 'once' });
-  expect(answer).toMatchObject({ status: 400, parameter: 'Idempotency-Key' });
+  ['PUT', '/namespaces/acme', { 'If-None-Match': '*' }, true],
+  ['PUT', '/namespaces/acme', {}, false],
+  ['DELETE', '/kv/?prefix=a&limit=1', {}, true],
+  ['DELETE', '/kv/?prefix=a', {}, false],
+])('accepts an idempotency key for %s %s %j, and warns if a retry differs', async (method, url, more, warns) => {
+  const headers = { ...JSON_HEADERS, ...more, 'Idempotency-Key': 'once' };
+  const response = await opened.call(method, url, { headers, payload: '{}' });
+  expect(response.statusCode).toBeLessThan(300);
+  expect(String(response.headers['meridian-warning']).includes('Idempotency-Key')).toBe(warns);
 });
 
 it('lets headers pass that ask for nothing', async () => {

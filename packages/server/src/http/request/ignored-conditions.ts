@@ -1,5 +1,6 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { FastifyContextConfig, FastifyRequest, RouteOptions } from 'fastify';
+import { addWarning } from '../response/warning.ts';
 import { DRY_RUN_FIELDS } from './body-shapes.ts';
 import { namesIn } from './unknown-names.ts';
 
@@ -7,6 +8,8 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     /** Whether a repeat of the request is as good as the first, so that an `Idempotency-Key` has nothing to prevent. */
     isIdempotent?: boolean | ((request: FastifyRequest) => boolean);
+    /** Other routes that cannot honor an `Idempotency-Key` only warn, because released programs send one with every write. */
+    rejectsIdempotencyKey?: boolean;
     /** Set if a write with a context never replaces what its client has not seen, so that `Meridian-Overlap` has nothing to prevent. */
     keepsUnseenWrites?: boolean;
     /** Tells where the route takes conditions, if not in headers. */
@@ -32,6 +35,7 @@ const CONDITIONS: Readonly<Record<string, IsHarmless>> = {
   'Idempotency-Key': (_key, request, { isIdempotent = false }) =>
     typeof isIdempotent === 'boolean' ? isIdempotent : isIdempotent(request),
 };
+const KEY_IGNORED = 'The header "Idempotency-Key" was ignored. If this request is retried, it runs again.';
 const DRY_RUN_HEADERS = ['meridian-dry-run', 'meridian-dryrun', 'dry-run', 'x-dry-run'];
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
@@ -53,7 +57,9 @@ export function refuseIgnoredConditions(route: RouteOptions): void {
   route.handler = function (request, reply) {
     for (const { name, header, isHarmless } of ignored) {
       const value = request.headers[header];
-      if (value !== undefined && !isHarmless(value, request, config)) throw notSupported(name, config);
+      if (value === undefined || isHarmless(value, request, config)) continue;
+      if (name !== 'Idempotency-Key' || config.rejectsIdempotencyKey) throw notSupported(name, config);
+      addWarning(reply.raw, KEY_IGNORED);
     }
     refuseMisplacedDryRun(request, fields, advice);
     return handler.call(this, request, reply);

@@ -1,3 +1,4 @@
+import { MeridianClient } from '@meridian/client';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from '../http.testing.ts';
 
@@ -56,4 +57,21 @@ describe.each([{}, { 'meridian-unknown': '1' }])('with the headers %j', (more) =
     const ofForm = { origin: 'https://other.example', 'content-type': 'text/plain' };
     expect(await statusOf('POST /kv/a?method=PUT', {}, ofForm)).toBe(403);
   });
+});
+
+it('rejects query overrides if they are off, and the client falls back', { tags: 'ci' }, async ({ onTestFinished }) => {
+  const { http } = await openHttp({ allowsQueryOverrides: false });
+  onTestFinished(() => http.stop(0));
+  const endpoint = `http://127.0.0.1:${(await http.listen('127.0.0.1', 0)).port}`;
+  const client = () => new MeridianClient({ endpoint });
+  await client().put('a//b', 1);
+  for (const [method, path, status] of [
+    ['POST', '/kv/a%2F%2Fb?method=DELETE', 405],
+    ['DELETE', '/kv/-?key=a//b', 400],
+    ['GET', '/kv/-?key=a//b', 400],
+  ] as const)
+    expect((await fetch(endpoint + path, { method })).status).toBe(status);
+  expect((await client().get('a//b'))?.value).toBe(1);
+  await client().deletePrefix('a');
+  expect(await client().get('a//b')).toBeUndefined();
 });

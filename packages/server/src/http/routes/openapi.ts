@@ -29,7 +29,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
       components: {
         headers: {
           Warning: {
-            description: 'Names a `Meridian-*` header of the request that is unknown, and was ignored.',
+            description: 'Names a header or field of the request that was ignored.',
             schema: { type: 'string' },
           },
         },

@@ -32,6 +32,8 @@ export class PlainResponse extends EventEmitter {
   writableEnded = false;
   /** Further requests have arrived on the connection. */
   isFollowed = false;
+  /** Header lines that are added to whatever response is sent. */
+  extraHeaders = '';
   readonly #keepAliveSeconds: number;
   readonly #onEnd: () => void;
 
@@ -52,7 +54,7 @@ export class PlainResponse extends EventEmitter {
    * @param date the time in the form of the header `Date`
    */
   writeWhole(status: number, headers: string, body: string, date: string): void {
-    const head = this.#headOf(status, headers, date);
+    const head = this.#headOf(status, headers + this.extraHeaders, date);
     this.#end(BODILESS.has(status) ? head : head + body);
   }
 
@@ -61,7 +63,7 @@ export class PlainResponse extends EventEmitter {
     let lines = '';
     for (let at = 0; at < pairs.length; at += 2) lines += `${pairs[at]}: ${pairs[at + 1]}\r\n`;
     this.req.socket.cork();
-    this.req.socket.write(this.#headOf(status, lines, dateText(Date.now())), 'latin1');
+    this.req.socket.write(this.#headOf(status, lines + this.extraHeaders, dateText(Date.now())), 'latin1');
     return this;
   }
 

@@ -7,6 +7,7 @@ import { routeHandler } from '../../response/handler.ts';
 import { send } from '../../response/send.ts';
 import { emptyAnswer, operationResponses } from '../responses.ts';
 import { KeyParams, type KeyPathBase, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
+import { warnOfIgnoredVersion } from './ignored-version.ts';
 
 export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
   app.route({
@@ -41,6 +42,7 @@ export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase)
 async function remove(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
+  warnOfIgnoredVersion(request, reply, [request.body]);
   const { existed, head } = await serviceOf(http, request).keyValues.delete(
     namespaceOf(request),
     key,

@@ -22,6 +22,7 @@ import {
   Written,
 } from '../schemas.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
+import { warnOfIgnoredVersion } from './ignored-version.ts';
 
 const PutEnvelope = strictModel('PutEnvelope', {
   key: Type.Optional(Type.String({ description: 'Must be the key in the path.' })),
@@ -81,6 +82,7 @@ async function put(http: HttpContext, request: FastifyRequest, reply: FastifyRep
   const sent = putValueOf(http, request, key);
   const value = sent instanceof Promise ? await sent : sent;
   const context = contextOf(request) ?? contextOfEnvelope((request.body as SentEnvelope | undefined) ?? {});
+  warnOfIgnoredVersion(request, reply, [request.body]);
   const answer = await serviceOf(http, request).keyValues.put(namespace, key, value, context, options);
   sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
 }
