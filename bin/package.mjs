@@ -39,6 +39,7 @@ const manifest = {
       default: './client/src/index.js',
     },
     './*': './client/src/*.js',
+    './internal/*': null,
   },
 };
 writeFileSync(join(compiled, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);

@@ -28,17 +28,17 @@ export interface FieldChanges {
 /** The merge that makes `after` of `before`. Unless a field becomes `null`, it is a plain merge patch, which nodes of 0.6.0 take too. */
 export function changesBetween(before: Fields, after: Fields): FieldChanges {
   const removeWith = randomHex(12);
-  const merge = patchBetween(before, after, removeWith);
-  return setsNull(merge) ? { merge, removeWith } : { merge: patchBetween(before, after, null) };
+  const merge = difference(before, after, removeWith);
+  return setsNull(merge) ? { merge, removeWith } : { merge: difference(before, after, null) };
 }
 
-function patchBetween(before: Fields, after: Fields, removal: string | null): Fields {
+function difference(before: Fields, after: Fields, removal: string | null): Fields {
   const patch: [string, unknown][] = [];
   for (const name of Object.keys(before)) if (!Object.hasOwn(after, name)) patch.push([name, removal]);
   for (const [name, next] of Object.entries(after)) {
     const old = fieldOf(before, name);
     if (isSame(old, next)) continue;
-    patch.push([name, hasFields(next) ? patchBetween(hasFields(old) ? old : {}, next, removal) : next]);
+    patch.push([name, hasFields(next) ? difference(hasFields(old) ? old : {}, next, removal) : next]);
   }
   return Object.fromEntries(patch);
 }
@@ -69,4 +69,10 @@ function isSame(one: unknown, other: unknown): boolean {
     members.length === Object.keys(other).length &&
     members.every(([name, member]) => Object.hasOwn(other, name) && isSame(member, (other as Fields)[name]))
   );
+}
+
+/** @deprecated Use `changesBetween`. This returns `undefined` if a field becomes `null`. */
+export function patchBetween(before: Fields, after: Fields): Fields | undefined {
+  const { merge, removeWith } = changesBetween(before, after);
+  return removeWith === undefined ? (merge as Fields) : undefined;
 }

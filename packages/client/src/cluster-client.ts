@@ -5,7 +5,7 @@ import { ttlOf } from './envelopes.ts';
 import { foreign, MeridianRequestError } from './errors.ts';
 import { expectNoOptions, optionsOf } from './given-options.ts';
 import { argumentText, argumentTexts, type Json, jsonObject } from './json-text.ts';
-import { NUMBER, optional, TEXT, taken } from './kinds.ts';
+import { LIMIT, NUMBER, optional, TEXT, taken } from './kinds.ts';
 import type { RequestOptions, WriteOptions } from './options.ts';
 import { namespacePath, type Path, path, segment } from './paths.ts';
 import type { Requests } from './requests.ts';
@@ -93,13 +93,13 @@ export class ClusterClient {
    * at the same moment, and may have changed its settings.
    */
   async createNamespace(name: string, settings: Api.NamespaceSettings = {}): Promise<Api.NamespaceInfo> {
-    return createNamespace(this.#requests, name, argumentText('settings', settings));
+    return createNamespace(this.#requests, name, argumentText('settings', withNullLimits(settings)));
   }
 
   /** Creates a namespace, or changes the given settings of the one that exists. Another `placement` moves its data. */
   async putNamespace(name: string, settings: Api.NamespaceSettings): Promise<Api.NamespaceInfo> {
     return this.#requests.withField<Api.NamespaceInfo>(
-      await this.#requests.ask('PUT', namespacePath(name), wholeBody('settings', settings)),
+      await this.#requests.ask('PUT', namespacePath(name), wholeBody('settings', withNullLimits(settings))),
       'mode',
     );
   }
@@ -162,7 +162,7 @@ export class ClusterClient {
     const answer = this.#requests.connection.send({
       method: 'GET',
       path: path`/health/ready`,
-      timeoutMs: taken('timeoutMs', timeoutMs, optional(NUMBER)),
+      timeoutMs: taken('timeoutMs', timeoutMs, optional(LIMIT)),
     });
     return answer.then(
       ({ status }) => status < 400,
@@ -432,7 +432,7 @@ export class ClusterClient {
     const answer = await this.#requests.ask(
       'POST',
       path`/admin/restore/${segment('name', name)}`,
-      wholeBody('settings', settings),
+      wholeBody('settings', withNullLimits(settings)),
     );
     return this.#requests.withField<{ readonly id: string }>(answer, 'id').id;
   }
@@ -495,6 +495,16 @@ export class ClusterClient {
   async #list<Item>(route: Path, field: string): Promise<readonly Item[]> {
     return this.#requests.listIn(await this.#requests.ask('GET', route), field);
   }
+}
+
+/** The API expresses "no limit" as `null`, because JSON has no `Infinity`. */
+function withNullLimits(settings: Api.NamespaceSettings | undefined): unknown {
+  const unlimited = (['defaultTtl', 'quotaBytes'] as const).filter(
+    (name) => settings?.[name] === Number.POSITIVE_INFINITY,
+  );
+  return unlimited.length === 0
+    ? settings
+    : { ...settings, ...Object.fromEntries(unlimited.map((name) => [name, null])) };
 }
 
 function bodyOf(members: object): Json {

@@ -74,11 +74,13 @@ export const BODY_BYTES_PER_MS = 125;
 const OLDER_FORM_MS = 10_000;
 
 /** The longest timeout that timers support. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
+const DELAY_MS_MAX = 2 ** 31 - 1;
+/** @deprecated Use `timerDelayMs`. */
+export const TIMER_MS_MAX = DELAY_MS_MAX;
 
 /** The nearest delay that timers support. Node prints a warning for any other, such as the time until a deadline that has passed. */
 export function timerDelayMs(ms: number): number {
-  return Math.min(Math.max(0, ms), TIMER_MS_MAX);
+  return Math.min(Math.max(0, ms), DELAY_MS_MAX);
 }
 
 /** Sends requests to one node, or to the best of several. */

@@ -1,15 +1,8 @@
 import { valueForm } from '../../core/src/base/media-types.ts';
 import type { Digits } from './exact-json.ts';
 import { refusal, warnOnce, withOwnTtl } from './given-options.ts';
-import {
-  argumentText,
-  argumentTexts,
-  invalid,
-  type Json,
-  type JsonMembers,
-  jsonObject,
-  jsonText,
-} from './json-text.ts';
+import { wellFormed } from './internal/well-formed.ts';
+import { argumentText, argumentTexts, type Json, type JsonMembers, jsonObject, jsonText } from './json-text.ts';
 import { HEADER, taken } from './kinds.ts';
 import { plainOptions } from './option-kinds.ts';
 import type { PutOptions, WriteOptions } from './options.ts';
@@ -23,14 +16,14 @@ const BYTES_MEDIA = 'application/octet-stream';
 const BYTES_WARNING =
   'The value is bytes, which `get` reads back as a string, in base64 unless they are text. Use `putRaw` or `createRaw`, and `getRaw`.';
 
-/** Like `contentFields`, and reads a `Blob`. */
+/** Like `valueFields`, and reads a `Blob`. */
 export async function contentOf(value: unknown, options: PutOptions = {}, digits?: Digits): Promise<JsonMembers> {
-  if (!isBlob(value)) return contentFields(value, options, digits);
+  if (!isBlob(value)) return valueFields(value, options, digits);
   return bytesFields(new Uint8Array(await value.arrayBuffer()), options.contentType ?? (value.type || BYTES_MEDIA));
 }
 
 /** Bytes are stored as bytes, all else as JSON or text. @throws MeridianRequestError INVALID_BODY like `jsonText` */
-function contentFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
+function valueFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
   const bytes = bytesIn(value);
   if (bytes) return bytesFields(bytes, contentType ?? BYTES_MEDIA);
   // Nodes of earlier releases accept text as base64 only.
@@ -40,7 +33,7 @@ function contentFields(value: unknown, { contentType, encoding }: PutOptions, di
     typeof value === 'string' &&
     valueForm(contentType) === 'text'
   )
-    return bytesFields(utf8Of('value', value), contentType);
+    return bytesFields(utf8Of(value), contentType);
   return { value: jsonText(value, digits, true), ...argumentTexts({ encoding, contentType }) };
 }
 
@@ -93,7 +86,7 @@ export function operationText(given: BatchOperation, digits?: Digits): Json {
   );
   return jsonObject({
     ...argumentTexts({ ...others, context: contextOfWinner(options) ?? context }),
-    ...contentFields(value, options, digits),
+    ...valueFields(value, options, digits),
     ...ttlFields(options),
   });
 }
@@ -105,10 +98,8 @@ export function mediaTypeOf(contentType: unknown): string {
   return taken('contentType', contentType, HEADER);
 }
 
-function utf8Of(name: string, text: string): Uint8Array {
-  if (!text.isWellFormed())
-    throw invalid(name, `The text in \`${name}\` is not valid Unicode, so UTF-8 cannot hold it.`);
-  return new TextEncoder().encode(text);
+function utf8Of(text: string): Uint8Array {
+  return new TextEncoder().encode(wellFormed(text));
 }
 
 /**
@@ -116,7 +107,7 @@ function utf8Of(name: string, text: string): Uint8Array {
  * @throws MeridianRequestError INVALID_PARAMETER for anything else
  */
 export async function rawBytesOf(value: unknown): Promise<Uint8Array> {
-  if (typeof value === 'string') return utf8Of('bytes', value);
+  if (typeof value === 'string') return utf8Of(value);
   const bytes = bytesIn(isBlob(value) ? await value.arrayBuffer() : value);
   if (!bytes)
     throw refusal('bytes', 'A raw value must be bytes, such as a Uint8Array. For JSON, use `put` or `create`.');
@@ -147,4 +138,30 @@ function base64Of(bytes: Uint8Array): string {
   for (let at = 0; at < bytes.length; at += PART_BYTES)
     parts.push(String.fromCharCode(...bytes.subarray(at, at + PART_BYTES)));
   return btoa(parts.join(''));
+}
+
+/** @deprecated Use `JsonMembers`. */
+export interface EnvelopeTexts {
+  readonly key?: string;
+  readonly value: string;
+  readonly encoding?: string;
+  readonly contentType?: string;
+  readonly ttl?: number | null | undefined;
+  readonly expiresAt?: string;
+}
+
+/** @deprecated Use `jsonObject`. */
+export function envelope(fields: EnvelopeTexts | JsonMembers): string {
+  return jsonObject(fields as JsonMembers);
+}
+
+/** @deprecated Use `contentOf`. */
+export function contentFields(value: unknown, options: PutOptions): EnvelopeTexts {
+  return valueFields(value, options) as unknown as EnvelopeTexts;
+}
+
+/** @deprecated Use `ttlFields`. */
+export function lifetimeFields(options: WriteOptions): Pick<EnvelopeTexts, 'ttl' | 'expiresAt'> {
+  const { expiresAt } = ttlFields(options);
+  return expiresAt === undefined ? { ttl: ttlOf(options) } : { expiresAt };
 }

@@ -10,6 +10,9 @@ it.each<[string, (client: MeridianClient) => Promise<unknown>]>([
   ['must be a string, not null', (client) => client.delete(null as never)],
   ['`prefix` must be a string', (client) => client.deletePrefix(null as never)],
   ['printable ASCII characters only', (client) => client.delete('k', { ifMatch: 'é' })],
+  ['valid Unicode', (client) => client.transact(['{"op":"delete","key":"\ud800"}'] as never)],
+  ['is NaN', (client) => client.putNamespace('n', { defaultTtl: Number.NaN })],
+  ['TTL of a lock', (client) => client.lock('k', { ttlSeconds: Number.POSITIVE_INFINITY }, () => 1)],
   ['`batch` takes an array', (client) => client.batch({} as never)],
   ['takes the work as a function', (client) => client.lock('k', {}, undefined as never)],
   ['`getMany` takes an array', (client) => client.transaction((tx) => tx.getMany('key' as never))],
@@ -18,4 +21,25 @@ it.each<[string, (client: MeridianClient) => Promise<unknown>]>([
   const fetch = vi.fn();
   await expect(call(new MeridianClient({ endpoint: 'http://a', fetch }))).rejects.toThrow(advice);
   expect(fetch).not.toHaveBeenCalled();
+});
+
+const [UNLIMITED, CUT] = [Number.POSITIVE_INFINITY, 'a😀'.slice(0, 2)];
+
+it.each<[object, (client: MeridianClient) => Promise<unknown>]>([
+  [{ defaultTtl: null }, (client) => client.putNamespace('n', { defaultTtl: UNLIMITED })],
+  [{ defaultTtl: 5, quotaBytes: null }, (client) => client.putNamespace('n', { defaultTtl: 5, quotaBytes: UNLIMITED })],
+  [{ ttl: null }, (client) => client.createToken('t', { roles: [], ttlSeconds: UNLIMITED })],
+  [{ ttl: null }, (client) => client.put('k', 1, { ttlSeconds: UNLIMITED })],
+  [
+    { value: Buffer.from('a\ufffd').toString('base64') },
+    (client) => client.put('k', CUT, { contentType: 'text/plain' }),
+  ],
+  [{ value: { key: 'a\ufffd' } }, (client) => client.putJson('k', `{"key":"${CUT}"}`)],
+])('sends %j for `Infinity`, or for text that was cut inside an emoji (%#)', async (body, call) => {
+  const warn = vi.spyOn(console, 'warn').mockReturnValue();
+  const fetch = vi.fn<typeof globalThis.fetch>(async () =>
+    Response.json({ mode: 'eventual', token: 't' }, { headers: { 'meridian-region': 'us' } }),
+  );
+  await call(new MeridianClient({ endpoint: 'http://a', fetch })).finally(() => warn.mockRestore());
+  expect(JSON.parse(fetch.mock.calls[0]?.[1]?.body as string)).toMatchObject(body);
 });

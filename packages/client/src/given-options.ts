@@ -169,3 +169,8 @@ export function warnOnce(subject: string, warning: string): void {
   warned.add(subject);
   console.warn(`Meridian: ${warning}`);
 }
+
+/** @deprecated Use `withOwnTtl`. */
+export function withOwnLifetime<Options extends object>(given: Options, names: readonly string[]): Options {
+  return withOwnTtl(given, names);
+}

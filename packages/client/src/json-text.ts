@@ -3,6 +3,7 @@
 import { MeridianRequestError } from './errors.ts';
 import { type Digits, ExactNumber } from './exact-json.ts';
 import { warnOnce } from './given-options.ts';
+import { wellFormed } from './internal/well-formed.ts';
 import { ownTextOf, tagOf } from './kinds.ts';
 import { TextDecoder } from './platform.ts';
 
@@ -30,13 +31,15 @@ export function jsonArray(items: readonly Json[]): Json {
 
 /**
  * JSON text that a program has written itself, unchanged. Plain JavaScript may pass the bytes of a file, or a number.
+ * @param isOperation whether its `key` must be valid Unicode. Elsewhere, a lone surrogate becomes U+FFFD.
  * @throws MeridianRequestError INVALID_BODY unless it is exactly one JSON value
  */
-export function checkedJson(name: string, given: unknown): Json {
+export function checkedJson(name: string, given: unknown, isOperation = false): Json {
   try {
     const text = textOf(given) ?? '';
-    JSON.parse(text);
+    const { key } = Object(JSON.parse(text));
     if (text.isWellFormed()) return text as Json;
+    if (!isOperation || String(key).isWellFormed()) return wellFormed(text) as Json;
   } catch {
     // The error of the parser would quote the text.
   }

@@ -56,7 +56,8 @@ export const LIMIT: Kind<number> = {
 /** As text, `null` is the word, like in a query. */
 export const TTL: Kind<number | null> = {
   what: 'a number of seconds, or null for a value that never expires.',
-  take: (given) => (given === null || given === 'null' ? null : NUMBER.take(given)),
+  take: (given) =>
+    given === null || given === 'null' || given === Number.POSITIVE_INFINITY ? null : NUMBER.take(given),
 };
 
 /** UTF-8 cannot hold a lone surrogate, so another character would arrive in its place. */

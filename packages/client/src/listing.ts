@@ -1,6 +1,6 @@
 import { LIST, LIST_RANGE } from './accepted-options.ts';
 import { optionsOf, refusal } from './given-options.ts';
-import { isRecord } from './kinds.ts';
+import { BOUND, isRecord, taken } from './kinds.ts';
 import type { ReadOptions } from './options.ts';
 import type { ListAllRange, ListRange } from './types.ts';
 
@@ -62,4 +62,9 @@ export function listingOf(method: string, range: ListRange | undefined, options:
 /** The size of the next page, which has no more keys than the caller wants. `undefined` leaves it to the node. */
 export function pageSizeOf({ pageSize, maxItems }: Listing): number | undefined {
   return Number.isFinite(maxItems) ? Math.min(pageSize ?? PAGE_SIZE_MAX, maxItems) : pageSize;
+}
+
+/** @deprecated Listings check their own bounds. */
+export function checkBound(name: string, bound: unknown): void {
+  taken(name, bound, BOUND);
 }

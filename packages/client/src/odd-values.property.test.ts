@@ -143,7 +143,7 @@ const CALLS: readonly (readonly [method: string, Arguments])[] = [
     (method) => [method, { ...namespace, settings: orNone(DATA) }] as const,
   ),
   ['restoreNamespace', { ...namespace, id: orNone(TEXT) }],
-  ['isReady', { timeoutMs: orNone(DURATION, null) }],
+  ['isReady', { timeoutMs: orNone({ ...DURATION, meaning: LIMIT.meaning }, null) }],
   ['beginErasure', { step: TEXT }],
   ...['createToken', 'deleteRole'].map((method) => [method, { name: TEXT }] as const),
   ['revokeToken', { id: TEXT }],

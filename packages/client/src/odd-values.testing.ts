@@ -68,13 +68,18 @@ export const NUMBER: Sort = {
   hasArrived: (meant, arrived) => arrived === meant || arrived === String(meant),
 };
 
-export const TTL: Sort = { ...NUMBER, meaning: (odd) => (odd === null || odd === 'null' ? null : NUMBER.meaning(odd)) };
+export const TTL: Sort = {
+  ...NUMBER,
+  meaning: (odd) => (odd === null || odd === 'null' || odd === Number.POSITIVE_INFINITY ? null : NUMBER.meaning(odd)),
+};
 
 /** Nodes take whole milliseconds, and a timeout is at least one. */
 export const DURATION: Sort = {
   ...NUMBER,
   hasArrived: (meant, arrived) =>
-    Math.abs(Number.parseFloat(String(arrived)) - Number(meant)) < 1 || (arrived === '1' && Number(meant) < 1),
+    arrived === String(meant) ||
+    Math.abs(Number.parseFloat(String(arrived)) - Number(meant)) < 1 ||
+    (arrived === '1' && Number(meant) < 1),
 };
 
 export const LIMIT: Sort = {
@@ -136,7 +141,7 @@ export const JSON_TEXT: Sort = {
     const value = odd instanceof Uint8Array ? Buffer.from(odd).toString() : primitiveOf(odd);
     try {
       JSON.parse(String(value));
-      return String(value).isWellFormed() ? String(value) : NONSENSE;
+      return String(value).toWellFormed();
     } catch {
       return NONSENSE;
     }
@@ -146,6 +151,6 @@ export const JSON_TEXT: Sort = {
 
 export const BYTES: Sort = {
   samples: ['one', 'two'],
-  meaning: (odd) => (odd instanceof Uint8Array || (typeof odd === 'string' && odd.isWellFormed()) ? odd : NONSENSE),
+  meaning: (odd) => (odd instanceof Uint8Array || typeof odd === 'string' ? odd : NONSENSE),
   hasArrived: (meant, arrived) => arrived === Buffer.from(meant as string).toString('base64'),
 };

@@ -43,7 +43,8 @@ function stepOf(given: TransactionOperation | string, index: number): Step {
       `\`ifMatch\` of operations[${index}] is undefined, so it would have no condition. Nothing was written. Use \`ifNoneMatch: '*'\` if the key had no value, or leave \`ifMatch\` out.`,
     );
   return {
-    text: typeof given === 'string' ? checkedJson('operations', given) : operationText(operation as BatchOperation),
+    text:
+      typeof given === 'string' ? checkedJson('operations', given, true) : operationText(operation as BatchOperation),
     isWrite: operation.op !== 'get' && operation.op !== 'check',
   };
 }

@@ -159,3 +159,8 @@ function errorIn({ data }: SentEvent): MeridianRequestError {
   const { status } = JSON.parse(data) as { readonly status: number };
   return problemOf({ status, bytes: new TextEncoder().encode(data) });
 }
+
+export {
+  /** @deprecated Import it from `watch/troubles`. */
+  isPassing,
+};
