@@ -34,7 +34,7 @@ it.each<[object, (client: MeridianClient) => Promise<unknown>]>([
     { value: Buffer.from('a\ufffd').toString('base64') },
     (client) => client.put('k', CUT, { contentType: 'text/plain' }),
   ],
-  [{ value: { key: 'a\ufffd' } }, (client) => client.putJson('k', `{"key":"${CUT}"}`)],
+  [{ value: { key: 'a\ufffd' } }, (client) => client.putText('k', `{"key":"${CUT}"}`)],
 ])('sends %j for `Infinity`, or for text that was cut inside an emoji (%#)', async (body, call) => {
   const warn = vi.spyOn(console, 'warn').mockReturnValue();
   const fetch = vi.fn<typeof globalThis.fetch>(async () =>

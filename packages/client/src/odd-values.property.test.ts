@@ -193,7 +193,11 @@ async function node(input: unknown, { method, headers, body }: RequestInit = {})
     method,
     path,
     query: Object.fromEntries(searchParams),
-    headers: Object.fromEntries(new Headers(headers)),
+    // Each write has its own id.
+    headers: {
+      ...Object.fromEntries(new Headers(headers)),
+      accept: new Headers(headers).get('accept')?.replace(/;write-id=[\w.]+/, ''),
+    },
     content,
   });
   const [status, answer] = method !== 'GET' ? [403, REFUSED] : rest[0] ? [200, FOUND] : [404, MISSING];

@@ -28,12 +28,12 @@ import { limitedByAddress, limitedByToken } from './rate-limiting.ts';
 import { installBodyParsers } from './request/body-parser.ts';
 import { ClientAddresses, RequestIds } from './request/client.ts';
 import { withOptionsAsHealthCheck } from './request/health-options.ts';
-import { refuseIgnoredConditions } from './request/ignored-conditions.ts';
 import { fromProxySafeForm } from './request/proxy-safe-form.ts';
 import { compileValidator, parseQuery } from './request/validators.ts';
 import { RequestSpans } from './request-spans.ts';
 import type { CorsOrigins } from './response/cors.ts';
 import { failBeforeRoute, installFailures, PathMethods } from './response/failures.ts';
+import { refuseIgnoredConditions } from './routes/ignored-conditions.ts';
 import { installOpenApi } from './routes/openapi.ts';
 import { declareRoutes } from './routes/routes.ts';
 

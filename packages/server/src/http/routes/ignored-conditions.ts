@@ -1,8 +1,8 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { FastifyContextConfig, FastifyRequest, RouteOptions } from 'fastify';
+import { DRY_RUN_FIELDS } from '../request/body-shapes.ts';
+import { namesIn } from '../request/unknown-names.ts';
 import { addWarning } from '../response/warning.ts';
-import { DRY_RUN_FIELDS } from './body-shapes.ts';
-import { namesIn } from './unknown-names.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
