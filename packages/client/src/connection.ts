@@ -95,6 +95,7 @@ export class HttpConnection implements Sender {
   readonly slots: Slots;
   readonly #timeoutMs: number;
   readonly #fetch: typeof fetch;
+  readonly #isPlatformFetch: boolean;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #uncached = uncachedRequests();
   #olderUntilMs = Number.NEGATIVE_INFINITY;
@@ -111,7 +112,8 @@ export class HttpConnection implements Sender {
     this.endpoint = urlOf(endpoint).href.replace(/\/+$/, '');
     this.slots = new Slots(this.endpoint, maxInFlight);
     this.#timeoutMs = timeoutMs;
-    const codings = fetchFunction === globalThis.fetch && readsZstd() && { 'accept-encoding': 'zstd, gzip' };
+    this.#isPlatformFetch = fetchFunction === globalThis.fetch;
+    const codings = this.#isPlatformFetch && readsZstd() && { 'accept-encoding': 'zstd, gzip' };
     this.#headers = { accept: 'application/json', ...codings };
     // Browsers refuse to call `fetch` as a method of another object.
     this.#fetch = (input, init) => fetchFunction(input, init);
@@ -176,7 +178,7 @@ export class HttpConnection implements Sender {
     // Round up, because nodes accept whole milliseconds only.
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
     const uncached = this.#uncached();
-    const guard = resendGuardFor(request);
+    const guard = resendGuardFor(request, this.#isPlatformFetch);
     const startedMs = performance.now();
     let waitedMs = timeoutMs + overtimeOf(request);
     const end = new AbortController();

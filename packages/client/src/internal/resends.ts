@@ -13,10 +13,11 @@ interface ResendGuard {
 type Outgoing = Target & { readonly body?: string | Uint8Array };
 
 /** Browsers resend too. That cannot be prevented, but their errors never claim that nothing was sent. */
-export function resendGuardFor(request: Outgoing): ResendGuard {
+export function resendGuardFor(request: Outgoing, isPlatformFetch: boolean): ResendGuard {
   const { method } = request;
   if (method === 'GET') return {};
-  if ('Deno' in globalThis) return guardInDeno(request);
+  // An application's own `fetch` may read or sign the body, so it gets that unchanged.
+  if ('Deno' in globalThis) return isPlatformFetch ? guardInDeno(request) : { mayResend: true };
   const bun = globalThis.process?.versions?.bun;
   // Bun resends idempotent methods, and before 1.4 all. Only a new connection prevents that: a streamed body makes 1.3 hang.
   const resends = bun !== undefined && (method === 'PUT' || method === 'DELETE' || /^1\.[0-3]\./.test(bun));
