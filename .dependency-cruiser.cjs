@@ -184,7 +184,7 @@ module.exports = {
           CORE,
           `${CLIENT}/types`,
           `${S}/(ports|restore|bulk)/`,
-          `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|cluster-folders)`,
+          `${S}/node/backup/(segment|listing|pack-file|side-by-side|copy-notes|writer-log|cluster-folders)`,
           CODINGS,
           HASHES,
           LEVEL_HANDLE,

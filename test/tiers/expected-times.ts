@@ -20,7 +20,7 @@ export function recordTimes(tier: string, seconds: ReadonlyMap<string, number>):
   const slowestFirst = [...seconds].sort(([, a], [, b]) => b - a);
   const others = slowestFirst.slice(FILES_LISTED);
   const mean = others.reduce((sum, [, each]) => sum + each, 0) / Math.max(1, others.length);
-  const rows = [['*', mean] as const, ...slowestFirst.slice(0, FILES_LISTED).sort()];
+  const rows = [['*', mean] as const, ...slowestFirst.slice(0, FILES_LISTED).sort(([a], [b]) => a.localeCompare(b))];
   const times = Object.fromEntries(rows.map(([file, each]) => [file, Number(each.toPrecision(2))]));
   writeFileSync(fileOf(tier), `${JSON.stringify(times, null, 2)}\n`);
 }

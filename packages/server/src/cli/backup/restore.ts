@@ -175,7 +175,7 @@ async function showPlan(plan: CountedPlan, flags: RestoreFlags, { stdout, stderr
     return;
   }
   if (!flags.plan) return;
-  const namespaces = plan.namespaces.map(({ from, isIntoEmpty: _, ...planned }) => ({
+  const namespaces = plan.namespaces.map(({ from, isIntoEmpty: _isIntoEmpty, ...planned }) => ({
     namespace: from.name,
     ...planned,
     liveKeys: plan.liveKeys?.get(planned.into),

@@ -91,7 +91,7 @@ const onScene = (play: (scene: Scene) => Promise<void>) => onStore((alone) => pl
 describe('the copy of a store', () => {
   it.each([
     [3, false],
-    [4, true],
+    [5, true],
   ])('has format %i where a finished upgrade is %s', (format, isFinished) =>
     onScene(async ({ write, copy, target, upgrade }) => {
       upgrade.isOn = () => isFinished;

@@ -48,7 +48,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     onDamaged: (key) => repair.damagedRecords.onDamaged(key),
     hasPendingComparisons: () => repair.pending.hasAny,
     earlyWriteProblems: () => earlyWrites.problems(),
-    noteLosses: (): Promise<void> => repair.noteLostMajority().then(layout.noteStrandedKeys),
+    noteLosses: (): Promise<void> => repair.noteLostMajority().then(() => layout.noteStrandedKeys()),
     backupProblems: () => backups.checks.problems(),
     removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),
     unstreamed: (): Unstreamed => ({
