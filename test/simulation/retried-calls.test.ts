@@ -4,7 +4,7 @@
 
 import { MeridianClient } from '@meridian/client';
 import { optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type Applications, withApplications } from './round-trips/applications.ts';
 import { createNamespace, NAMESPACE } from './round-trips/measure.ts';
 
@@ -112,3 +112,28 @@ it.each(['default', NAMESPACE])('a node applies a resent write or batch once, in
     expect((await db.batch(operations, { namespace })).map(({ value }) => value)).toEqual([2, 3, 1, 1]);
   }),
 );
+
+it('a resend whose ticket has just expired is not applied again', () =>
+  withApplications(THREE_REGIONS, async (world) => {
+    const { db, troubles } = await troubledClient(world, ['http://a']);
+    const { time } = world.cluster;
+    vi.stubGlobal('performance', { now: () => time.nowMs - 58_000 });
+    vi.spyOn(Date, 'now').mockReturnValue(Date.now() - 58_000);
+    troubles.push((send) =>
+      send()
+        .then(() => time.sleep(2_100))
+        .then(() => send()),
+    );
+    expect([await db.increment('key'), (await db.get('key'))?.value]).toEqual([1, 1]);
+  }));
+
+it('a burst beyond the results of a key gets them all, and later transactions do not store them', () =>
+  withApplications(THREE_REGIONS, async (world) => {
+    const { db, troubles } = await troubledClient(world, ['http://a']);
+    troubles.push(...Array.from({ length: 30 }, () => loseResponse));
+    const sums = await Promise.all(Array.from({ length: 900 }, () => db.increment('key', 1, { timeoutMs: 30_000 })));
+    expect([new Set(sums).size, (await db.get('key'))?.value]).toEqual([900, 900]);
+    await db.transact(Array.from({ length: 50 }, () => ({ op: 'increment', key: 'key', increment: 1 })));
+    await world.cluster.settle();
+    for (const [, row] of world.cluster.disk('eu-1').durableRows()) expect(row.length).toBeLessThan(20_000);
+  }));

@@ -55,11 +55,14 @@ interface Queue {
 export class Slots {
   readonly #endpoint: string;
   readonly #max: number;
+  /** Completes "requests in flight" in an error. */
+  readonly #where: string;
   readonly #reads: Queue = { taken: new Map(), waiters: new Set() };
   readonly #writes: Queue = { taken: new Map(), waiters: new Set() };
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(endpoint: string, max: number) {
+  constructor(endpoint: string, max: number, where = 'there (`maxInFlight`)') {
+    this.#where = where;
     this.#endpoint = endpoint;
     this.#max = max;
   }
@@ -188,7 +191,7 @@ export class Slots {
 
   #notSent({ startedMs }: Claim): MeridianUnreachableError {
     const waitedMs = Math.round(performance.now() - startedMs);
-    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight there (\`maxInFlight\`). Use \`batch\` to send many operations in one request`;
+    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight ${this.#where}. Use \`batch\` to send many operations in one request`;
     const message = `A request to ${this.#endpoint} was ${reason}.`;
     return new MeridianUnreachableError(this.#endpoint, reason, { isTimeout: true, wasSent: false, message });
   }

@@ -1,28 +1,45 @@
 // Gives writes the ids by which nodes recognize their copies (docs/internals/retries.md).
 
-import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
-import { acceptHeaderOf, type Ticket, ticketIn, WRITE_ID, type WriteId } from '../../../core/src/base/write-id.ts';
-import type { HttpAnswer, HttpRequest, Sender } from '../connection.ts';
-import { problemOf } from '../errors.ts';
+import { acceptHeaderOf, WRITE_ID, type WriteId } from '../../../core/src/base/write-id.ts';
+import { claimOf, type HttpAnswer, type HttpRequest, type Sender } from '../connection.ts';
+import { MeridianUnreachableError, problemOf } from '../errors.ts';
 import { repeatedEffectOf } from '../retries.ts';
 import { randomHex } from '../runtimes.ts';
+import { type Slot, Slots } from '../slots.ts';
+import { stopwatch, Tickets } from './tickets.ts';
 
-const NAMESPACES_MAX = 1_000;
 const NONCES = 2 ** 28;
+/** Further retryable writes of a key wait in the client. A key stores 512 results, and applies only 64 writes per round trip. */
+const LANES_MAX = 256;
+/** For this long after a write was sent, its key certainly has not let its result expire. */
+const RESULT_KEPT_MS_MIN = 60_000;
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
 
-/** The lanes of a key that has writes in flight. */
-interface Lanes {
-  count: number;
-  readonly free: number[];
+/** A key that has unfinished writes. */
+interface BusyKey {
+  calls: number;
+  lanes: number;
+  readonly freeLanes: number[];
+  readonly slots: Slots;
 }
 
+interface Call {
+  readonly request: HttpRequest;
+  /** `undefined` for a batch, which gets no ticket. */
+  readonly namespace: string | undefined;
+  readonly key: BusyKey;
+  slot?: Slot | undefined;
+  /** Drawn when the first copy leaves the queue, so that a burst takes no more lanes than it has requests in flight. */
+  id?: WriteId;
+  ageMs?: () => number;
+}
+
+// The methods are not async, because their frames would push the caller out of the stack of an error.
 export class WriteIds implements Sender {
   readonly #sender: Sender;
   readonly #timeoutMs: number;
-  /** By the path of the namespace. Their times are relative to `performance.now()`, so they stay valid while the client is idle. */
-  readonly #tickets = new BoundedMap<string, Ticket>(NAMESPACES_MAX);
-  readonly #lanes = new Map<string, Lanes>();
+  readonly #tickets = new Tickets();
+  readonly #keys = new Map<string, BusyKey>();
   /** Drawn on first use, because edge runtimes forbid randomness outside of a request. */
   #client: string | undefined;
   #sequence = 0;
@@ -36,65 +53,88 @@ export class WriteIds implements Sender {
     return this.#sender.endpoint;
   }
 
-  // These methods are not async, because their frames would push the caller out of the stack of an error.
   send(request: HttpRequest): Promise<HttpAnswer> {
-    const namespace = KEY_PATH.exec(request.keyPath ?? request.path)?.[1];
+    const path = request.keyPath ?? request.path;
+    const namespace = KEY_PATH.exec(path)?.[1];
     if (namespace === undefined) return this.#sender.send(request);
     const sending =
-      repeatedEffectOf(request) === 'again' ? this.#write(request, namespace) : this.#sender.send(request);
+      repeatedEffectOf(request) === 'again' ? this.#write(request, path, namespace) : this.#sender.send(request);
     return sending.then((answer) => {
-      const ticket = ticketIn(answer.headers.get('meridian-ticket') ?? '');
-      if (ticket) this.#tickets.set(namespace, { epoch: ticket.epoch, timeMs: ticket.timeMs - performance.now() });
+      this.#tickets.onAnswer(namespace, answer);
       return answer;
     });
   }
 
-  #write(request: HttpRequest, namespace: string): Promise<HttpAnswer> {
+  #write(request: HttpRequest, path: string, namespace: string): Promise<HttpAnswer> {
+    const key = this.#keys.get(path) ?? {
+      calls: 0,
+      lanes: 0,
+      freeLanes: [],
+      slots: new Slots(this.endpoint, LANES_MAX, 'to this key'),
+    };
+    if (key.calls++ === 0) this.#keys.set(path, key);
     const isBatch = request.method === 'POST' && request.keyPath === undefined;
-    if (isBatch) return this.#sendWithId(request, undefined);
-    const deadlineMs = performance.now() + (request.timeoutMs ?? this.#timeoutMs);
-    return this.#sendWithId(request, this.#tickets.get(namespace)).then((answer) => {
-      // Such a success has come through a proxy or node that ignores ids.
-      if (answer.status < 300 && !answer.headers.has('meridian-ticket')) this.#tickets.delete(namespace);
-      if (answer.status !== 400 || problemOf(answer).figures.parameter !== WRITE_ID) return answer;
-      // No copy was applied, or `Attempts` would have reported the doubt. The process has slept or been cloned, or the namespace replaced.
-      this.#tickets.delete(namespace);
-      this.#client = undefined;
-      return this.#sendWithId({ ...request, timeoutMs: deadlineMs - performance.now() }, undefined);
+    const call: Call = { request, namespace: isBatch ? undefined : namespace, key };
+    return this.#sendInTurn(call).finally(() => {
+      if (call.id) key.freeLanes.push(call.id.lane);
+      call.slot?.release();
+      if (--key.calls === 0) this.#keys.delete(path);
     });
   }
 
-  #sendWithId(request: HttpRequest, ticket: Ticket | undefined): Promise<HttpAnswer> {
-    const key = request.keyPath ?? request.path;
-    let id: WriteId | undefined;
-    // The id is drawn when the first copy leaves the queue, so a burst takes no more lanes than it has requests in flight.
+  #sendInTurn(call: Call): Promise<HttpAnswer> {
+    const { request, namespace = '', key } = call;
+    const [startedMs, timeoutMs] = [performance.now(), request.timeoutMs ?? this.#timeoutMs];
+    const claim = this.#tickets.has(namespace) ? claimOf(request, startedMs, timeoutMs) : undefined;
+    call.slot = claim && key.slots.takeNow(claim);
+    if (!claim || call.slot) return this.#send(call, timeoutMs);
+    return key.slots.wait(claim).then((slot) => {
+      call.slot = slot;
+      return this.#send(call, startedMs + timeoutMs - performance.now());
+    });
+  }
+
+  #send(call: Call, timeoutMs: number, repeatsLeft = 2): Promise<HttpAnswer> {
+    const { request, namespace = '', key } = call;
+    const deadlineMs = performance.now() + timeoutMs;
+    const ticket = call.id ? undefined : this.#tickets.get(namespace);
     const identify = (isRetry: boolean): string => {
-      id ??= this.#draw(key, ticket);
-      return acceptHeaderOf({ ...id, isRetry });
+      call.id ??= this.#draw(key.freeLanes.pop() ?? key.lanes++, ticket?.());
+      call.ageMs ??= stopwatch();
+      return acceptHeaderOf({ ...call.id, isRetry });
     };
-    return this.#sender.send({ ...request, identify, repeated: ticket ? 'same' : 'again' }).finally(() => {
-      if (id) this.#release(key, id.lane);
-    });
+    return this.#sender
+      .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again' })
+      .then((answer) => {
+        const isRejected = answer.status === 400 && problemOf(answer).figures.parameter === WRITE_ID;
+        // A success without a ticket has come through a proxy or node that ignores ids.
+        if (isRejected || (answer.status < 300 && !answer.headers.has('meridian-ticket')))
+          this.#tickets.delete(namespace);
+        if (!isRejected || !call.id || repeatsLeft === 0) return answer;
+        call.id = this.#afterRejection(call.id, call.ageMs?.() ?? 0);
+        return this.#send(call, deadlineMs - performance.now(), repeatsLeft - 1);
+      });
   }
 
-  #draw(key: string, ticket: Ticket | undefined): WriteId {
-    const lanes = this.#lanes.get(key) ?? { count: 0, free: [] };
-    this.#lanes.set(key, lanes);
+  /**
+   * No copy that this client knows of was applied, or `Attempts` would have reported the doubt. But the rejected one may have been a
+   * runtime's resend, so the id first loses only its ticket. If it is rejected again, a clone of this process uses it too.
+   */
+  #afterRejection(id: WriteId, ageMs: number): WriteId {
+    if (ageMs > RESULT_KEPT_MS_MIN)
+      throw new MeridianUnreachableError(this.endpoint, 'the write was delayed by more than a minute', {
+        isTimeout: true,
+        wasSent: true,
+      });
+    if (id.ticket) return { ...id, ticket: undefined };
+    this.#client = undefined;
+    return this.#draw(id.lane, undefined);
+  }
+
+  #draw(lane: number, ticket: WriteId['ticket']): WriteId {
     this.#client ??= randomHex(8);
-    const nowMs = performance.now();
-    return {
-      client: this.#client,
-      lane: lanes.free.pop() ?? lanes.count++,
-      sequence: ++this.#sequence,
-      // A memory snapshot can include the state of the random generator, so the clock takes part.
-      nonce: Math.floor(Number.parseInt(randomHex(4), 16) + nowMs * 1_000) % NONCES,
-      ticket: ticket && { epoch: ticket.epoch, timeMs: Math.floor(ticket.timeMs + nowMs) },
-      isRetry: false,
-    };
-  }
-
-  #release(key: string, lane: number): void {
-    const lanes = this.#lanes.get(key) as Lanes;
-    if (lanes.free.push(lane) === lanes.count) this.#lanes.delete(key);
+    // A memory snapshot can include the state of the random generator, so the clock takes part.
+    const nonce = Math.floor(Number.parseInt(randomHex(4), 16) + performance.now() * 1_000) % NONCES;
+    return { client: this.#client, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
   }
 }

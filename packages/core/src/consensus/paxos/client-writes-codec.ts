@@ -35,8 +35,10 @@ const EXPIRES = 16;
 const OTHER_WRITER = 32;
 const COUNTED = 64;
 
-/** Longer results of an increment do not fit a short text. The client then reads the key. */
-const COUNTER_LENGTH_MAX = 255;
+/** The room for the sums of all increments. If a result has lost its sums, the client reads the key. */
+const COUNTERS_LENGTH_MAX = 32_768;
+/** Sums are stored as short texts of this length. A shorter one is the last. */
+const PIECE_LENGTH = 255;
 
 const sharedWriter = new ByteWriter();
 
@@ -44,6 +46,7 @@ export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs
   const bytes = sharedWriter;
   const newestMs = writes.reduce((newest, { sentAtMs }) => Math.max(newest, sentAtMs), droppedUpToMs);
   for (const number of [newestMs, droppedUpToMs, droppedRetriesUpToMs, writes.length]) bytes.varint(number);
+  let countersLength = writes.reduce((sum, { result }) => sum + (result.counter?.length ?? 0), 0);
   let lastWriter: StoreId | null = null;
   for (const { lane, sequence, nonce, sentAtMs, retriedAtMs, hasTicket, result } of writes) {
     const { kind, version, timeMs, expiresAtMs, existed, writer, counter = '' } = result;
@@ -54,7 +57,7 @@ export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs
       (kind === 'repeated' ? 0 : REJECTED) |
       (expiresAtMs === null ? 0 : EXPIRES) |
       (writer === lastWriter ? 0 : OTHER_WRITER) |
-      (counter !== '' && counter.length <= COUNTER_LENGTH_MAX ? COUNTED : 0);
+      (counter !== '' && countersLength <= COUNTERS_LENGTH_MAX ? COUNTED : 0);
     bytes.uint8(flags);
     bytes.varint(lane);
     bytes.varint(sequence);
@@ -66,7 +69,9 @@ export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs
     bytes.varint(timeMs);
     if (expiresAtMs !== null) bytes.varint(expiresAtMs);
     if (flags & OTHER_WRITER) bytes.shortText(writer ?? '');
-    if (flags & COUNTED) bytes.shortText(counter);
+    if (flags & COUNTED)
+      for (let at = 0; at <= counter.length; at += PIECE_LENGTH) bytes.shortText(counter.slice(at, at + PIECE_LENGTH));
+    countersLength -= counter.length;
     lastWriter = writer;
   }
   // A view would keep the writer's whole buffer alive in the proposer's cache.
@@ -94,11 +99,16 @@ export function decodeClientWrites(encoded: Uint8Array): StoredWrites {
         expiresAtMs: flags & EXPIRES ? bytes.varint() : null,
         existed: (flags & EXISTED) !== 0,
         writer: flags & OTHER_WRITER ? (bytes.shortText() as StoreId) : (writes[at - 1]?.result.writer ?? null),
-        counter: flags & COUNTED ? bytes.shortText() : undefined,
+        counter: flags & COUNTED ? readCounter(bytes) : undefined,
       },
     };
   }
   return { writes, droppedUpToMs, droppedRetriesUpToMs };
+}
+
+function readCounter(bytes: ByteReader): string {
+  const piece = bytes.shortText();
+  return piece.length < PIECE_LENGTH ? piece : piece + readCounter(bytes);
 }
 
 /** The highest `sentAtMs`, also of dropped writes. @throws MalformedBytes */

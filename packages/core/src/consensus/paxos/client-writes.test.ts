@@ -62,3 +62,13 @@ it('drops old results, and applies no write that old', () => {
   expect(countIn(storing([FIRST], NOW + RESULT_KEEP_MS + 1))).toBe(0);
   expect(storing([], NOW + WRITE_AGE_MS_MAX + 1).resultOf(FIRST)).toBe('forgotten');
 });
+
+it('keeps the sums of many fields, and those of the newest writes if there is no room for all', () => {
+  const counters = [20_000, 255, 20_000, 510].map((length) => '1'.repeat(length));
+  const stored = storing([]);
+  for (const [lane, counter] of counters.entries()) stored.add({ ...FIRST, lane }, { ...RESULT, counter });
+  expect(decodeClientWrites(stored.encode()).writes.map(({ result }) => result.counter)).toEqual([
+    undefined,
+    ...counters.slice(1),
+  ]);
+});

@@ -13,7 +13,7 @@ import {
 export const WRITE_AGE_MS_MAX = 120_000;
 /** Results are kept a minute longer than that, for clocks that differ. */
 export const RESULT_KEEP_MS = WRITE_AGE_MS_MAX + 60_000;
-/** One client has at most this many requests in flight by default. A result takes about 35 bytes. */
+/** One client takes at most half of them. A result takes about 35 bytes. */
 export const RESULTS_MAX = 512;
 /** A client's first write has no ticket. Fewer of those are kept, so that one-shot clients do not slow a key. */
 export const RESULTS_WITHOUT_TICKET_MAX = 64;

@@ -114,7 +114,7 @@ function applySteps(
 function resultOf(stored: RegisterValue | null, existed: boolean, counter?: string, withBody = false): StepResult {
   const value = unlessBlank(stored);
   if (!value) return { value, existed, counter };
-  const shown = { ...withMarkers(value, undefined), requests: [] };
+  const shown = { ...withMarkers(value, undefined), requests: [], clientWrites: undefined };
   return { value: withBody ? shown : withoutBody(shown), existed, counter };
 }
 

@@ -1,5 +1,6 @@
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
 import { hashOfKey } from '@meridian/core/base/key-map';
+import { WRITE_ID } from '@meridian/core/base/write-id';
 import { WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
 import type { Clock } from '../../ports/clock.ts';
 import type { KeyMutation } from '../service/key-values.ts';
@@ -83,5 +84,6 @@ export class RecentWrites {
 
 /** Such a write had no effect, and its client sends it again under the same id. */
 function invitesRetry(outcome: unknown): boolean {
-  return outcome instanceof MeridianError && ['retry', 'later'].includes(ERRORS[outcome.code].retry);
+  if (!(outcome instanceof MeridianError)) return false;
+  return outcome.figures.parameter === WRITE_ID || ['retry', 'later'].includes(ERRORS[outcome.code].retry);
 }
