@@ -2,6 +2,7 @@ import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import { MeridianClient } from '@meridian/client/client';
 import { plainKeyOf } from '@meridian/core/base/ids';
+import { RESULT_KEEP_MS } from '@meridian/core/consensus/paxos/client-writes';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { listBackup } from '../../node/backup/listing.ts';
 import { type BackupRow, SegmentWriter, segmentRows } from '../../node/backup/segment.ts';
@@ -91,7 +92,7 @@ describe.each(['eventual', 'strong'] as const)('a comparison of a backup with a 
       await pass(laterMs);
       expect(await compare()).toEqual({ text: expect.stringMatching(/2 keys equal, 6 keys changed since.$/) });
     }
-    await pass(REMOVED_LISTED_MS);
+    await pass(RESULT_KEEP_MS + REMOVED_LISTED_MS);
     expect(await compare()).toEqual({ text: expect.stringContaining('perhaps deleted since, such as "b", "c".') });
   });
 });

@@ -82,7 +82,9 @@ function partsOf(request: Request, text: string): unknown {
     headers: Object.fromEntries([...request.headers].filter(([name]) => !/timeout|nonce/.test(name))),
     body: orUndefined(() => JSON.parse(text) as unknown) ?? text,
   };
-  return JSON.parse(JSON.stringify(parts).replaceAll(/bench-[0-9a-f]+|[0-9a-f]{8}-[0-9a-f-]{27}/g, 'random'));
+  return JSON.parse(
+    JSON.stringify(parts).replaceAll(/bench-[0-9a-f]+|write-id=[\w.]+|[0-9a-f]{8}-[0-9a-f-]{27}/g, 'random'),
+  );
 }
 
 interface Input {
