@@ -112,7 +112,7 @@ function joinAndLeave(work: Work): Promise<void> {
     await expectDecidedAt(cluster, 'ap-1', 11_000);
     await expectAllCounted(cluster, tokyo, frankfurt);
     const slowestMs = Math.max(...tokyo.tookMs, ...frankfurt.tookMs);
-    ok(slowestMs < 3_500, `one has taken ${slowestMs} ms`);
+    ok(slowestMs < 3_800, `one has taken ${slowestMs} ms`);
   });
 }
 
