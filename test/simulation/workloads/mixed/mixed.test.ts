@@ -7,8 +7,8 @@ import { replayCommand } from '../../kinds.ts';
 import { runSeed } from '../../runner/run.ts';
 
 const KIND = 'mixed+usual-faults+long-splits';
-/** Only about one seed in eight restores a value from a ledger, as 12 does. The last one draws a command that the others miss. */
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 12, 14];
+/** Only about one seed in eight restores a value from a ledger. The last one draws a command that the others miss. */
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 12, 14, 15];
 
 /** Why this run does not make a call of the service, or any call of one of its parts. */
 const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {

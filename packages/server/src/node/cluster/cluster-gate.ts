@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { StoreOrigin } from '@meridian/core/cluster/cluster-identity';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { GREETING, type Message, ORIGIN, PING } from '@meridian/core/protocol/messages';
+import { GREETING, type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
 import { CLUSTER_ID_SINCE } from '@meridian/core/protocol/protocol';
 import type { Lane, TransportHandler } from '../../ports/transport.ts';
 import type { Membership } from './membership.ts';
@@ -107,7 +107,8 @@ export class ClusterGate extends WrappedTransport {
     }
     if (unadmitted.held.length < HELD_MAX) unadmitted.held.push(message);
     if (this.#tellsOrigin(from) || (message[KIND] !== GREETING && message[KIND] !== PING)) return;
-    const [, , storeId, , , claims] = message;
+    // A greeting has these fields in the same places.
+    const [storeId, claims] = [message[PING_FIELD.storeId], message[PING_FIELD.claims]];
     this.#onOrigin(from, this.#membership.originOfOlderRelease([storeId, ...claims.map(([id]) => id)]));
   }
 
