@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import type { Clock } from '@meridian/server/ports/clock';
 import { SimulatedServer } from '../simulation/ports/simulated-database.ts';

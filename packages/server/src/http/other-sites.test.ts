@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from './http.testing.ts';
 import { closeClients, problem, RawClient } from './raw-client.testing.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from './http.testing.ts';
 import type { HttpLimits } from './limits.ts';

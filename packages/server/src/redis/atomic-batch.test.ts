@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, it, vi } from 'vitest';
 import { openResp } from './resp.testing.ts';
 
@@ -16,7 +18,7 @@ describe.each(['eventual', 'strong'] as const)('in a namespace of mode %s', (mod
     return { ...opened, connect, client: await connect() };
   }
 
-  it('MULTI moves between keys while others look, and nobody sees it half done', { tags: 'ci' }, async () => {
+  it('MULTI moves between keys while others look, and nobody sees it half done', async () => {
     const { connect, client } = await open();
     await client.send('MSET a 100 b 0');
     const moving = times(3, async () => {
@@ -150,7 +152,7 @@ describe.each(['eventual', 'strong'] as const)('in a namespace of mode %s', (mod
     expect(update.mock.calls.length).toBeLessThanOrEqual(3 * 10);
   });
 
-  it('MULTI writes nothing if a command is refused that Redis would have run', { tags: 'ci' }, async () => {
+  it('MULTI writes nothing if a command is refused that Redis would have run', async () => {
     const { client } = await open();
     await client.pipeline(['SADD', 'full', ...times(10_000, String)], 'SADD pending x');
     const replies = await client.pipeline('MULTI', 'SREM pending x', 'SADD full x', 'EXEC', 'SMEMBERS pending');

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../test/simulation/ports/seeded-random.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { tmpdir } from 'node:os';
 import { recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { versionByClock } from '@meridian/core/cluster/definitions/namespace-changes';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { recordDeadFromMs } from '../codec/record-codec.ts';

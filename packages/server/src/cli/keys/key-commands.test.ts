@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import {
   linkSync,
   lstatSync,

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, it } from 'vitest';
 import { optionsOf } from '../../node/cluster.testing.ts';
 import { runCommand } from '../command-line.testing.ts';
@@ -188,7 +190,7 @@ describe('meridian namespace', () => {
   });
 });
 
-it('doctor names commands that were not atomic, until their namespace refuses them', { tags: 'ci' }, async () => {
+it('doctor names commands that were not atomic, until their namespace refuses them', async () => {
   const run = async (...args: string[]) => (await runCommand(args, { env: { MERIDIAN_ENDPOINT: node.endpoint } })).out;
   await createShop();
   expect(await run('doctor')).not.toContain('atomicity');

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { EventEmitter } from 'node:events';
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { X509Certificate } from 'node:crypto';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -106,7 +108,7 @@ describe('meridian render', () => {
     expect([read('cluster.yaml'), read('nodes/us-1/cluster.yaml')]).toEqual([before, before]);
   });
 
-  it('leaves no trace of a node that was added by mistake', { tags: 'ci' }, async () => {
+  it('leaves no trace of a node that was added by mistake', async () => {
     const before = read('cluster.yaml');
     await run('add-node', 'us=us3.example');
     expect(read('nodes/us-1/cluster.yaml')).toContain('us3.example');

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -51,7 +53,7 @@ describe('an HTTP port with TLS', () => {
     expect(opened.node.calls).toHaveLength(3);
   });
 
-  it('serves values of several megabytes, in both directions', { tags: 'ci' }, async () => {
+  it('serves values of several megabytes, in both directions', async () => {
     await listen();
     const bytes = 7_000_000;
     const wire = client().send(

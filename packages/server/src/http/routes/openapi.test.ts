@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { JSON_HEADERS, type Opened, openHttp } from '../http.testing.ts';
@@ -185,7 +187,7 @@ describe('/openapi.json', () => {
     expect(missing, 'Add them to examples.ts.').toEqual([]);
   });
 
-  it('has a valid schema for every parameter and JSON body', { tags: 'ci' }, () => {
+  it('has a valid schema for every parameter and JSON body', () => {
     const ajv = new Ajv2020({ strictTypes: false, validateFormats: false });
     // Ajv's own `discriminator` refuses a mapping.
     ajv.addVocabulary(['components', 'discriminator']);

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { StoreId } from '@meridian/core/base/ids';
 import { MERGE, STATUS } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
@@ -139,7 +141,7 @@ describe('an import of records', () => {
         expect(await codeOf(cluster.get(node, 'key', session))).toBe('no error');
     }));
 
-  it('schedules another comparison for records that arrive during one', { tags: 'ci' }, () =>
+  it('schedules another comparison for records that arrive during one', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // Other namespaces keep the comparison busy after it has finished the default one.
       for (let at = 0; at < 20; at++) await cluster.node('us-1').service.namespaces.put(`later-${at}`, {}, optionsOf());
@@ -161,8 +163,7 @@ describe('an import of records', () => {
       await late;
       expect(merges).toBe(4);
       for (const key of ['key-0', 'a']) expect(await cluster.get('eu-1', key)).toEqual(['x']);
-    }),
-  );
+    }));
 
   it('refuses values whose write was made for a dropped namespace or for another key', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { vector } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { type NodeName, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { tmpdir } from 'node:os';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
 import { describe, expect, it } from 'vitest';

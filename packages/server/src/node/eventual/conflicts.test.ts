@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
@@ -84,7 +86,7 @@ describe('a write that refuses overlaps', () => {
   it.each([
     ['shortened', 1_000, 'CONDITION_FAILED'],
     ['prolonged', 600_000, 'no error'],
-  ])('does not undo a TTL that its region has %s', { tags: 'ci' }, (_how, ttlMs, code) =>
+  ])('does not undo a TTL that its region has %s', (_how, ttlMs, code) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const put = (context?: string) => {
         const value = { body: bytesOf({ user: 1 }), contentType: 'application/json', ttlSeconds: 60 };

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { MERGE, READ } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { ANSWER, REPLICATION_BATCH } from '@meridian/core/protocol/messages';

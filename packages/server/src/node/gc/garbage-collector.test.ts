@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
@@ -78,7 +80,7 @@ describe('deleted and expired records', () => {
       for (const node of NODES) expect(await cluster.get(node, 'key', { in: 'last' })).toEqual(['new']);
     }));
 
-  it('stay while a replica is away, and are not read again and again', { tags: 'ci' }, () =>
+  it('stay while a replica is away, and are not read again and again', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('near', { placement: { us: 1, eu: 1 } }, optionsOf());
       await cluster.put('us-1', 'elsewhere', 'x', { in: 'near' });
@@ -98,10 +100,9 @@ describe('deleted and expired records', () => {
       await cluster.start('ap-1');
       await cluster.time.sleep(MINUTE_MS);
       expect(held(cluster)).toEqual([[], [], []]);
-    }),
-  );
+    }));
 
-  it('are not read again and again while their namespace keeps them, and hold up no others', { tags: 'ci' }, () =>
+  it('are not read again and again while their namespace keeps them, and hold up no others', () =>
     onCluster({ us: 1 }, async (cluster) => {
       const { namespaces } = cluster.node('us-1').service;
       await namespaces.put('long', { keepDeletedSeconds: 86_400 }, optionsOf());
@@ -119,10 +120,9 @@ describe('deleted and expired records', () => {
       await namespaces.put('long', { keepDeletedSeconds: 60 }, optionsOf());
       await cluster.time.sleep(MINUTE_MS);
       expect(held(cluster, ['us-1'])).toEqual([[]]);
-    }),
-  );
+    }));
 
-  it('are not read again and again while a strong namespace keeps them', { tags: 'ci' }, () =>
+  it('are not read again and again while a strong namespace keeps them', () =>
     onCluster({ us: 1 }, async (cluster) => {
       await cluster
         .node('us-1')
@@ -135,10 +135,9 @@ describe('deleted and expired records', () => {
       await cluster.time.sleep(MINUTE_MS);
       expect(cluster.node('us-1').metrics().removal.waitingKeys).toBe(800);
       expect(read.rows / 6).toBeLessThan(2 * 256);
-    }),
-  );
+    }));
 
-  it('leave as fast as they come, also where each commit takes long', { tags: 'ci' }, () =>
+  it('leave as fast as they come, also where each commit takes long', () =>
     onCluster({ us: 1 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('default', { keepDeletedSeconds: 0 }, optionsOf());
       cluster.disk('us-1').slowness = 400;
@@ -151,10 +150,9 @@ describe('deleted and expired records', () => {
       expect(held(cluster, ['us-1'])[0]?.length).toBeLessThan(20 * 500);
       expect(lagMs).toBeGreaterThan(1_000);
       expect(lagMs).toBeLessThan(15_000);
-    }),
-  );
+    }));
 
-  it('count as late while a change of the layout is stuck, but only if there are any', { tags: 'ci' }, () =>
+  it('count as late while a change of the layout is stuck, but only if there are any', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const lagMs = () => cluster.node('us-1').metrics().removal.lagMs;
       await beginChange(cluster, layoutOf({ ...THREE_REGIONS, eu: 2 }).regions);
@@ -168,10 +166,9 @@ describe('deleted and expired records', () => {
       await untilStable(cluster);
       await cluster.time.sleep(MINUTE_MS);
       expect([held(cluster).flat(), lagMs() < 1_000]).toEqual([[], true]);
-    }),
-  );
+    }));
 
-  it('count as late while a strong namespace lacks the majority to remove them', { tags: 'ci' }, () =>
+  it('count as late while a strong namespace lacks the majority to remove them', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster
         .node('us-1')
@@ -183,10 +180,9 @@ describe('deleted and expired records', () => {
       for (const node of ['eu-1', 'ap-1']) await cluster.start(node);
       await cluster.time.sleep(2 * MINUTE_MS);
       expect(cluster.node('us-1').metrics().removal.lagMs).toBeLessThan(1_000);
-    }),
-  );
+    }));
 
-  it('do not come back with a disk that is restored from a copy', { tags: 'ci' }, () =>
+  it('do not come back with a disk that is restored from a copy', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const key of keys.slice(0, 20)) await cluster.put('us-1', key, 'x');
       await cluster.settle();
@@ -205,8 +201,7 @@ describe('deleted and expired records', () => {
       }
       await cluster.time.sleep(MINUTE_MS);
       expect(held(cluster)).toEqual([['key-19'], ['key-19'], ['key-19']]);
-    }),
-  );
+    }));
 
   it('are removed by one of the nodes that share a store', () =>
     onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {
@@ -219,7 +214,7 @@ describe('deleted and expired records', () => {
 });
 
 describe('the change feed', () => {
-  it('lists removed keys for an hour, and then lets readers begin again', { tags: 'ci' }, () =>
+  it('lists removed keys for an hour, and then lets readers begin again', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const node = cluster.node('us-1');
       for (const key of ['gone', 'kept']) await cluster.put('us-1', key, 'x');
@@ -235,8 +230,7 @@ describe('the change feed', () => {
       const first = await node.service.changeFeed.after(0, 1, undefined);
       const second = await node.service.changeFeed.after(first.upTo, 100, undefined);
       expect([first, second].flatMap(({ changes }) => changes.map(({ record }) => record.key))).toEqual(['kept']);
-    }),
-  );
+    }));
 
   it('does not hide from a reader what was removed before a restart', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { CHOSEN } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
@@ -72,39 +74,34 @@ describe.each(['eventual', 'strong'] as const)('a read with a bound on its stale
       expect(await read(cluster, 'ap-1', { maxStalenessMs: 60_000 })).toMatchObject({ values: ['0'], rounds: 0 });
     }));
 
-  it.each([1, 2, 3])(
-    'misses no older write while links break and nodes start anew, with seed %i',
-    { tags: 'ci' },
-    (seed) =>
-      onNamespace(mode, async (cluster) => {
-        const random = new SeededRandom(seed);
-        const anyNode = () => NODES[random.below(NODES.length)] as string;
-        const acknowledgedAtMs = new Map([[0, 0]]);
-        let answered = 0;
-        for (let step = 1; step <= 300; step++) {
-          const [one, other, dice] = [anyNode(), anyNode(), random.share()];
-          if (dice < 0.08 && one !== other) cluster.split(one, other);
-          else if (dice > 0.94) cluster.heal();
-          else if (dice > 0.93) {
-            cluster.crash(one);
-            await cluster.start(one);
-          } else if (dice < 0.4)
-            await cluster.put('us-1', 'key', `${step}`, { in: 'prices' }).then(
-              () => acknowledgedAtMs.set(step, cluster.time.nowMs),
-              () => undefined,
-            );
-          await cluster.time.sleep(300);
-          const due = [...acknowledgedAtMs].filter(([, atMs]) => atMs < cluster.time.nowMs - BOUND_MS);
-          const found = await (step % 3 === 0 ? list : read)(cluster, other).catch(() => undefined);
-          if (!found) continue;
-          answered += 1;
-          expect(Math.max(...found.values.map(Number))).toBeGreaterThanOrEqual(
-            Math.max(...due.map(([value]) => value)),
+  it.each([1, 2, 3])('misses no older write while links break and nodes start anew, with seed %i', (seed) =>
+    onNamespace(mode, async (cluster) => {
+      const random = new SeededRandom(seed);
+      const anyNode = () => NODES[random.below(NODES.length)] as string;
+      const acknowledgedAtMs = new Map([[0, 0]]);
+      let answered = 0;
+      for (let step = 1; step <= 300; step++) {
+        const [one, other, dice] = [anyNode(), anyNode(), random.share()];
+        if (dice < 0.08 && one !== other) cluster.split(one, other);
+        else if (dice > 0.94) cluster.heal();
+        else if (dice > 0.93) {
+          cluster.crash(one);
+          await cluster.start(one);
+        } else if (dice < 0.4)
+          await cluster.put('us-1', 'key', `${step}`, { in: 'prices' }).then(
+            () => acknowledgedAtMs.set(step, cluster.time.nowMs),
+            () => undefined,
           );
-          expect(found.stalenessMs).toBeLessThanOrEqual(BOUND_MS);
-        }
-        expect(answered).toBeGreaterThan(100);
-      }),
+        await cluster.time.sleep(300);
+        const due = [...acknowledgedAtMs].filter(([, atMs]) => atMs < cluster.time.nowMs - BOUND_MS);
+        const found = await (step % 3 === 0 ? list : read)(cluster, other).catch(() => undefined);
+        if (!found) continue;
+        answered += 1;
+        expect(Math.max(...found.values.map(Number))).toBeGreaterThanOrEqual(Math.max(...due.map(([value]) => value)));
+        expect(found.stalenessMs).toBeLessThanOrEqual(BOUND_MS);
+      }
+      expect(answered).toBeGreaterThan(100);
+    }),
   );
 });
 
@@ -191,25 +188,21 @@ it('sees a strong write from the time of a broken link, if its proposer cannot w
     expect(await read(cluster, 'ap-1')).toMatchObject({ values: ['1'], rounds: 0 });
   }));
 
-it(
-  'sees a strong write of a node that is out of reach, while another node of the same store reports',
-  { tags: 'ci' },
-  () =>
-    onNamespace(
-      'strong',
-      async (cluster) => {
-        cluster.split('us-1', 'ap-1');
-        await cluster.settle();
-        await cluster.put('us-1', 'key', '1', { in: 'prices' });
-        await cluster.time.sleep(BOUND_MS + 100);
-        expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
-        await cluster.time.sleep(2 * UNFLAGGED_MS);
-        const longer = { maxStalenessMs: UNFLAGGED_MS + BOUND_MS };
-        expect(await read(cluster, 'ap-1', longer)).toMatchObject({ values: ['1'], rounds: 0 });
-      },
-      { ...THREE_REGIONS, us: { sharing: 2 } },
-    ),
-);
+it('sees a strong write of a node that is out of reach, while another node of the same store reports', () =>
+  onNamespace(
+    'strong',
+    async (cluster) => {
+      cluster.split('us-1', 'ap-1');
+      await cluster.settle();
+      await cluster.put('us-1', 'key', '1', { in: 'prices' });
+      await cluster.time.sleep(BOUND_MS + 100);
+      expect((await read(cluster, 'ap-1')).values).toEqual(['1']);
+      await cluster.time.sleep(2 * UNFLAGGED_MS);
+      const longer = { maxStalenessMs: UNFLAGGED_MS + BOUND_MS };
+      expect(await read(cluster, 'ap-1', longer)).toMatchObject({ values: ['1'], rounds: 0 });
+    },
+    { ...THREE_REGIONS, us: { sharing: 2 } },
+  ));
 
 it('refuses a bound with a majority in an eventual namespace, which may lack writes of any age', () =>
   onNamespace('eventual', async (cluster) => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { Call } from '@meridian/core/protocol/calls';
 import { MERGE } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
@@ -94,7 +96,7 @@ describe('namespaces', () => {
       expect(await cluster.get('ap-1', 'key', { in: 'shop', level: 'strong' })).toEqual(['new']);
     }));
 
-  it('stay dropped on every node and after a restart if they were changed at the same time', { tags: 'ci' }, () =>
+  it('stay dropped on every node and after a restart if they were changed at the same time', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (let race = 0; race < 4; race++) {
         const name = `race-${race}`;
@@ -124,8 +126,7 @@ describe('namespaces', () => {
         expect(new Set(ids).size).toBe(1);
         expect(ids[0]).not.toBe(`${name}.1`);
       }
-    }),
-  );
+    }));
 
   it('share no data with a dropped one of the same name', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { StoreId } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import {
@@ -45,7 +47,7 @@ function slowDown(cluster: TestCluster, from: string, to: string, batchMs: numbe
 }
 
 describe('replication', () => {
-  it('sends everything to a follower that catches up while rows move', { tags: 'ci' }, () =>
+  it('sends everything to a follower that catches up while rows move', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('eu-1');
       for (const key of keys) await cluster.put('us-1', key, 'first');
@@ -54,8 +56,7 @@ describe('replication', () => {
       await started;
       await cluster.settle();
       for (const key of keys) expect(await cluster.get('eu-1', key)).toEqual(['4']);
-    }),
-  );
+    }));
 
   it('survives the loss of any batch and duplicates of all', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -238,7 +239,7 @@ describe('replication', () => {
 });
 
 describe('filling', () => {
-  it('gives a wiped store everything that the others hold, and lets it count in no quorum before', { tags: 'ci' }, () =>
+  it('gives a wiped store everything that the others hold, and lets it count in no quorum before', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const key of keys) await cluster.put('us-1', key, 'value');
       await cluster.put('eu-1', 'lost', 'kept by others');
@@ -254,8 +255,7 @@ describe('filling', () => {
       await cluster.settle();
       expect(cluster.node('eu-1').metrics().isFilled).toBe(true);
       for (const key of [...keys, 'lost', 'new']) expect(await cluster.get('eu-1', key)).toHaveLength(1);
-    }),
-  );
+    }));
 
   it('takes over the claims of lost stores, so that sessions that saw their writes are served', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -267,7 +267,7 @@ describe('filling', () => {
       expect(await cluster.get('eu-1', 'key', { level: 'session', session: head.session })).toEqual(['value']);
     }));
 
-  it('goes on after a restart', { tags: 'ci' }, () =>
+  it('goes on after a restart', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       for (const key of keys) await cluster.put('us-1', key, 'value');
       await cluster.settle();
@@ -279,33 +279,28 @@ describe('filling', () => {
       await cluster.settle();
       expect(cluster.node('eu-1').metrics().isFilled).toBe(true);
       for (const key of keys) expect(await cluster.get('eu-1', key)).toEqual(['value']);
-    }),
-  );
+    }));
 
-  it(
-    "reads the writes of an origin's former id from the start, even if an earlier stream was half read",
-    { tags: 'ci' },
-    () =>
-      onCluster(THREE_REGIONS, async (cluster) => {
-        await crashOntoOlderDisk(cluster);
-        // No view of us-1's index comes to its end at ap-1, and nobody compares with ap-1.
-        const isEnd = ([kind, , , , , isWhole]: Message): boolean => kind === REPLICATION_BATCH && isWhole === true;
-        const isComparing = (from: string, to: string, [kind]: Message): boolean =>
-          kind === REQUEST && (from === 'ap-1' || to === 'ap-1');
-        cluster.passes = (from, to, message) =>
-          !(from === 'us-1' && to === 'ap-1' && isEnd(message)) && !isComparing(from, to, message);
-        cluster.heal();
-        await cluster.start('us-1');
-        await cluster.settle();
-        for (let at = 0; at < 40; at++) await cluster.put('us-1', `more-${at}`, 'x');
-        await cluster.settle();
-        cluster.crash('ap-1');
-        await cluster.start('ap-1');
-        cluster.passes = (from, to, message) => !isComparing(from, to, message);
-        await cluster.settle();
-        cluster.passes = () => true;
-        await cluster.time.sleep(30_000);
-        for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
-      }),
-  );
+  it("reads the writes of an origin's former id from the start, even if an earlier stream was half read", () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await crashOntoOlderDisk(cluster);
+      // No view of us-1's index comes to its end at ap-1, and nobody compares with ap-1.
+      const isEnd = ([kind, , , , , isWhole]: Message): boolean => kind === REPLICATION_BATCH && isWhole === true;
+      const isComparing = (from: string, to: string, [kind]: Message): boolean =>
+        kind === REQUEST && (from === 'ap-1' || to === 'ap-1');
+      cluster.passes = (from, to, message) =>
+        !(from === 'us-1' && to === 'ap-1' && isEnd(message)) && !isComparing(from, to, message);
+      cluster.heal();
+      await cluster.start('us-1');
+      await cluster.settle();
+      for (let at = 0; at < 40; at++) await cluster.put('us-1', `more-${at}`, 'x');
+      await cluster.settle();
+      cluster.crash('ap-1');
+      await cluster.start('ap-1');
+      cluster.passes = (from, to, message) => !isComparing(from, to, message);
+      await cluster.settle();
+      cluster.passes = () => true;
+      await cluster.time.sleep(30_000);
+      for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
+    }));
 });

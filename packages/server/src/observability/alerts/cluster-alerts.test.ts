@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { layoutOf, onCluster, type Regions, type TestCluster, THREE_REGIONS } from '../../node/cluster.testing.ts';
@@ -79,24 +81,21 @@ describe('the alerts of a cluster', () => {
     ['us-1', 'eu-1'],
     ['us-1', 'ap-1'],
     ['eu-1', 'ap-1'],
-  ])(
-    'begin and end once if %s and %s cannot reach each other, but a third region reaches both',
-    { tags: 'ci' },
-    (one, other) =>
-      watched(THREE_REGIONS, async (cluster, receivers) => {
-        cluster.split(one, other);
-        await cluster.time.sleep(15 * MINUTE);
-        const begun = receivers.texts.flatMap((text) => text.split('\n'));
-        expect(begun.length).toBeGreaterThan(0);
-        expect(new Set(begun).size).toBe(begun.length);
-        cluster.heal();
-        await cluster.time.sleep(5 * MINUTE);
-        const ended = receivers.texts.flatMap((text) => text.split('\n')).slice(begun.length);
-        expect(ended.toSorted()).toEqual(begun.map((line) => line.replace('shop: ', 'shop: over: ')).toSorted());
-      }),
+  ])('begin and end once if %s and %s cannot reach each other, but a third region reaches both', (one, other) =>
+    watched(THREE_REGIONS, async (cluster, receivers) => {
+      cluster.split(one, other);
+      await cluster.time.sleep(15 * MINUTE);
+      const begun = receivers.texts.flatMap((text) => text.split('\n'));
+      expect(begun.length).toBeGreaterThan(0);
+      expect(new Set(begun).size).toBe(begun.length);
+      cluster.heal();
+      await cluster.time.sleep(5 * MINUTE);
+      const ended = receivers.texts.flatMap((text) => text.split('\n')).slice(begun.length);
+      expect(ended.toSorted()).toEqual(begun.map((line) => line.replace('shop: ', 'shop: over: ')).toSorted());
+    }),
   );
 
-  it('name a dead node of a region that is up, and go on when the sender dies', { tags: 'ci' }, () =>
+  it('name a dead node of a region that is up, and go on when the sender dies', () =>
     watched({ us: 2, eu: 3 }, async (cluster, receivers) => {
       receivers.answer = () => cluster.time.sleep(1_000);
       cluster.crash('eu-2');
@@ -111,18 +110,16 @@ describe('the alerts of a cluster', () => {
       expect(later).toHaveLength(1);
       expect(later[0]).toMatch(/still: eu-2 does not answer the other nodes$/);
       expect(receivers.called.at(-1)?.by).not.toBe(sender);
-    }),
-  );
+    }));
 
-  it('need more than two nodes that do not reach each other, while others reach both', { tags: 'ci' }, () =>
+  it('need more than two nodes that do not reach each other, while others reach both', () =>
     watched({ us: 1, eu: 2, ap: 1 }, async (cluster, receivers) => {
       cluster.split('us-1', 'eu-2');
       await cluster.time.sleep(10 * MINUTE);
       expect(receivers.texts).toEqual([]);
-    }),
-  );
+    }));
 
-  it('do not come from nodes that are not in the layout yet, or no longer', { tags: 'ci' }, () =>
+  it('do not come from nodes that are not in the layout yet, or no longer', () =>
     watched({ us: 2, eu: 1, ap: 1 }, async (cluster, receivers) => {
       await changeTo(cluster, THREE_REGIONS);
       await startNew(cluster, layoutOf({ us: 1, eu: 2, ap: 1 }).regions);
@@ -132,10 +129,9 @@ describe('the alerts of a cluster', () => {
       const members = ['us-1', 'eu-1', 'ap-1'];
       expect(receivers.beats.filter(({ by }) => !members.includes(by))).toEqual([]);
       for (const node of ['us-2', 'eu-2']) expect(cluster.node(node).metrics().peers).toEqual([]);
-    }),
-  );
+    }));
 
-  it('outlive the restart of the node that they concern', { tags: 'ci' }, () =>
+  it('outlive the restart of the node that they concern', () =>
     watched(THREE_REGIONS, async (cluster, receivers) => {
       cluster.disk('us-1').isFull = true;
       await cluster.put('us-1', 'key', 'value').catch(ignore);
@@ -149,10 +145,9 @@ describe('the alerts of a cluster', () => {
       await cluster.put('us-1', 'key', 'value').catch(ignore);
       await cluster.time.sleep(3 * MINUTE);
       expect(receivers.texts.slice(before)).toEqual([]);
-    }),
-  );
+    }));
 
-  it('are not over because the node that they concern is away', { tags: 'ci' }, () =>
+  it('are not over because the node that they concern is away', () =>
     watched(THREE_REGIONS, async (cluster, receivers) => {
       cluster.disk('us-1').isFull = true;
       await cluster.put('us-1', 'key', 'value').catch(ignore);
@@ -165,10 +160,9 @@ describe('the alerts of a cluster', () => {
       await cluster.start('us-1');
       await cluster.time.sleep(2 * MINUTE);
       expect(receivers.texts.slice(2).join('\n')).toContain('shop: over: us-1 takes no writes');
-    }),
-  );
+    }));
 
-  it('arrive through another node if one does not reach the receiver', { tags: 'ci' }, () =>
+  it('arrive through another node if one does not reach the receiver', () =>
     watched(THREE_REGIONS, async (cluster, receivers) => {
       await cluster.time.sleep(2 * MINUTE);
       const failing = receivers.called.at(-1)?.by;
@@ -178,10 +172,9 @@ describe('the alerts of a cluster', () => {
       await cluster.time.sleep(3 * MINUTE);
       const arrived = receivers.called.filter(({ by, message }) => by !== failing && message);
       expect(arrived).toHaveLength(1);
-    }),
-  );
+    }));
 
-  it('try a dead receiver ever more seldom, and hold up nothing', { tags: 'ci' }, () =>
+  it('try a dead receiver ever more seldom, and hold up nothing', () =>
     watched(THREE_REGIONS, async (cluster, receivers) => {
       receivers.answer = () => Promise.reject(new Error('refused'));
       cluster.disk('us-1').isFull = true;
@@ -193,10 +186,9 @@ describe('the alerts of a cluster', () => {
       // Each of three nodes every five minutes, for both receivers.
       expect(receivers.called.length).toBeLessThanOrEqual(6);
       await cluster.put('eu-1', 'key', 'value');
-    }),
-  );
+    }));
 
-  it('are sent once at a time to a receiver that does not answer', { tags: 'ci' }, () =>
+  it('are sent once at a time to a receiver that does not answer', () =>
     watched(THREE_REGIONS, async (cluster, receivers) => {
       await cluster.time.sleep(MINUTE);
       receivers.answer = () => new Promise(() => {});
@@ -204,10 +196,9 @@ describe('the alerts of a cluster', () => {
       await cluster.time.sleep(5 * MINUTE);
       expect(receivers.called).toHaveLength(1);
       await cluster.put('eu-1', 'key', 'value');
-    }),
-  );
+    }));
 
-  it('include a call each minute, unless somebody should wake up', { tags: 'ci' }, () =>
+  it('include a call each minute, unless somebody should wake up', () =>
     watched(THREE_REGIONS, async (cluster, receivers) => {
       receivers.called.length = 0;
       await cluster.time.sleep(10 * MINUTE);
@@ -219,6 +210,5 @@ describe('the alerts of a cluster', () => {
       receivers.called.length = 0;
       await cluster.time.sleep(5 * MINUTE);
       expect(receivers.beats).toEqual([]);
-    }),
-  );
+    }));
 });

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { VERBS } from '@meridian/core/cluster/access/grants';
 import { NO_ACCESS_DEFINITION } from '@meridian/core/cluster/definitions/access-definition';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { ThreadedLua } from '../../adapters/lua/threaded-lua.ts';
@@ -82,7 +84,7 @@ describe.each(['eventual', 'strong'] as const)('a script in a namespace of mode 
 });
 
 describe('a script', () => {
-  it('is ended after its time, and writes nothing', { tags: 'ci' }, async () => {
+  it('is ended after its time, and writes nothing', async () => {
     const client = (await openResp({ lua: new ThreadedLua(), limits: { scriptMsMax: 20 } })).connect();
     const endless = evaluate(`redis.call('SET', KEYS[1], 1) while true do end`, 'a');
     expect(await client.pipeline(endless, 'GET a')).toEqual([beginning('-SCRIPT_STOPPED .* longer than 20 ms'), null]);
@@ -135,7 +137,7 @@ describe('a script', () => {
     ).toEqual([[1, 0], 1, '+OK', beginning('-NOSCRIPT '), beginning('-NOTBUSY ')]);
   });
 
-  it('takes and returns a value of the largest size', { tags: 'ci' }, async () => {
+  it('takes and returns a value of the largest size', async () => {
     const client = (await openResp()).connect();
     const value = '\0\xff\r\n'.repeat(2 * 1024 * 1024);
     const source = `redis.call('SET', KEYS[1], ARGV[1]) return redis.call('GET', KEYS[1])`;

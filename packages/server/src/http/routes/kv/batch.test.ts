@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { JSON_HEADERS, type Opened, openHttp } from '../../http.testing.ts';
 import { batchAnswerBytesMax, HTTP_LIMITS } from '../../limits.ts';

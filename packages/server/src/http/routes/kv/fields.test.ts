@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { TWO_REGIONS } from '../../../node/simulated-node.testing.ts';

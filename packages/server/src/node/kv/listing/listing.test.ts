@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { compareKeys } from '@meridian/core/base/ids';
 import { MERGE, READ, SCAN } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
@@ -59,7 +61,7 @@ function keepDeleted({ simulated }: TestCluster): void {
 }
 
 describe('a listing', () => {
-  it('returns page by page what a naive scan of all writes returns, with two stores in a region', { tags: 'ci' }, () =>
+  it('returns page by page what a naive scan of all writes returns, with two stores in a region', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       const expected = new Map<string, string>();
       await fc.assert(
@@ -90,8 +92,7 @@ describe('a listing', () => {
         }),
         { numRuns: 20 },
       );
-    }),
-  );
+    }));
 
   it('lets other requests run while it reads past many deleted keys', () =>
     onCluster({ us: 1 }, async (cluster) => {
@@ -115,7 +116,7 @@ describe('a listing', () => {
       expect(turns).toBeGreaterThanOrEqual(3);
     }));
 
-  it('takes one request past many deleted keys if one store has them all', { tags: 'ci' }, () =>
+  it('takes one request past many deleted keys if one store has them all', () =>
     onCluster({ us: 1, eu: 1 }, async (cluster) => {
       await cluster.node('eu-1').service.namespaces.put('far', { placement: { eu: 1 } }, optionsOf());
       const keys = Array.from({ length: 900 }, (_none, at) => `key-${1_000 + at}`);
@@ -135,8 +136,7 @@ describe('a listing', () => {
         undefined,
       ]);
       expect(scans).toBe(1);
-    }),
-  );
+    }));
 
   it('returns no cursor on the last page', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -271,7 +271,7 @@ describe('a listing', () => {
       });
     }));
 
-  it('at level strong reads no key on its own if the pages of a majority agree on it', { tags: 'ci' }, () =>
+  it('at level strong reads no key on its own if the pages of a majority agree on it', () =>
     onCluster(
       THREE_REGIONS,
       async (cluster) => {
@@ -293,8 +293,7 @@ describe('a listing', () => {
         expect([reads, scans]).toEqual([0, 6]);
       },
       keepDeleted,
-    ),
-  );
+    ));
 
   it('at level strong shows nothing that a later listing could miss', () =>
     onCluster(THREE_REGIONS, async (cluster) => {

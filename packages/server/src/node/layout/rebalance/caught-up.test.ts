@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { CHOSEN, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
@@ -41,7 +43,7 @@ describe('a store that was restored from an older disk', () => {
       expect(cluster.node('us-1').metrics().isFilled).toBe(true);
     }));
 
-  it('gets back a write that only one peer has, although it merged changes of others first', { tags: 'ci' }, () =>
+  it('gets back a write that only one peer has, although it merged changes of others first', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
       await cluster.start('us-1');
@@ -50,8 +52,7 @@ describe('a store that was restored from an older disk', () => {
       cluster.heal();
       await cluster.time.sleep(30_000);
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
-    }),
-  );
+    }));
 
   it('gets back a write that only one peer has, although it stored quorum writes of others first', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -67,7 +68,7 @@ describe('a store that was restored from an older disk', () => {
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
     }));
 
-  it('gets back a write that only one peer has, although it was restarted in between', { tags: 'ci' }, () =>
+  it('gets back a write that only one peer has, although it was restarted in between', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
       await cluster.start('us-1');
@@ -82,8 +83,7 @@ describe('a store that was restored from an older disk', () => {
       cluster.heal();
       await cluster.time.sleep(30_000);
       for (const node of ['us-1', 'eu-1', 'ap-1']) expect(await cluster.get(node, 'young')).toEqual(['one']);
-    }),
-  );
+    }));
 
   it.each([500, 1_500, 5_000])(
     'gets back a write that only one peer has, if that is reached after %i ms and copies cannot be recognized',
@@ -141,7 +141,7 @@ describe('a store that was restored from an older disk', () => {
       expect(cluster.storeId('us-1')).toBe(renewed);
     }));
 
-  it('takes a new id if it does not reach the one peer that has the lost write', { tags: 'ci' }, () =>
+  it('takes a new id if it does not reach the one peer that has the lost write', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await crashOntoOlderDisk(cluster);
@@ -169,8 +169,7 @@ describe('a store that was restored from an older disk', () => {
       await cluster.start('us-1');
       await cluster.settle();
       expect(cluster.storeId('us-1')).toBe(renewed);
-    }),
-  );
+    }));
 
   it('keeps its id on another disk if all peers say, however late, that it is up to date', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -208,7 +207,7 @@ describe('a store that was restored from an older disk', () => {
       }
     }));
 
-  it('refuses writes in time while its disk cannot store the new id', { tags: 'ci' }, () =>
+  it('refuses writes in time while its disk cannot store the new id', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreOlderDisk(cluster, 'us-1');
@@ -228,8 +227,7 @@ describe('a store that was restored from an older disk', () => {
         expect(await cluster.get(node, 'key')).toEqual(['in time']);
         expect(await cluster.get(node, 'young')).toEqual(['two']);
       }
-    }),
-  );
+    }));
 
   it.each([
     ['keeps its id once its peers confirm it', false, 'disk-full'],
@@ -256,7 +254,7 @@ describe('a store that was restored from an older disk', () => {
     }),
   );
 
-  it('takes a new id as soon as its disk has room, even if nobody writes', { tags: 'ci' }, () =>
+  it('takes a new id as soon as its disk has room, even if nobody writes', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
@@ -270,8 +268,7 @@ describe('a store that was restored from an older disk', () => {
       disk.isFull = false;
       await cluster.settle();
       expect(cluster.storeId('us-1')).not.toBe(former);
-    }),
-  );
+    }));
 
   it('refuses waiting writes when the node stops', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
@@ -292,7 +289,7 @@ describe('a store that was restored from an older disk', () => {
       expect(await cluster.get('us-1', 'key')).toEqual([]);
     }));
 
-  it('never counts as bootstrapped under its new id before it has the lost writes', { tags: 'ci' }, () =>
+  it('never counts as bootstrapped under its new id before it has the lost writes', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const former = cluster.storeId('us-1');
       await restoreOlderDisk(cluster, 'us-1');
@@ -308,6 +305,5 @@ describe('a store that was restored from an older disk', () => {
         }
       }
       expect(cluster.storeId('us-1')).not.toBe(former);
-    }),
-  );
+    }));
 });

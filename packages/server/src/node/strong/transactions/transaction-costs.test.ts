@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import type { Question } from '@meridian/core/consensus/paxos/messages';
 import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';

@@ -1,3 +1,5 @@
+// @module-tag ci
+
 import { recordKey, type StoreId } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
@@ -67,7 +69,7 @@ async function change(cluster: TestCluster, node: string, key: string, state: Re
 }
 
 describe('the last proposal of a dead proposer', () => {
-  it('is finished without a request, with the same result everywhere', { tags: 'ci' }, () =>
+  it('is finished without a request, with the same result everywhere', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -84,8 +86,7 @@ describe('the last proposal of a dead proposer', () => {
       await cluster.settle();
       const committed = NODES.map((node) => heldBy(cluster, node, 'key')?.committed?.value?.version);
       expect(committed).toEqual([2, 2, 2]);
-    }),
-  );
+    }));
 
   it('counts in the backlog of its job until it is finished', () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
@@ -222,7 +223,7 @@ describe('a value that a reader reported as chosen, and its proposer does not ha
 });
 
 describe('a store that alone accepted a repeated proposal', () => {
-  it('learns what was chosen, even if it had proposed it itself', { tags: 'ci' }, () =>
+  it('learns what was chosen, even if it had proposed it itself', () =>
     onStrongCluster(WIDE, { placement: WIDE }, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -244,12 +245,11 @@ describe('a store that alone accepted a repeated proposal', () => {
       await cluster.settle();
       for (const node of [...NODES, 'ap-2', 'ap-3']) expect(await clients.relaxed(node, 'key')).toBe('two');
       expect(heldBy(cluster, 'us-1', 'key')?.committed?.value?.version).toBe(2);
-    }),
-  );
+    }));
 });
 
 describe('a proposal that only its living proposer has accepted', () => {
-  it('is chosen or given up, even if a majority agrees on the value before', { tags: 'ci' }, () =>
+  it('is chosen or given up, even if a majority agrees on the value before', () =>
     onStrongCluster(WIDE, { placement: WIDE }, async (clients, cluster) => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
@@ -264,8 +264,7 @@ describe('a proposal that only its living proposer has accepted', () => {
       expect(accepted).toBe(committed);
       for (const node of [...NODES, 'ap-2', 'ap-3'])
         expect(heldBy(cluster, node, 'key')?.committed?.ballot).toEqual(accepted?.ballot);
-    }),
-  );
+    }));
 });
 
 describe('a register whose proposer lives', () => {
