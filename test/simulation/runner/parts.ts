@@ -80,11 +80,11 @@ export interface Rules {
 
 export interface PartSpec extends Rules {
   readonly about: string;
-  /** How likely a seed is to draw it. */
+  /** How likely a seed is to draw it. With 0, only a kind that names it has it. */
   readonly share: number;
   /**
    * Such a part is drawn after those of earlier rounds, so the seeds that do not draw it run as if it did not exist. A kind that names
-   * a fault has it only by name.
+   * a fault has it only by name, or with `large-cluster`.
    */
   readonly round?: 2 | 3 | 4;
   /** The faults of a run last about as long as the longest of these. */

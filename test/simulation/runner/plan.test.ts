@@ -8,7 +8,7 @@ const plans = (...names: readonly string[]) =>
 
 describe('the plan of a run', () => {
   it('has each part in some seed, and never two that exclude each other', () => {
-    const drawn = plans();
+    const drawn = [...plans(), ...plans('large-cluster', 'outages')];
     expect(new Set(drawn.flat())).toEqual(new Set(Object.keys(PARTS)));
     expect(drawn.flatMap((plan) => refusalOf(plan) ?? [])).toEqual([]);
   });
@@ -17,6 +17,11 @@ describe('the plan of a run', () => {
     const drawn = plans('transactions', 'cache-faults', 'plain').map((plan) => plan.join('+'));
     expect(new Set(drawn)).toEqual(new Set(['transactions+cache-faults+shared-store+wide-windows']));
     expect(plans('calm').flatMap((plan) => plan.filter((name) => name in FAULTS))).toEqual([]);
+  });
+
+  it('has a large cluster only by name, and then draws from all workloads', () => {
+    expect(plans().flat()).not.toContain('large-cluster');
+    expect(plans('large-cluster', 'outages').flat()).toEqual(expect.arrayContaining(['bounded-reads', 'duplicates']));
   });
 
   it('is refused with the reason', () => {

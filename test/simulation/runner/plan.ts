@@ -37,7 +37,7 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
   let plan = withNeeds(names);
   const hasOneOf = (table: object): boolean => [...plan].some((name) => name in table);
   const drawFrom = (table: Readonly<Record<string, PartSpec>>, drawn = 1): void => {
-    const parts = Object.entries(table).filter(([, { round = 1 }]) => round === drawn);
+    const parts = Object.entries(table).filter(([, { round = 1, share }]) => round === drawn && share > 0);
     // In random order, so that of two parts that exclude each other neither is preferred.
     for (const [name, { share }] of random.shuffled(parts)) {
       const more = random.chance(share) ? withNeeds([...plan, name]) : plan;
@@ -55,13 +55,14 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
   }
   const namesFaults = hasOneOf(FAULTS);
   const drawsFaults = !namesFaults && !names.includes('calm') && !random.chance(CALM_SHARE);
+  const drawsLaterRounds = !namesFaults || plan.has('large-cluster');
   if (drawsFaults) drawFrom(FAULTS);
   if (!names.includes('plain')) drawFrom(SETTINGS);
   if (drawsFaults) drawFrom(FAULTS, 2);
-  if (!namesFaults && !names.includes('plain')) drawFrom(SETTINGS, 2);
+  if (drawsLaterRounds && !names.includes('plain')) drawFrom(SETTINGS, 2);
   if (drawsFaults) drawFrom(FAULTS, 3);
-  if (drawsWorkloads && !namesFaults) drawFrom(WORKLOADS, 3);
-  if (!namesFaults && !names.includes('plain')) drawFrom(SETTINGS, 4);
+  if (drawsWorkloads && drawsLaterRounds) drawFrom(WORKLOADS, 3);
+  if (drawsLaterRounds && !names.includes('plain')) drawFrom(SETTINGS, 4);
   if (drawsFaults) drawFrom(FAULTS, 4);
   return new Set(Object.keys(PARTS).filter((name) => plan.has(name)));
 }

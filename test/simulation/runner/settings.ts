@@ -61,6 +61,12 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
     // It is refused then. `local-read-changes` sets it once the upgrade is finished.
     excludes: ['upgrade'],
   },
+  'large-cluster': {
+    about: 'there are three regions of nine stores',
+    share: 0,
+    needs: ['two-stores'],
+    excludes: ['five-regions', 'two-regions', 'one-region', 'many-stores', 'three-zones', 'shared-store'],
+  },
 };
 
 /** Often, so that records are removed while there are faults. */
@@ -99,6 +105,7 @@ export function layoutWith(has: Run['has']): Layout {
 }
 
 function regionsWith(has: Run['has']): readonly RegionPlan[] {
+  if (has('large-cluster')) return ['us-east', 'eu-central', 'ap-northeast'].map((name) => [name, 9]);
   if (has('one-region')) return [['us-east', has('two-stores') ? 4 : 3]];
   const sharing = has('cache-faults') ? 3 : 2;
   const further: readonly RegionPlan[] = [

@@ -21,6 +21,7 @@ const KINDS = [
   'restores',
   'operators',
   'recoveries',
+  'large-cluster+outages',
 ];
 /** These find a fault that one seed in a hundred has, with a probability of 95%. */
 const USUAL_SEEDS = 300;
