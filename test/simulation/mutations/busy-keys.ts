@@ -9,6 +9,28 @@ export const BUSY_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${STRONG}/busy-keys/hot-keys.ts`, find: 'region === preferred', replacement: 'false' }],
     foundBy: scenario('busy-keys-by-region', 'writeAfterARaceTakesOneTrip'),
   },
+  'neighbour-counts-as-region': {
+    rule: 'a loss to another store of the same region does not make a key shared',
+    edits: [
+      {
+        file: `${STRONG}/busy-keys/hot-keys.ts`,
+        find: ' || peers.ofStore(store)?.region === self.region',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('busy-keys-by-region', 'transactionsAtTwoStoresKeepTheHome'),
+  },
+  'own-database-counts-as-region': {
+    rule: 'a loss to another node of the same store does not make a key shared',
+    edits: [
+      {
+        file: `${STRONG}/busy-keys/hot-keys.ts`,
+        find: 'return store === self.store || peers',
+        replacement: 'return store !== self.store && peers',
+      },
+    ],
+    foundBy: scenario('busy-keys-by-region', 'writesAtOneDatabaseKeepTheHome'),
+  },
   'users-not-told': {
     rule: 'a node says which hot keys it uses',
     edits: [

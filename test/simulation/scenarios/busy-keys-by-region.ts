@@ -102,6 +102,42 @@ export function nodesOfOneRegionMeetAtOneOfThem(): Promise<void> {
   return inDemo(play, { us: 1, eu: 1, ap: { sharing: 2 } });
 }
 
+/** Two requests for one key reach different nodes in Tokyo, at many distances in time, and a third follows. No other region uses the key. */
+function overlapInTokyo(ap: Regions[string], replicas: number, write: Work): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { simulated, time } = cluster;
+    const [keys, proposers] = [Array.from({ length: 12 }, (_none, at) => `session-${at}`), new Set<string>()];
+    await Promise.all(keys.map((key, at) => write(cluster, `ap-${1 + (at % 2)}`, key)));
+    await cluster.settle();
+    simulated.network.inspect = (from, _to, message) => {
+      if (isProposal(message)) proposers.add(from.slice(0, 2));
+    };
+    for (const [at, key] of keys.entries()) {
+      await Promise.all([write(cluster, 'ap-1', key), time.sleep(15 * at).then(() => write(cluster, 'ap-2', key))]);
+      await write(cluster, 'ap-1', key);
+    }
+    await cluster.settle();
+    deepStrictEqual([...proposers], ['ap']);
+    for (const key of keys) {
+      const read = () => cluster.get('ap-1', key, STRONG);
+      deepStrictEqual(await read(), ['4']);
+      await time.sleep(500);
+      ok((await msOf(cluster, read)) < 50, `${key} is no longer read at home`);
+    }
+  };
+  const settings = { localReads: 'home', placement: { us: 1, eu: 1, ap: replicas } } as const;
+  return inBank(play, settings, withDemoDelays, { us: 1, eu: 1, ap });
+}
+
+const increment: Work = (cluster, node, key) =>
+  cluster.node(node).service.keyValues.edit('bank', key, { kind: 'increment', by: 1 }, optionsOf(LONG_TIMEOUT));
+const incrementTwo: Work = (cluster, node, key) => transact(cluster, node, [add(key, 1), add(`${key}-other`, 1)]);
+
+export const writesAtOneDatabaseKeepTheHome = () => overlapInTokyo({ sharing: 2 }, 1, increment);
+export const writesAtTwoReplicasKeepTheHome = () => overlapInTokyo(2, 2, increment);
+export const transactionsAtOneDatabaseKeepTheHome = () => overlapInTokyo({ sharing: 2 }, 1, incrementTwo);
+export const transactionsAtTwoStoresKeepTheHome = () => overlapInTokyo(2, 1, incrementTwo);
+
 function joinAndLeave(work: Work): Promise<void> {
   return inDemo(async (cluster) => {
     const tokyo = new Clients(cluster, 'ap-1', 6, work);

@@ -148,7 +148,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
     leaseEnds,
     confirmed,
     random,
-    onConflict: (key) => hotKeys.onLost(key, true),
+    onConflict: (key, rival) => hotKeys.onLost(key, rival, true),
   });
 
   // Reads, which may meet the intents of transactions.

@@ -1,6 +1,7 @@
 import { type NamespaceId, type NodeName, type RegionName, recordKey } from '@meridian/core/base/ids';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
+import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { expect, it, vi } from 'vitest';
 import { AWAY, WELL } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
@@ -23,7 +24,7 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
   const { placedIn, replicas, distancesMs, away, isStalled, hasFailed } = { ...USUAL, ...changes };
   const now = { ms: 0 };
   const context = {
-    self: { node: 'us', region: 'us' },
+    self: { node: 'us', store: 'us', region: 'us' },
     clock: { monotonicMs: () => now.ms },
     status: statusWith(() => ({
       store: isStalled ? 'stalled' : 'answering',
@@ -37,6 +38,7 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
     peers: {
       own: new Standing(),
       all: () => ['eu', 'ap'].map((name) => ({ node: name, region: name, storeName: name })),
+      ofStore: (store: string) => ({ region: store.slice(0, 2) }),
       gradeOf: ({ node }: Peer) => (node === away ? AWAY : WELL),
     },
   };
@@ -81,7 +83,7 @@ it('takes a key to be shared for a second after it has turned hot by a lost ball
   const { hotKeys, notices, now } = hotKeysWith();
   const nodes = [];
   for (now.ms of [0, 999, 1_000]) {
-    hotKeys.onLost(KEY);
+    hotKeys.onLost(KEY, undefined);
     hotKeys.onUsed([KEY]);
     nodes.push(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us');
   }
@@ -90,6 +92,16 @@ it('takes a key to be shared for a second after it has turned hot by a lost ball
     [KEY, 1_000],
     [KEY, 0],
   ]);
+});
+
+it.each([
+  ['another node of its store', 'us.a/two', 'us'],
+  ['another store of its region', 'us-2.a/one', 'us'],
+  ['another region', 'ap.a/one', 'eu'],
+])('after a loss to %s, a key meets in the right region', (_rival, proposer, node) => {
+  const { hotKeys } = hotKeysWith();
+  hotKeys.onLost(KEY, proposer as ProposerId);
+  expect(hotKeys.meetingPeer(SHOP, KEY)?.node ?? 'us').toBe(node);
 });
 
 it('tells the others of a hot key once a second, and at once when it begins to change', () => {

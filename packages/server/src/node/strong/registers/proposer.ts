@@ -3,7 +3,7 @@ import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-defini
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { haveSameStores } from '@meridian/core/cluster/placement/quorum';
 import { CHANGES_TOGETHER_MAX } from '@meridian/core/consensus/paxos/applied-requests';
-import { type Ballot, compareBallots, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
+import { type Ballot, compareBallots, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { cannotBeRemoved } from '@meridian/core/consensus/paxos/cache-entry';
 import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import { witnessesOfWrite } from '@meridian/core/consensus/paxos/local-read';
@@ -71,7 +71,7 @@ interface Parts {
   readonly confirmed: ConfirmedKeys;
   readonly random: Random;
   /** Called when a change of this node has lost against another proposer. */
-  readonly onConflict: (key: RecordKey) => void;
+  readonly onConflict: (key: RecordKey, rival: ProposerId | undefined) => void;
 }
 
 export interface RegisterAnswer {

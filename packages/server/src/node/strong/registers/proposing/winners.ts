@@ -1,6 +1,6 @@
 import { BoundedMap } from '@meridian/core/base/bounded-map';
 import type { RecordKey } from '@meridian/core/base/ids';
-import { type Ballot, compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
+import { type Ballot, compareBallots, type ProposerId, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 
 /** Each is needed only for a round trip. */
 const KEYS_MAX = 1_000;
@@ -13,6 +13,17 @@ const SLACK_MS = 20;
  */
 export class Winners {
   readonly #latest = new BoundedMap<RecordKey, { readonly ballot: Ballot; readonly atMs: number }>(KEYS_MAX);
+  readonly #rivals = new BoundedMap<RecordKey, ProposerId>(KEYS_MAX);
+
+  /** Notes the ballot that a replica had promised when it refused one of this node. */
+  onRefused(key: RecordKey, promised: Ballot): void {
+    this.#rivals.set(key, promised.proposer);
+  }
+
+  /** The proposer against which this node has last lost on the key. */
+  rivalOf(key: RecordKey): ProposerId | undefined {
+    return this.#rivals.get(key);
+  }
 
   /** `atMs` is about when its proposer found the ballot chosen, by this node's monotonic clock. */
   onChosen(key: RecordKey, ballot: Ballot, atMs: number): void {
