@@ -58,7 +58,7 @@ describe.each<Setup>([{ replicas: 1, regions: ONE_NODE }, { replicas: 3 }])('wit
       objects.reduce((one, other) => (statSync(other).size > statSync(one).size ? other : one)),
       100,
     );
-    const page = new Section('operations/runbooks.md', 'If the backup is damaged');
+    const page = new Section('operations/runbooks.md', 'A corrupted backup');
     const restore = `${restoring('restore main --namespace', new Date().toISOString())} --as copy`;
     if (setup.replicas === 1) {
       const refused = await play.attempt(restore.replace('orders', 'default'));

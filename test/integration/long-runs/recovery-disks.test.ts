@@ -103,7 +103,7 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
     await play.run(...older.map((node) => `cp -a copies/${node} data`));
     await play.start(...older);
     if (which === 'all') {
-      const runbook = section('If all disks were put back');
+      const runbook = section('All disks were rolled back');
       await play.until(runbook.quoted('meridian status'));
       expect(await play.run(...runbook.commands())).toMatch(/orders.*revoked/s);
     } else await acceptLoss(play);
@@ -117,9 +117,9 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
     await damage(play);
     await play.filled();
     if (replicas === 1)
-      await play.run(...forEachNamespace(section('Damage without another replica').commands().slice(0, 1)));
+      await play.run(...forEachNamespace(section('Corruption of the only replica').commands().slice(0, 1)));
     await play.expectData();
-    await play.run(`rm -r data/eu-1/${section('Damaged files').quoted('leveldb-')}`);
+    await play.run(`rm -r data/eu-1/${section('Corrupted files').quoted('leveldb-')}`);
     await moveToNewDisk(play);
     await play.expectRecovered();
   });
@@ -170,7 +170,7 @@ it.for([{ regions: ONE_NODE }, {}])('the only replica goes on with what is intac
   const play = await Rehearsal.begin({ replicas: 1, ...shape }, test);
   await damage(play);
   await play.stop('eu-1');
-  await play.run(...section('Damage without another replica').commands().slice(1));
+  await play.run(...section('Corruption of the only replica').commands().slice(1));
   await play.start('eu-1');
   await play.filled();
   const left = await eventually(() => play.shown('carts'), { what: 'the keys that are left' });

@@ -47,7 +47,7 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
 
   it('a change that a store holds up is cancelled', async (test) => {
     const play = await Rehearsal.begin({ replicas }, test);
-    const page = new Section('operations/changing-the-layout.md', 'Change it');
+    const page = new Section('operations/changing-the-layout.md', 'Procedure');
     const { placement } = await play.client().namespace('orders');
     await play.run(page.quoted('meridian namespace create').replace('NAME', 'orders').replace('...', 'us-east=1'));
     await play.kill('ap-1');

@@ -196,7 +196,7 @@ export class Rehearsal {
 
   /** Compares the backup with the cluster, which must succeed. Returns the counts of the application's namespaces. */
   async compare() {
-    const [drill] = new Section('operations/backups.md', 'Is the backup right?').commands();
+    const [drill] = new Section('operations/backups.md', 'Verifying a backup').commands();
     const { compared } = JSON.parse(await this.run(`${drill} --json`)) as { compared: LiveComparison };
     return NAMESPACES.map((name) => compared.namespaces.find(({ namespace }) => namespace === name)?.counts);
   }

@@ -29,14 +29,14 @@ export async function replaceDisks(play: Rehearsal, nodes: readonly string[], ha
   await acceptLoss(play);
   await play.backedUp();
   const lines = hadOnlyReplica
-    ? new Section('operations/runbooks.md', 'If it had the only replica').commands()
+    ? new Section('operations/runbooks.md', 'Loss of the only replica').commands()
     : new Section('operations/runbooks.md', 'A lost majority').commands().slice(1);
   for (const line of lines) await restoreAsAdvised(play, line);
 }
 
 /** All stores must be empty, and their nodes stopped. */
 export async function restoreEverything(play: Rehearsal): Promise<void> {
-  for (const line of new Section('operations/runbooks.md', 'If everything is lost').commands()) {
+  for (const line of new Section('operations/runbooks.md', 'A lost cluster').commands()) {
     if (line.startsWith('meridian serve')) await play.start(...play.cluster.nodes);
     // On a busy machine, nodes that have just started count as slow for a while.
     else if (line.startsWith('meridian status')) await play.until(line);
