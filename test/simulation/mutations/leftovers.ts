@@ -25,8 +25,8 @@ export const LEFTOVER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/kv/listing/listed-stores.ts`,
-        find: 'distance(a.name) - distance(b.name)',
-        replacement: 'distance(b.name) - distance(a.name)',
+        find: 'region === self.region ? -1 :',
+        replacement: 'region === self.region ? Infinity :',
       },
     ],
     foundBy: seeds('counters+crashes', 3),

@@ -28,7 +28,7 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/watch/majority-checks.ts`,
-        find: 'quorumProblem(this.#context, namespace, stores)',
+        find: 'quorumProblem(this.#context, { namespace }, stores)',
         replacement: 'undefined',
       },
     ],

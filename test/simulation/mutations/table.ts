@@ -1,3 +1,4 @@
+import { ABSENT_STORE_MUTATIONS } from './absent-stores.ts';
 import { BACKUP_MUTATIONS } from './backups.ts';
 import { BUSY_KEY_MUTATIONS } from './busy-keys.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
@@ -35,6 +36,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...MIXED_MUTATIONS,
   ...LAW_MUTATIONS,
   ...WATCH_MUTATIONS,
+  ...ABSENT_STORE_MUTATIONS,
   ...TRANSACTION_MUTATIONS,
   ...GUESS_MUTATIONS,
   ...RIGHTS_MUTATIONS,

@@ -12,3 +12,10 @@ export function hashedPartOf(key: string, partitionBy: PartitionBy): string {
   const close = open < 0 ? -1 : key.indexOf('}', open + 1);
   return close > open + 1 ? key.slice(open + 1, close) : key;
 }
+
+/** The shortest prefix of a key that gives all keys with that prefix the same partition. `undefined` if there is none. */
+export function decidingPrefixOf(key: string, partitionBy: PartitionBy | undefined): string | undefined {
+  if (partitionBy === 'namespace') return '';
+  const hasTag = partitionBy === 'tag' && hashedPartOf(key, partitionBy) !== key;
+  return hasTag ? key.slice(0, key.indexOf('}', key.indexOf('{')) + 1) : undefined;
+}

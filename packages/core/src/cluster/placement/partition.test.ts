@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { type NamespaceId, recordKey } from '../../base/ids.ts';
+import type { PartitionBy } from '../../base/hash-tag.ts';
+import { endOfNamespace, type NamespaceId, recordKey } from '../../base/ids.ts';
 import { testHash } from './hash.testing.ts';
-import { PARTITIONS, partitionOf } from './partition.ts';
+import { isInOnePartition, PARTITIONS, partitionOf } from './partition.ts';
 
 const key = recordKey('carts.1' as NamespaceId, 'k');
 
@@ -34,4 +35,20 @@ describe('partitionOf', () => {
     expect(Math.min(...counts)).toBeGreaterThan(0);
     expect(Math.max(...counts)).toBeLessThan(60);
   });
+});
+
+it.each<[PartitionBy, string, string | undefined, boolean]>([
+  ['tag', '{a}', '{a~', true],
+  ['tag', 'cart:{a}:5', 'cart:{a};', true],
+  ['tag', '}{a}{b}', '}{a}{c}', true],
+  ['tag', '{a}', '{b}', false],
+  ['tag', '{a}', undefined, false],
+  ['tag', '{a', '{b', false],
+  ['tag', '{}{a}', '{}{a~', false],
+  ['key', '{a}', '{a~', false],
+  ['namespace', '', undefined, true],
+])('by %s, whether the keys from "%s" to %j are in one partition is %s', (partitionBy, from, to, expected) => {
+  const id = 'carts.1' as NamespaceId;
+  const end = to === undefined ? endOfNamespace(id) : recordKey(id, to);
+  expect(isInOnePartition(recordKey(id, from), end, partitionBy)).toBe(expected);
 });

@@ -1,5 +1,6 @@
-import { hashedPartOf, type PartitionBy } from '../../base/hash-tag.ts';
-import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
+import { decidingPrefixOf, hashedPartOf, type PartitionBy } from '../../base/hash-tag.ts';
+import { compareKeys, namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '../../base/ids.ts';
+import { endOfPrefix } from './key-range.ts';
 
 declare const brand: unique symbol;
 
@@ -24,4 +25,12 @@ export function partitionOf(hash: Hash64, key: RecordKey, partitionBy: Partition
   const isWhole = partitionBy === undefined || partitionBy === 'key' || (partitionBy === 'tag' && !key.includes('{'));
   const hashed = isWhole ? key : recordKey(namespaceIdOf(key), hashedPartOf(plainKeyOf(key), partitionBy));
   return Number(hash(hashed) >> BITS_BELOW_PARTITION) as Partition;
+}
+
+/** Whether all keys of a namespace from `from` up to, but not including, `to` have the same partition as `from`. */
+export function isInOnePartition(from: RecordKey, to: RecordKey, partitionBy: PartitionBy | undefined): boolean {
+  const prefix = decidingPrefixOf(plainKeyOf(from), partitionBy);
+  if (prefix === undefined) return false;
+  const end = endOfPrefix(prefix);
+  return end === undefined || compareKeys(to, recordKey(namespaceIdOf(from), end)) <= 0;
 }

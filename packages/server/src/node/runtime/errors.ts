@@ -57,6 +57,13 @@ export function noReplicaReached(replicas: readonly Replica[], outcome = 'Nothin
   return new MeridianError('REPLICA_UNAVAILABLE', detail, { missingRegions });
 }
 
+/** The error for a listing or a watch, if none of the replicas of one of its partitions can serve it. */
+export function noSourceReached(replicas: readonly Replica[]): MeridianError {
+  const stores = replicas.map(({ store }) => store).join(', ');
+  const detail = `Some of these keys are stored only on ${stores}, and none of these stores can be reached. Try again later.`;
+  return new MeridianError('REPLICA_UNAVAILABLE', detail, { missingRegions: regionsOf(replicas) });
+}
+
 /** The error for a peer that asks for a key of which this store is no replica. */
 export function noReplicaHere(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'This node holds no replica of the key. Ask another node.');

@@ -34,7 +34,7 @@ function watching(situation: Partial<typeof USUAL> = {}) {
     catalog: {
       layout,
       byId: () => ({ id: ID, placement: 'all' }),
-      replicasAt: () => replicas,
+      replicaListsIn: () => [replicas],
       quorum: () => majorityOf(3),
     },
     peers: {

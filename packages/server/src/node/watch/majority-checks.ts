@@ -87,7 +87,7 @@ export class MajorityChecks {
 
   #isMajority(namespace: Namespace, others: readonly Peer[]): boolean {
     const stores = new Set([this.#context.self.store, ...others.map(({ storeName }) => storeName)]);
-    return quorumProblem(this.#context, namespace, stores) === undefined;
+    return quorumProblem(this.#context, { namespace }, stores) === undefined;
   }
 
   /** A store whose disk fails still serves reads, but its stream no longer brings what it has proposed. */

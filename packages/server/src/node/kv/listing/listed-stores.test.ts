@@ -1,5 +1,5 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { Partition } from '@meridian/core/cluster/placement/partition';
+import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { majorityOf } from '@meridian/core/cluster/placement/quorum';
 import { expect, it } from 'vitest';
@@ -19,8 +19,7 @@ function askedWith(level: Level, down: readonly string[], empty: readonly string
     self: { region: 'ap', store: 'ap-1' },
     placement: table,
     catalog: {
-      layout: {},
-      replicasAt: (_namespace: unknown, at: Partition) => table.replicas(SHOP.placement, at),
+      replicaListsIn: () => [...new Set(ALL_PARTITIONS.map((at) => table.replicas(SHOP.placement, at)))],
       quorum: () => majorityOf(3),
     },
     peers: {
@@ -31,12 +30,12 @@ function askedWith(level: Level, down: readonly string[], empty: readonly string
       ofStore: (store: string) => ({ isServing: true, isBootstrapped: !empty.includes(store) }),
     },
   };
-  return storesToAsk(context as never, SHOP, optionsOf({ level }));
+  return storesToAsk(context as never, { namespace: SHOP }, optionsOf({ level }));
 }
 
-it('asks the nearest region whose stores have all keys, and an incomplete store only as the last resort', () => {
+it('asks the nearest replicas of each partition, and an incomplete store only as the last resort', () => {
   expect(askedWith('eventual', ['us-1'])).toEqual(['us-2', 'us-3']);
-  expect(askedWith('eventual', ['us-1'], ['us-2'])).toEqual(['eu-1']);
+  expect(askedWith('eventual', ['us-1'], ['us-2'])).toEqual(['us-3', 'eu-1']);
   expect(askedWith('eventual', ['us-1', 'eu-1'], ['us-2'])).toEqual(['us-2', 'us-3']);
   expect(() => askedWith('eventual', ['us-1', 'us-2', 'eu-1'])).toThrow(
     expect.objectContaining({ code: 'REPLICA_UNAVAILABLE' }),

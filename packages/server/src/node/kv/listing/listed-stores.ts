@@ -1,115 +1,102 @@
-import { MeridianError } from '@meridian/core/base/errors';
+// Chooses the stores that a listing has to read from.
+
+import type { MeridianError } from '@meridian/core/base/errors';
 import type { RegionName, StoreName } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import { isEnough } from '@meridian/core/cluster/placement/quorum';
-import { type Grade, SLOW, WELL } from '../../cluster/grade.ts';
-import type { Peer } from '../../cluster/peer.ts';
-import { quorumUnavailable } from '../../runtime/errors.ts';
+import { chooseSources, storesBeside } from '@meridian/core/cluster/placement/sources';
+import type { KeySpan } from '../../../ports/store.ts';
+import { SLOW, VERY_SLOW, WELL } from '../../cluster/grade.ts';
+import { noSourceReached, quorumUnavailable } from '../../runtime/errors.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'bootstrap' | 'peers' | 'placement' | 'self' | 'status'>;
 
-/** Chooses the stores that a listing has to read from. */
+/** The keys of a listing. Without `span`, all keys of the namespace. */
+export interface ListedKeys {
+  readonly namespace: Namespace;
+  readonly span?: KeySpan;
+}
+
+/** The ranks of stores that are worse than any grade. One that is still being bootstrapped is the last resort, because it lacks some keys. */
+const NOT_SERVING = VERY_SLOW + 1;
+const INCOMPLETE = VERY_SLOW + 2;
 
 /**
- * Chooses stores that together hold every key of the namespace: all live ones at level quorum, and otherwise those of the nearest region
- * that has all keys. `failed` stores are left out.
+ * Chooses stores that together hold all listed keys: their live replicas at level quorum, and otherwise the nearest ones of each partition.
+ * `failed` stores are left out.
  * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE
  */
 export function storesToAsk(
   context: Dependencies,
-  namespace: Namespace,
+  keys: ListedKeys,
   options: RequestOptions,
   failed?: ReadonlySet<StoreName>,
 ): readonly StoreName[] {
-  const { placement, peers, self, bootstrap } = context;
-  const isBootstrapped = (store: StoreName): boolean =>
-    store === self.store ? bootstrap.isBootstrapped() : peers.ofStore(store)?.isBootstrapped === true;
-  /** Whether the store has finished its bootstrap and, if it uses a database, that database answers. */
-  const isWell = (store: StoreName): boolean =>
-    store === self.store
-      ? context.status.isStoreReadable
-      : isBootstrapped(store) && peers.ofStore(store)?.isServing === true;
-  const isLive = (store: StoreName): boolean =>
-    !failed?.has(store) && (store === self.store || peers.isStoreLive(store));
-  const hasGrade = (gradeMax: Grade) => (store: StoreName) =>
-    isWell(store) && (store === self.store || peers.pastGradeOf(peers.ofStore(store) as Peer) <= gradeMax);
-  const holders = placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
+  const { placement, peers, self, catalog } = context;
+  const lists = catalog.replicaListsIn(keys.namespace, keys.span);
+  // A change of the layout may reach its next phases while the pages are read, and other stores then show the keys.
+  const replicas = catalog.change ? undefined : new Set(storesBeside(lists));
+  const candidates = storesInRegionsOf(context, keys.namespace).filter((store) => replicas?.has(store) ?? true);
+  const ranks = new Map(candidates.map((store) => [store, failed?.has(store) ? Infinity : rankOf(context, store)]));
+  const rankIn = (store: StoreName): number => ranks.get(store) ?? Infinity;
   if (options.level === 'quorum') {
-    const live = holders
-      .flatMap((region) => region.stores.map(({ name }) => name))
-      .filter((store) => isLive(store) && (store !== self.store || isBootstrapped(store)));
-    const problem = quorumProblem(context, namespace, new Set(live));
+    const live = candidates.filter(
+      (store) => rankIn(store) < Infinity && (store !== self.store || context.bootstrap.isBootstrapped()),
+    );
+    const problem = quorumProblem(context, keys, new Set(live));
     if (problem) throw problem;
     return live;
   }
-  const distance = (region: RegionName): number => (region === self.region ? -1 : peers.rttMs(region));
-  const nearestFirst = [...holders].sort((a, b) => distance(a.name) - distance(b.name));
-  // Prefer stores that are not very slow, then those whose database answers, then any bootstrapped stores. The last resort is a store that
-  // is still being bootstrapped, although it lacks some keys.
-  for (const tests of [
-    [hasGrade(WELL), peers.own.links === WELL ? hasGrade(SLOW) : isWell],
-    [isWell],
-    [isBootstrapped],
-    [() => true],
-  ]) {
-    for (const region of nearestFirst) {
-      const live = tests
-        .map((isEnough) => region.stores.map(({ name }) => name).filter((store) => isLive(store) && isEnough(store)))
-        .find((stores) => coversRegion(context, namespace, region.name, new Set(stores), region.stores.length));
-      if (live) return live;
-    }
+  const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
+  const preferences = {
+    rankOf: rankIn,
+    rankBorne: peers.own.links === WELL ? SLOW : VERY_SLOW,
+    distanceOf: (region: RegionName) => (region === self.region ? -1 : (distances.get(region) as number)),
+  };
+  const chosen = new Map<StoreName, Replica>();
+  for (const list of lists) {
+    const sources = chooseSources(list, preferences);
+    if (sources.length === 0) throw noSourceReached(list);
+    for (const source of sources) chosen.set(source.store, source);
   }
-  throw new MeridianError(
-    'REPLICA_UNAVAILABLE',
-    'No region whose stores hold the whole namespace can be reached. Try again later.',
-    {
-      missingRegions: holders.map(({ name }) => name),
-    },
-  );
+  const isLikeChosen = (name: StoreName): boolean =>
+    [...chosen.values()].some(
+      ({ store, region }) => region === placement.regionOfStore(name) && rankIn(name) <= rankIn(store),
+    );
+  return candidates.filter((store) => chosen.has(store) || (catalog.change !== undefined && isLikeChosen(store)));
 }
 
-function coversRegion(
-  context: Dependencies,
-  namespace: Namespace,
-  region: RegionName,
-  live: ReadonlySet<StoreName>,
-  stores: number,
-): boolean {
-  // All stores of a region together hold every key, except during a layout change, when the region may not have received its keys yet, or
-  // may have given them up already.
-  if (live.size === stores && !context.catalog.layout.isChanging) return true;
-  if (live.size === 0) return false;
-  return everyPartition((partition) =>
-    context.catalog
-      .replicasAt(namespace, partition)
-      .some((replica) => replica.region === region && live.has(replica.store)),
-  );
+function storesInRegionsOf({ placement }: Dependencies, namespace: Namespace): readonly StoreName[] {
+  return placement.allStores().flatMap(({ name, region }) => (replicasPerRegion(namespace, region) > 0 ? [name] : []));
 }
 
-/** Returns QUORUM_UNAVAILABLE unless these stores form a quorum for every partition of the namespace. */
+function rankOf({ bootstrap, peers, self, status }: Dependencies, store: StoreName): number {
+  if (store === self.store) {
+    if (status.isStoreReadable) return WELL;
+    return bootstrap.isBootstrapped() ? NOT_SERVING : INCOMPLETE;
+  }
+  const peer = peers.ofStore(store);
+  if (!peer || !peers.isStoreLive(store)) return Infinity;
+  if (!peer.isBootstrapped) return INCOMPLETE;
+  return peer.isServing ? peers.pastGradeOf(peer) : NOT_SERVING;
+}
+
+/** Returns QUORUM_UNAVAILABLE unless these stores form a quorum for every partition of the keys. */
 export function quorumProblem(
-  context: Dependencies,
-  namespace: Namespace,
+  { catalog }: Pick<NodeContext, 'catalog'>,
+  { namespace, span }: ListedKeys,
   reachable: ReadonlySet<StoreName>,
 ): MeridianError | undefined {
-  let problem: MeridianError | undefined;
-  everyPartition((partition) => {
-    const replicas = context.catalog.replicasAt(namespace, partition);
-    const quorum = context.catalog.quorum(replicas);
+  for (const replicas of catalog.replicaListsIn(namespace, span)) {
+    const quorum = catalog.quorum(replicas);
     const missing = replicas.filter(({ store }) => !reachable.has(store));
     const reached = replicas.length - missing.length;
-    if (isEnough(quorum, { size: reached, has: (store) => reachable.has(store) })) return true;
-    problem = quorumUnavailable(quorum, reached, missing, 'Nothing was read.');
-    return false;
-  });
-  return problem;
-}
-
-function everyPartition(holds: (partition: Partition) => boolean): boolean {
-  for (let partition = 0; partition < PARTITIONS; partition++) if (!holds(partition as Partition)) return false;
-  return true;
+    if (!isEnough(quorum, { size: reached, has: (store) => reachable.has(store) }))
+      return quorumUnavailable(quorum, reached, missing, 'Nothing was read.');
+  }
+  return undefined;
 }

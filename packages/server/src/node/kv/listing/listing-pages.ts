@@ -1,6 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { keyOrder, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
-import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { type Call, listedResult, SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
 import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
@@ -18,14 +17,13 @@ import type { Hop } from '../../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { storeWithin } from '../../store/health/readiness.ts';
 import { edgeBeyond, isBeforeEdge } from './direction.ts';
-import { quorumProblem, storesToAsk } from './listed-stores.ts';
+import { type ListedKeys, quorumProblem, storesToAsk } from './listed-stores.ts';
 import type { ListingPage, LocalPages, PageRange } from './local-pages.ts';
 
 type Dependencies = ClusterView &
   Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'placement' | 'status'>;
 
-export interface ListingPageRequest extends PageRange {
-  readonly namespace: Namespace;
+export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly isReverse: boolean;
   readonly token: SessionToken;
   readonly options: RunningRequest;
@@ -122,24 +120,24 @@ export class ListingPages {
     stores: readonly StoreName[],
     request: ListingPageRequest,
   ): Promise<{ readonly pages: ReadonlyMap<StoreName, ListingPage>; readonly failed: readonly StoreName[] }> {
-    const { namespace, options } = request;
-    const isQuorum = options.level === 'quorum';
+    const isQuorum = request.options.level === 'quorum';
     const pages = new Map<StoreName, ListingPage>();
     const failed: StoreName[] = [];
     return new Promise((resolve, reject) => {
       const onPage = (store: StoreName, page: ListingPage): void => {
         pages.set(store, page);
-        const isEnough = isQuorum
-          ? quorumProblem(this.#context, namespace, new Set(pages.keys())) === undefined
-          : pages.size === stores.length;
+        const problem = isQuorum ? quorumProblem(this.#context, request, new Set(pages.keys())) : undefined;
+        const isEnough = isQuorum ? problem === undefined : pages.size === stores.length;
         // Resolve with copies, so that pages that arrive later do not change the result.
         if (isEnough) resolve({ pages: new Map(pages), failed: [...failed] });
+        // The keys may have got other replicas since the stores were chosen.
+        else if (problem && pages.size + failed.length === stores.length) reject(problem);
       };
       const onFailure = (store: StoreName, reason: unknown): void => {
         failed.push(store);
         request.failed.add(store);
         const left = stores.filter((one) => !failed.includes(one));
-        const problem = isQuorum ? quorumProblem(this.#context, namespace, new Set(left)) : reason;
+        const problem = isQuorum ? quorumProblem(this.#context, request, new Set(left)) : reason;
         if (problem !== undefined) reject(problem as Error);
       };
       for (const store of stores)
@@ -171,12 +169,13 @@ export class ListingPages {
    * How long a listing waits for a page from this node's own store. The wait is cut short if the store is a shared database and other
    * stores can serve the listing instead.
    */
-  #ownTimeoutMs({ namespace, options, failed }: ListingPageRequest): number {
+  #ownTimeoutMs(request: ListingPageRequest): number {
+    const { options, failed } = request;
     const { store, self } = this.#context;
     const { leftMs } = options.deadline;
     if (!store.shared || options.level === 'quorum') return leftMs;
     try {
-      storesToAsk(this.#context, namespace, options, new Set([...failed, self.store]));
+      storesToAsk(this.#context, request, options, new Set([...failed, self.store]));
     } catch {
       return leftMs;
     }

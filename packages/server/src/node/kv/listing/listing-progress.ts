@@ -59,6 +59,7 @@ export function pageRequest(
   const { hops, failed, rounds } = progress;
   return {
     namespace,
+    span,
     ...restOf(span, edge, isReverse),
     isReverse,
     rowsMax,

@@ -141,7 +141,7 @@ export class Listing implements ListingService {
     try {
       let stores: readonly StoreName[] = [];
       await this.#queue.run(range.limit, options.deadline, () => {
-        stores = storesToAsk(this.#context, namespace, options);
+        stores = storesToAsk(this.#context, progress, options);
         return this.#run(progress, stores);
       });
       ensureMayRead(this.#context);
@@ -298,9 +298,10 @@ export class Listing implements ListingService {
    * Chooses other stores to read from after one has failed. Returns `undefined` if there are none, and at level quorum, where all were
    * asked already.
    */
-  #otherStores({ namespace, options, failed }: ListingProgress): readonly StoreName[] | undefined {
+  #otherStores(progress: ListingProgress): readonly StoreName[] | undefined {
+    const { options, failed } = progress;
     if (options.level === 'quorum' || failed.size === 0 || options.deadline.isOver) return undefined;
-    return orUndefined(() => storesToAsk(this.#context, namespace, options, failed));
+    return orUndefined(() => storesToAsk(this.#context, progress, options, failed));
   }
 
   /** Adds items from the stores' merged pages to the listing's answer, until the answer is full. */

@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
+import { storesBeside } from '@meridian/core/cluster/placement/sources';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { VectorEntries } from '@meridian/core/protocol/message-fields';
@@ -20,7 +21,7 @@ import { notReady, storeUnreadable } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
-import { rowStalenessMs } from '../../store/freshness/staleness.ts';
+import { isWrittenByReplicasOnly, rangeStalenessMs } from '../../store/freshness/staleness.ts';
 import { untilReady } from '../../store/health/readiness.ts';
 import type { Strong } from '../../strong/strong.ts';
 import { edgeBeyond } from './direction.ts';
@@ -30,12 +31,14 @@ type Dependencies = Pick<
   NodeContext,
   | 'appliedSequences'
   | 'askToWrite'
+  | 'bootstrap'
   | 'catalog'
   | 'clock'
   | 'clusterClock'
   | 'lostKeys'
   | 'peers'
   | 'placement'
+  | 'self'
   | 'sleeps'
   | 'status'
   | 'store'
@@ -91,10 +94,10 @@ export class LocalPages {
     // Rows from an outdated disk must not count toward a majority. So if the caller asks for it, wait until this store has verified that it
     // lost no writes.
     if (mustBeCurrent) await untilReady(this.#context, deadline, notReady);
-    if (cover && cover.size > 0) await this.#waitFor(cover, range.from, deadline);
+    if (cover && cover.size > 0) await this.#waitFor(cover, range, deadline);
     if (kind !== 'for comparison') this.#context.lostKeys.refuse(range.from, range.to);
     const countedBefore = counts();
-    const behindMs = rowStalenessMs(this.#context, namespaceIdOf(range.from));
+    const behindMs = rangeStalenessMs(this.#context, range);
     const page = await this.#read(range, kind).catch((error: unknown) => {
       throw error instanceof StoreFailedError ? storeUnreadable() : error;
     });
@@ -133,15 +136,9 @@ export class LocalPages {
     return { rows: rows.map(shown), until, seen };
   }
 
-  async #waitFor(cover: SessionToken, from: RecordKey, deadline: Deadline): Promise<void> {
-    const { appliedSequences, catalog, placement } = this.#context;
-    const namespace = catalog.byId(namespaceIdOf(from));
-    const matters = (name: StoreName): boolean => {
-      const region = placement.regionOfStore(name);
-      if (region === undefined || namespace === 'dropped') return false;
-      // A namespace that this node does not know yet may be in any region.
-      return namespace === undefined || replicasPerRegion(namespace, region) > 0;
-    };
+  async #waitFor(cover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
+    const { appliedSequences } = this.#context;
+    const matters = this.#writersOf(span);
     const isCovered = await appliedSequences.wait(
       () => appliedSequences.isListingCovered(cover, matters),
       deadline.leftMs,
@@ -151,6 +148,22 @@ export class LocalPages {
         'SESSION_NOT_COVERED',
         'A store that is needed for this listing lacks something that this session has seen. Try again later.',
       );
+  }
+
+  /** Tells the stores that may have written this store's keys in a range. */
+  #writersOf(span: KeySpan): (name: StoreName) => boolean {
+    const { catalog, placement, self } = this.#context;
+    const namespace = catalog.byId(namespaceIdOf(span.from));
+    if (namespace === 'dropped') return () => false;
+    if (namespace && isWrittenByReplicasOnly(this.#context, namespace)) {
+      const writers = new Set(storesBeside(catalog.replicaListsIn(namespace, span), self.store));
+      return (name) => writers.has(name);
+    }
+    return (name) => {
+      const region = placement.regionOfStore(name);
+      // A namespace that this node does not know yet may be in any region.
+      return region !== undefined && (namespace === undefined || replicasPerRegion(namespace, region) > 0);
+    };
   }
 
   /**

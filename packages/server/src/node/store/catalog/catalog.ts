@@ -10,10 +10,16 @@ import { type Replica, shareRegion } from '@meridian/core/cluster/placement/by-d
 import { type ChangingPlacement, storesOf } from '@meridian/core/cluster/placement/changing-placement';
 import type { Side } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace, Placed } from '@meridian/core/cluster/placement/namespace';
-import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import {
+  ALL_PARTITIONS,
+  isInOnePartition,
+  type Partition,
+  partitionOf,
+} from '@meridian/core/cluster/placement/partition';
 import { type PlacementTable, replicasIn } from '@meridian/core/cluster/placement/placement-table';
 import { haveSameStores, isAsStrict, majorityOf, type Quorum } from '@meridian/core/cluster/placement/quorum';
 import type { Hashes } from '../../../ports/hash.ts';
+import type { KeySpan } from '../../../ports/store.ts';
 import { KnownDefinitions } from './known-definitions.ts';
 
 /**
@@ -44,6 +50,7 @@ export class Catalog extends KnownDefinitions {
   #wholeHolders = new WeakMap<Namespace, Map<StoreName, boolean>>();
   /** The replicas of a namespace's keys, if they are the same for every key; else `null`. */
   #commonReplicasOf = new WeakMap<Namespace, readonly Replica[] | null>();
+  #replicaLists = new WeakMap<Namespace, readonly (readonly Replica[])[]>();
   #byRegion = new WeakMap<readonly Replica[], Map<RegionName, readonly Replica[]>>();
   /** The placement during a layout change. `undefined` while no change is in progress. */
   change: ChangingPlacement | undefined;
@@ -70,6 +77,7 @@ export class Catalog extends KnownDefinitions {
     this.hasRegionOfSeveralStores = shareRegion(this.#everyStore);
     this.#wholeHolders = new WeakMap();
     this.#commonReplicasOf = new WeakMap();
+    this.#replicaLists = new WeakMap();
     this.#byRegion = new WeakMap();
     this.placeAgain();
   }
@@ -165,6 +173,19 @@ export class Catalog extends KnownDefinitions {
   replicasAt(namespace: Namespace, partition: Partition, side?: Side): readonly Replica[] {
     const placed = this.#latest(namespace);
     return this.change?.replicas(placed, partition, side) ?? this.#placement.replicas(placed.placement, partition);
+  }
+
+  /** The different lists of replicas that serve the keys of a namespace, or those in a range of it. */
+  replicaListsIn(namespace: Namespace, span?: KeySpan): readonly (readonly Replica[])[] {
+    if (span && isInOnePartition(span.from, span.to, namespace.partitionBy))
+      return [this.replicasAt(namespace, this.partitionIn(namespace, span.from))];
+    const placed = this.#latest(namespace);
+    let lists = this.#replicaLists.get(placed);
+    if (!lists) {
+      lists = [...new Set(ALL_PARTITIONS.map((partition) => this.replicasAt(placed, partition)))];
+      this.#replicaLists.set(placed, lists);
+    }
+    return lists;
   }
 
   /** Whether the store gets the writes of this partition of a namespace. */

@@ -1,11 +1,14 @@
-import type { NamespaceId } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { isInOnePartition } from '@meridian/core/cluster/placement/partition';
+import type { KeySpan } from '../../../ports/store.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import { UNFLAGGED_MS } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../catalog/catalog.ts';
 import type { NodeContext } from '../context.ts';
 
 type Dependencies = Pick<NodeContext, 'peers' | 'clock' | 'sleeps' | 'catalog'>;
+type RowDependencies = Dependencies & Pick<NodeContext, 'bootstrap'>;
 
 /**
  * An upper bound on this store's replication lag: how long ago it was last known to hold everything that the namespace's other replicas
@@ -16,11 +19,38 @@ export function stalenessMs(context: Dependencies, id?: NamespaceId): number | n
 }
 
 /**
- * How stale this store's rows are. In a strong namespace, `stalenessMs` counts a value once this node has heard that it was chosen, but the
+ * Whether only the replicas of a key can have writes of it that this store lacks. That is not so while keys move between stores, nor in a
+ * strong namespace, where the coordinator of a transaction also proposes keys that it does not hold.
+ */
+export function isWrittenByReplicasOnly(
+  { catalog, bootstrap }: Pick<NodeContext, 'catalog' | 'bootstrap'>,
+  namespace: NamespaceKind | undefined,
+): boolean {
+  return namespace?.mode === 'eventual' && !catalog.change && bootstrap.isBootstrapped();
+}
+
+/**
+ * How stale this store's row of a key is. In a strong namespace, `stalenessMs` counts a value once this node has heard that it was chosen, but the
  * value itself may come later, at worst by replication. So only a reader that checks its key for such a value may state that shorter time.
  */
-export function rowStalenessMs(context: Dependencies, id: NamespaceId): number | null {
-  const namespace = namespaceOf(context, id);
+export function rowStalenessMs(context: RowDependencies, key: RecordKey): number | null {
+  const { catalog } = context;
+  const namespace = namespaceOf(context, namespaceIdOf(key));
+  if (!catalog.hasRegionOfSeveralStores || !isWrittenByReplicasOnly(context, namespace))
+    return anyRowStalenessMs(context, namespace);
+  const writers = catalog.replicas(key).map(({ store }) => store);
+  return stalenessMsIn(context, namespace, writers);
+}
+
+/** Like `rowStalenessMs`, for all rows in a range of keys. */
+export function rangeStalenessMs(context: RowDependencies, { from, to }: KeySpan): number | null {
+  const namespace = namespaceOf(context, namespaceIdOf(from));
+  return isInOnePartition(from, to, namespace?.partitionBy)
+    ? rowStalenessMs(context, from)
+    : anyRowStalenessMs(context, namespace);
+}
+
+function anyRowStalenessMs(context: Dependencies, namespace: Namespace | undefined): number | null {
   const behindMs = stalenessMsIn(context, namespace);
   return behindMs !== null && namespace?.mode === 'strong' ? behindMs + UNFLAGGED_MS : behindMs;
 }
@@ -33,15 +63,19 @@ function namespaceOf({ catalog }: Dependencies, id: NamespaceId | undefined): Na
 /** All that the staleness of a namespace depends on. */
 export type NamespaceKind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
 
-/** Like `stalenessMs`, for namespaces that need not exist. */
+/** Like `stalenessMs`, for namespaces that need not exist. With `writers`, only the writes of these stores count. */
 export function stalenessMsIn(
   { peers, clock, sleeps }: Pick<NodeContext, 'peers' | 'clock' | 'sleeps'>,
   namespace: NamespaceKind | undefined,
+  writers?: readonly StoreName[],
 ): number | null {
   const ofRegisters = namespace?.mode === 'strong';
   let oldestMs = Number.POSITIVE_INFINITY;
-  for (const [, nodes] of peers.otherStores()) {
-    if (namespace && replicasPerRegion(namespace, (nodes[0] as Peer).region) === 0) continue;
+  const stores = writers?.map((name) => [name, peers.nodesOf(name)] as const) ?? peers.otherStores();
+  for (const [, nodes] of stores) {
+    const node = nodes[0];
+    if (!node || peers.sharesStore(node)) continue;
+    if (namespace && replicasPerRegion(namespace, node.region) === 0) continue;
     const latestMs = latest(nodes, ofRegisters);
     if (latestMs === undefined) return null;
     oldestMs = Math.min(oldestMs, ofRegisters ? registersFreshAtMs(nodes, latestMs) : latestMs);
