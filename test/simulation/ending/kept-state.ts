@@ -46,6 +46,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   Membership: '#origins',
   NamespaceQuotas: '#reported #told',
   Peer: 'applied problems slowLinks troubledLinks',
+  PeerDigests: '#slots',
   PeerMessages: '#strangers',
   Peers: '*',
   PendingComparisons: '#comparedStates #lastStates #timeoutsMs',

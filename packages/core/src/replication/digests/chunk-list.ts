@@ -1,11 +1,4 @@
-import {
-  compareKeys,
-  endOfNamespace,
-  type NamespaceId,
-  type RecordKey,
-  recordKey,
-  type StoreName,
-} from '../../base/ids.ts';
+import { compareKeys, endOfNamespace, type NamespaceId, type RecordKey, recordKey } from '../../base/ids.ts';
 import type { ChunkReading } from './chunk-reading.ts';
 
 /**
@@ -15,11 +8,8 @@ import type { ChunkReading } from './chunk-reading.ts';
 export interface Chunk {
   /** The last key of the chunk. For the last chunk, it is the end of the namespace. */
   readonly upTo: RecordKey;
-  /**
-   * The sum of the rows' digests, kept separately for each set of replicas, so that two stores can compare only the keys that
-   * both hold.
-   */
-  readonly digests: Map<readonly { readonly store: StoreName }[], bigint>;
+  /** A sum of the rows' digests for each peer, so that two stores can compare only the keys that both hold. See `PeerDigests`. */
+  digests: BigUint64Array;
   /** How many keys have a live value. `bytes` is the size of their rows, with values uncompressed. */
   keys: number;
   bytes: number;
@@ -31,10 +21,12 @@ export interface Chunk {
   readonly scannedAtMs: number;
 }
 
+const NO_DIGESTS = new BigUint64Array(0);
+
 export function emptyChunk(upTo: RecordKey, scannedAtMs: number): Chunk {
   return {
     upTo,
-    digests: new Map(),
+    digests: NO_DIGESTS,
     keys: 0,
     bytes: 0,
     expiring: 0,

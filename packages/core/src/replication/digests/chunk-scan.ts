@@ -3,11 +3,12 @@ import type { Replica } from '../../cluster/placement/by-distance.ts';
 import { isIdempotencyRecordKey } from '../../consensus/transactions/idempotency-records.ts';
 import { countedUntilMs, plainLengthOf, transactedLengthOf } from '../stored-record.ts';
 import type { Chunk } from './chunk-list.ts';
+import type { PeerDigests } from './peer-digests.ts';
 import { agreedBytes, type Hashes64, rowDigest } from './row-digest.ts';
 
 /**
  * The average number of keys in a chunk, a range of adjacent keys whose digest stores compare in anti-entropy repair. If the digests
- * differ, the stores compare every key of the chunk. Each chunk takes about 300 bytes of memory.
+ * differ, the stores compare every key of the chunk. Each chunk takes about 400 bytes of memory, and 8 more per peer.
  */
 export const CHUNK_KEYS = 512;
 
@@ -28,8 +29,9 @@ export interface ScanRules {
   readonly hashes: Hashes64;
   /** The average number of keys in a chunk: `CHUNK_KEYS`, or fewer in tests. */
   readonly chunkKeys: number;
-  /** Returns the replicas of a key. Equal lists must be the same array object, because a chunk's digests are kept in a `Map` by list. */
+  /** Returns the stores that hold a key. */
   readonly replicas: (key: RecordKey) => readonly Replica[];
+  readonly digests: PeerDigests;
   readonly onDamaged: (key: RecordKey) => void;
 }
 
@@ -42,17 +44,13 @@ export function countRow(
   chunk: Chunk,
   { key, keyHash, record }: { readonly key: RecordKey; readonly keyHash: bigint; readonly record: Uint8Array },
   sign: 1 | -1,
-  { hashes, replicas }: ScanRules,
+  { hashes, replicas, digests }: ScanRules,
   wallMs: number,
 ): void {
   const agreed = agreedBytes(record);
   if (!agreed) return;
-  const holders = replicas(key);
-  const before = chunk.digests.get(holders) ?? 0n;
   const digest = rowDigest(keyHash, agreed, hashes);
-  const sum = BigInt.asUintN(64, sign > 0 ? before + digest : before - digest);
-  if (sum === 0n) chunk.digests.delete(holders);
-  else chunk.digests.set(holders, sum);
+  digests.add(chunk, replicas(key), sign > 0 ? digest : -digest);
 
   // The figures include exactly the values that end at `expiresAtMs` or later.
   const untilMs = countedUntilMs(key, record);

@@ -14,6 +14,7 @@ import { encodeRecord } from '../../record/codec/record-codec.ts';
 import { dot, record, sibling } from '../../record/entries/record.testing.ts';
 import { type Chunk, ChunkList, emptyChunk } from './chunk-list.ts';
 import { countRow, endsChunk, type ScanRules } from './chunk-scan.ts';
+import { PeerDigests } from './peer-digests.ts';
 import { decodeRanges, differingRanges, encodeRanges, type Pair, rangesOf } from './range-digests.ts';
 
 const ID = 'shop.1' as NamespaceId;
@@ -24,29 +25,33 @@ const replicasOf = (...stores: StoreName[]) => stores.map((store) => ({ store, r
 const LISTS = [replicasOf(LEFT, RIGHT), replicasOf(LEFT, OTHER), replicasOf(OTHER, LEFT, RIGHT), replicasOf(RIGHT)];
 
 const hashes = { text: testHash, bytes: (bytes: Uint8Array) => testHash(bytes.toHex()) };
-const rules: ScanRules = {
+const rules: Omit<ScanRules, 'digests'> = {
   hashes,
   chunkKeys: 4,
   replicas: (key) => LISTS[Number(testHash(key) >> 60n) % LISTS.length] as readonly Replica[],
   onDamaged: () => expect.fail('no row is damaged'),
 };
 const isOn = (key: RecordKey, store: StoreName) => rules.replicas(key).some((replica) => replica.store === store);
-const pair: Pair = {
-  stores: [LEFT, RIGHT],
+const DIGESTS = new Map([LEFT, RIGHT].map((store) => [store, new PeerDigests(store)]));
+const pairAt = (self: StoreName, peer: StoreName): Pair => ({
+  digestOf: (chunk) => DIGESTS.get(self)!.sharedWith(peer, chunk),
   isShared: (key) => isOn(key, LEFT) && isOn(key, RIGHT),
   hash: testHash,
-};
+});
+const pair = pairAt(LEFT, RIGHT);
 
 type Rows = ReadonlyMap<RecordKey, number>;
 
 function chunksOf(rows: Rows, store: StoreName): readonly Chunk[] {
   const list = new ChunkList(ID);
+  const own = { ...rules, digests: DIGESTS.get(store)! };
   let after = START;
   let chunk = emptyChunk(START, 0);
   for (const [key, version] of [...rows].sort(([left], [right]) => compareKeys(left, right))) {
-    if (!isOn(key, store)) continue;
+    // The left store also has rows that it has given away.
+    if (!isOn(key, store) && store !== LEFT) continue;
     const keyHash = hashes.text(key);
-    countRow(chunk, { key, keyHash, record: encodeRecord(record([sibling(dot('a.1', version))])) }, 1, rules, 0);
+    countRow(chunk, { key, keyHash, record: encodeRecord(record([sibling(dot('a.1', version))])) }, 1, own, 0);
     if (!endsChunk(keyHash, rules.chunkKeys)) continue;
     list.put(after, { ...chunk, upTo: key }, false);
     after = key;
@@ -72,7 +77,7 @@ describe('digests of ranges', () => {
           else right.set(key, version);
         }
         const whole = { after: START, upTo: endOfNamespace(ID) };
-        const sent = decodeRanges(encodeRanges(rangesOf(chunksOf(right, RIGHT), pair, keys)));
+        const sent = decodeRanges(encodeRanges(rangesOf(chunksOf(right, RIGHT), pairAt(RIGHT, LEFT), keys)));
         const found = differingRanges(whole, chunksOf(left, LEFT), sent, pair);
         const different = [...new Set([...left.keys(), ...right.keys()])].filter(
           (key) => pair.isShared(key) && left.get(key) !== right.get(key),

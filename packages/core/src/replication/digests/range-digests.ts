@@ -3,7 +3,7 @@
 // added.
 
 import { MalformedBytes } from '../../base/bytes.ts';
-import { compareKeys, type RecordKey, type StoreName } from '../../base/ids.ts';
+import { compareKeys, type RecordKey } from '../../base/ids.ts';
 import type { Chunk } from './chunk-list.ts';
 
 /** The digest of a range of keys. The range starts after the previous one in the list, and ends with the last key of a chunk. */
@@ -15,7 +15,8 @@ export interface RangeDigest {
 
 /** Two stores that compare the keys that both hold. */
 export interface Pair {
-  readonly stores: readonly [StoreName, StoreName];
+  /** The digest of those keys in one of this store's chunks. */
+  readonly digestOf: (chunk: Chunk) => bigint;
   readonly isShared: (key: RecordKey) => boolean;
   readonly hash: (text: string) => bigint;
 }
@@ -29,7 +30,7 @@ export function rangesOf(chunks: readonly Chunk[], pair: Pair, keys: number): re
   const ranges: RangeDigest[] = [];
   let digest = 0n;
   chunks.forEach((chunk, at) => {
-    digest += sharedDigest(chunk, pair);
+    digest += pair.digestOf(chunk);
     const end = pair.hash(chunk.upTo);
     const isEnd = at === chunks.length - 1 || (end % BigInt(keys) === 0n && pair.isShared(chunk.upTo));
     if (!isEnd) return;
@@ -37,13 +38,6 @@ export function rangesOf(chunks: readonly Chunk[], pair: Pair, keys: number): re
     digest = 0n;
   });
   return ranges;
-}
-
-function sharedDigest({ digests }: Chunk, { stores }: Pair): bigint {
-  let sum = 0n;
-  for (const [replicas, digest] of digests)
-    if (stores.every((name) => replicas.some(({ store }) => store === name))) sum += digest;
-  return sum;
 }
 
 /** Keys above `after`, up to `upTo`. */
@@ -70,7 +64,7 @@ export function differingRanges(
   let digest = 0n;
   let next = 0;
   for (const chunk of chunks) {
-    digest += sharedDigest(chunk, pair);
+    digest += pair.digestOf(chunk);
     const place = places.get(pair.hash(chunk.upTo));
     if (place === undefined || place < next) continue;
     let their = 0n;

@@ -129,9 +129,9 @@ export async function answerDigests(
 }
 
 function pairWith(context: Dependencies, other: StoreName): Pair {
-  const { self, catalog, hashes } = context;
+  const { storeChunks, catalog, hashes } = context;
   return {
-    stores: [self.store, other],
+    digestOf: (chunk) => storeChunks.digests.sharedWith(other, chunk),
     isShared: (key) => catalog.isHeldHere(key) && catalog.isHeldBy(other, key),
     hash: hashes.text,
   };

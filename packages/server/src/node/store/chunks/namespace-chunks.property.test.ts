@@ -3,6 +3,7 @@ import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
+import { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
@@ -12,7 +13,8 @@ import { NamespaceChunks } from './namespace-chunks.ts';
 
 const ID = 'shop.1' as NamespaceId;
 const END = endOfNamespace(ID);
-const REPLICAS: readonly Replica[] = [{ store: 'us-1' as StoreName, region: 'us' as Replica['region'] }];
+const REPLICAS: readonly Replica[] = ['us-1', 'us-2'].map((store) => ({ store, region: 'us' }) as Replica);
+const DIGESTS = new PeerDigests('us-1' as StoreName);
 
 /** Reads pages of a few rows, and takes its time before and after each. */
 function slowReader({ store, time }: StoreAlone): Store {
@@ -26,16 +28,24 @@ function slowReader({ store, time }: StoreAlone): Store {
 }
 
 function chunksOn(alone: StoreAlone, store: Store = alone.store, wallMs = () => 0): NamespaceChunks {
-  const rules = { hashes: xxh3Hashes, chunkKeys: 4, replicas: () => REPLICAS, onDamaged: () => undefined };
+  const rules = {
+    hashes: xxh3Hashes,
+    chunkKeys: 4,
+    replicas: () => REPLICAS,
+    digests: DIGESTS,
+    onDamaged: () => undefined,
+  };
   return new NamespaceChunks(ID, { store, clock: alone.clock, wallMs, rules });
 }
 
-async function upToDate(chunks: NamespaceChunks): Promise<readonly Omit<Chunk, 'scannedAtMs'>[]> {
-  const found: Omit<Chunk, 'scannedAtMs'>[] = [];
+type Figures = Omit<Chunk, 'scannedAtMs' | 'digests'> & { readonly digest: bigint };
+
+async function upToDate(chunks: NamespaceChunks): Promise<readonly Figures[]> {
+  const found: Figures[] = [];
   for (let after = recordKey(ID, ''); after !== END; ) {
     const { chunk } = await chunks.next(after);
-    const { scannedAtMs: _scannedAtMs, ...rest } = chunk;
-    found.push(rest);
+    const { scannedAtMs: _scannedAtMs, digests: _digests, ...rest } = chunk;
+    found.push({ ...rest, digest: DIGESTS.sharedWith('us-2' as StoreName, chunk) });
     after = chunk.upTo;
   }
   return found;
@@ -100,9 +110,9 @@ describe('the chunks of a namespace', () => {
         }
         await Promise.all(running);
         // A chunk has the values that end at its `expiresAtMs` or later. The background task scans it again when that time has come.
-        for (const { upTo, digests, keys, bytes, expiring, expiresAtMs } of await upToDate(chunks)) {
+        for (const { upTo, digest, keys, bytes, expiring, expiresAtMs } of await upToDate(chunks)) {
           const anew = await upToDate(chunksOn(alone, store, () => Math.min(expiresAtMs - 1, Number.MAX_VALUE)));
-          expect(anew.find((chunk) => chunk.upTo === upTo)).toMatchObject({ digests, keys, bytes, expiring });
+          expect(anew.find((chunk) => chunk.upTo === upTo)).toMatchObject({ digest, keys, bytes, expiring });
         }
         expect(chunks.list.keys).toBe((await upToDate(chunks)).reduce((sum, { keys }) => sum + keys, 0));
       });

@@ -1,15 +1,14 @@
 // The digests of a store, as a node leaves them for its next start. Without them, it would read the whole store again.
 
 import type { NamespaceId, RecordKey, StoreName } from '@meridian/core/base/ids';
-import type { Chunk, ChunkList, PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
+import { type ChunkList, emptyChunk, type PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
+import type { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import { REPAIRED_NOTE, type Store } from '../../../ports/store.ts';
 
 /** Its first line names the state of the store. Each further line is a `SavedNamespace` in JSON. */
 const NOTE = 'namespace-chunks';
-/** Enough for about 100 million keys, if they all have the same replicas. The namespaces beyond it are scanned again. */
+/** Enough for about 100 million keys, if they all have the same replicas, or 12 million with 26 peers. The namespaces beyond it are scanned again. */
 const NOTE_LENGTH_MAX = 16 * 1024 * 1024;
-
-type Holders = Parameters<Chunk['digests']['get']>[0];
 
 type SavedChunk = readonly [
   upTo: RecordKey,
@@ -19,7 +18,7 @@ type SavedChunk = readonly [
   expiresAtMs: number | null,
   scannedAtWallMs: number,
   isStale: 0 | 1,
-  /** Each digest in hexadecimal, after the index of its replicas in `SavedNamespace.holders`. */
+  /** Each digest in hexadecimal, after the index of its stores in `SavedNamespace.holders`. */
   digests: readonly (readonly [number, string])[],
 ];
 
@@ -27,32 +26,48 @@ export interface SavedNamespace {
   readonly id: NamespaceId;
   /** Names the rules by which the chunks were scanned. Under other rules, they are worthless. */
   readonly rules: string;
+  /**
+   * Lists of stores. The digest of a chunk for two stores is the sum of its digests for all lists that have both. Release 0.8.0 saves a
+   * list for each set of replicas, and reads these lists by the same rule.
+   */
   readonly holders: readonly (readonly StoreName[])[];
   readonly chunks: readonly SavedChunk[];
 }
 
 /** `wallAheadMs` is the wall clock's time minus the monotonic one. */
-export function savedFormOf(id: NamespaceId, rules: string, list: ChunkList, wallAheadMs: number): SavedNamespace {
-  const places = new Map<Holders, number>();
-  const placeOf = (holders: Holders): number => places.get(holders) ?? places.set(holders, places.size).size - 1;
+export function savedFormOf(
+  id: NamespaceId,
+  rules: string,
+  list: ChunkList,
+  digests: PeerDigests,
+  wallAheadMs: number,
+): SavedNamespace {
+  const holders: (readonly StoreName[])[] = [];
+  const places = new Map<string, number>();
+  const placeOf = (peers: readonly StoreName[]): number => {
+    const name = peers.join(' ');
+    if (!places.has(name)) places.set(name, holders.push([digests.self, ...peers]) - 1);
+    return places.get(name) as number;
+  };
   const chunks = Array.from({ length: list.length }, (_none, at): SavedChunk => {
     const { chunk, isStale } = list.at(at) as PlacedChunk;
     const { upTo, keys, bytes, expiring, expiresAtMs, scannedAtMs } = chunk;
-    const digests = [...chunk.digests].map(([holders, sum]) => [placeOf(holders), sum.toString(16)] as const);
+    const sums = [...digests.peersByDigest(chunk)].map(([sum, peers]) => [placeOf(peers), sum.toString(16)] as const);
     const endMs = Number.isFinite(expiresAtMs) ? expiresAtMs : null;
-    return [upTo, keys, bytes, expiring, endMs, Math.round(scannedAtMs + wallAheadMs), isStale ? 1 : 0, digests];
+    return [upTo, keys, bytes, expiring, endMs, Math.round(scannedAtMs + wallAheadMs), isStale ? 1 : 0, sums];
   });
-  return { id, rules, holders: [...places.keys()].map((holders) => holders.map(({ store }) => store)), chunks };
+  return { id, rules, holders, chunks };
 }
 
 /** Fills a list that was never scanned. */
-export function restoreChunks(list: ChunkList, saved: SavedNamespace, wallAheadMs: number): void {
-  const holders = saved.holders.map((stores): Holders => stores.map((store) => ({ store })));
+export function restoreChunks(list: ChunkList, saved: SavedNamespace, digests: PeerDigests, wallAheadMs: number): void {
+  const holders = saved.holders.map((stores) => stores.map((store) => ({ store })));
   let { after } = list.at(0) as PlacedChunk;
   for (const [upTo, keys, bytes, expiring, endMs, scannedAtWallMs, isStale, sums] of saved.chunks) {
-    const digests = new Map(sums.map(([place, sum]) => [holders[place] as Holders, BigInt(`0x${sum}`)]));
-    const [expiresAtMs, scannedAtMs] = [endMs ?? Number.POSITIVE_INFINITY, scannedAtWallMs - wallAheadMs];
-    list.put(after, { upTo, digests, keys, bytes, expiring, expiresAtMs, scannedAtMs }, isStale === 1);
+    const expiresAtMs = endMs ?? Number.POSITIVE_INFINITY;
+    const chunk = { ...emptyChunk(upTo, scannedAtWallMs - wallAheadMs), keys, bytes, expiring, expiresAtMs };
+    for (const [place, sum] of sums) digests.add(chunk, holders[place] ?? [], BigInt(`0x${sum}`));
+    list.put(after, chunk, isStale === 1);
     after = upTo;
   }
 }

@@ -1,8 +1,9 @@
-import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-scan';
+import { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import type { Clock, WallClock } from '../../../ports/clock.ts';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { RowChange, Store, StoreCommit } from '../../../ports/store.ts';
@@ -35,6 +36,7 @@ export interface Usage {
 
 export interface StoreChunksOptions {
   readonly store: Store;
+  readonly storeName: StoreName;
   readonly catalog: Catalog;
   readonly clock: Clock;
   /** The cluster's clock, which decides whether a value has expired. */
@@ -58,6 +60,7 @@ interface Scanned {
  * chunks as stale, and they are scanned again later.
  */
 export class StoreChunks {
+  readonly digests: PeerDigests;
   readonly #store: Store;
   readonly #catalog: Catalog;
   readonly #parts: ScanParts;
@@ -70,7 +73,8 @@ export class StoreChunks {
   readonly #saved: Map<NamespaceId, SavedNamespace>;
   readonly #budget = new AdjustingBudget();
 
-  constructor({ store, catalog, clock, clusterClock, hashes, chunkKeys, onDamaged }: StoreChunksOptions) {
+  constructor({ store, storeName, catalog, clock, clusterClock, hashes, chunkKeys, onDamaged }: StoreChunksOptions) {
+    this.digests = new PeerDigests(storeName);
     this.#store = store;
     this.#catalog = catalog;
     this.#scannedId = store.id;
@@ -80,6 +84,7 @@ export class StoreChunks {
       hashes,
       chunkKeys: chunkKeys ?? CHUNK_KEYS,
       replicas: (key: RecordKey) => catalog.holders(key),
+      digests: this.digests,
       onDamaged,
     };
     this.#parts = { store, clock, wallMs: () => clusterClock.wallMs(), rules };
@@ -109,8 +114,7 @@ export class StoreChunks {
   };
 
   /**
-   * Discards all digests and sizes after the layout has changed, because digests are kept per set of replicas, and keys may now have other
-   * replicas.
+   * Discards all digests and sizes after the layout has changed, because this store may now share other keys with each peer.
    */
   onLayoutChange(): void {
     // A node that has just started only learns here which layout it had.
@@ -148,7 +152,7 @@ export class StoreChunks {
     for (const id of this.namespaces()) {
       const list = this.of(id)?.list;
       const rules = list?.isScanned && list.length >= SAVED_CHUNKS_MIN && this.#rulesOf(id);
-      if (rules) yield savedFormOf(id, rules, list, this.#wallAheadMs);
+      if (rules) yield savedFormOf(id, rules, list, this.digests, this.#wallAheadMs);
     }
   }
 
@@ -214,7 +218,7 @@ export class StoreChunks {
     this.#saved.delete(id);
     if (placement === undefined) return undefined;
     const chunks = new NamespaceChunks(id, this.#parts);
-    if (saved && saved.rules === this.#rulesOf(id)) restoreChunks(chunks.list, saved, this.#wallAheadMs);
+    if (saved && saved.rules === this.#rulesOf(id)) restoreChunks(chunks.list, saved, this.digests, this.#wallAheadMs);
     this.#namespaces.set(id, { placement, chunks });
     return chunks;
   }

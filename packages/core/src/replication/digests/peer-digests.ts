@@ -1,0 +1,53 @@
+import type { StoreName } from '../../base/ids.ts';
+import type { Chunk } from './chunk-list.ts';
+
+type Holders = readonly { readonly store: StoreName }[];
+
+/**
+ * Reads and adjusts the digests of one store's chunks. A chunk has one digest per peer: the sum over the rows whose keys both stores hold.
+ * That takes eight bytes per peer, however many different lists of replicas the keys have.
+ */
+export class PeerDigests {
+  readonly self: StoreName;
+  /** Each peer's index in `Chunk.digests`. It never changes, because a comparison may still use chunks from before a layout change. */
+  readonly #slots = new Map<StoreName, number>();
+
+  constructor(self: StoreName) {
+    this.self = self;
+  }
+
+  /** Adds the digest of rows that `holders` have. A negative digest subtracts them. Rows that this store has given away count for no peer. */
+  add(chunk: Chunk, holders: Holders, digest: bigint): void {
+    if (!holders.some(({ store }) => store === this.self)) return;
+    for (const { store } of holders) {
+      if (store === this.self) continue;
+      const slot = this.#slotOf(store);
+      if (slot >= chunk.digests.length) {
+        const longer = new BigUint64Array(this.#slots.size);
+        longer.set(chunk.digests);
+        chunk.digests = longer;
+      }
+      // The array keeps the sum modulo 2^64.
+      chunk.digests[slot] = (chunk.digests[slot] as bigint) + digest;
+    }
+  }
+
+  /** The digest of the chunk's rows whose keys both this store and `peer` hold. */
+  sharedWith(peer: StoreName, { digests }: Chunk): bigint {
+    const slot = this.#slots.get(peer);
+    return slot === undefined ? 0n : (digests[slot] ?? 0n);
+  }
+
+  /** The chunk's digests other than zero, each with the peers that have it. */
+  peersByDigest(chunk: Chunk): ReadonlyMap<bigint, readonly StoreName[]> {
+    const peers = Map.groupBy(this.#slots.keys(), (peer) => this.sharedWith(peer, chunk));
+    peers.delete(0n);
+    return peers;
+  }
+
+  #slotOf(peer: StoreName): number {
+    const slot = this.#slots.get(peer) ?? this.#slots.size;
+    if (slot === this.#slots.size) this.#slots.set(peer, slot);
+    return slot;
+  }
+}
