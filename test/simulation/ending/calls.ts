@@ -12,7 +12,7 @@ import type { WatchSink } from '@meridian/server/node/service/watch';
 export interface Place {
   readonly service: Service;
   readonly namespace: string;
-  /** No key begins with it yet. It is a hash tag. */
+  /** No key begins with it yet. It begins with a hash tag. */
   readonly prefix: string;
   /** Whether the node's region has a replica of the namespace. */
   readonly isPlacedHere: boolean;

@@ -60,7 +60,9 @@ class Client {
     for (const pauseMs of PAUSES_MS) {
       await this.#cluster.time.sleep(pauseMs);
       const deletes = pauseMs === 0 || slow.some((line) => line.startsWith(DELETE));
-      slow = await this.#slowCallsIn(namespace, `{end-${this.#member.name}-${pauseMs}}`, deletes);
+      // All tries have one hash tag, and so the same replicas. Otherwise each could meet another store that has yet to learn a floor.
+      const prefix = `{end-${this.#member.name}-0}${pauseMs || ''}`;
+      slow = await this.#slowCallsIn(namespace, prefix, deletes);
       if (slow.length === 0) return;
     }
     throw this.#broken(`stays slow in ${namespace.name}: ${slow.join(', ')}`);
