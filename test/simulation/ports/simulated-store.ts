@@ -233,8 +233,11 @@ export class SimulatedStore implements Store {
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
     return this.#read(() => {
       const rows: StoredRow[] = [];
+      // All keys in the range begin with it. Checking that first makes a scan of one namespace among many much cheaper.
+      const prefix = commonPrefix(from, to);
       for (const row of this.#visible.rows.values()) {
-        if (compareKeys(row.key, from) >= 0 && compareKeys(row.key, to) < 0) rows.push(row);
+        if (row.key.startsWith(prefix) && compareKeys(row.key, from) >= 0 && compareKeys(row.key, to) < 0)
+          rows.push(row);
       }
       return page(
         rows.sort((left, right) => keyOrder(limits.isReverse)(left.key, right.key)),
@@ -372,4 +375,10 @@ export class SimulatedStore implements Store {
 /** A promise that never settles, as of a dead process. New for each call: a shared one would keep all its waiters in memory. */
 function never(): Promise<never> {
   return new Promise(() => undefined);
+}
+
+function commonPrefix(one: string, other: string): string {
+  let length = 0;
+  while (length < one.length && one[length] === other[length]) length++;
+  return one.slice(0, length);
 }

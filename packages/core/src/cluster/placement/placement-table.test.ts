@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { NodeName, RegionName, StoreName } from '../../base/ids.ts';
 import { testHash } from './hash.testing.ts';
 import type { Layout, LayoutRegion } from './layout.ts';
@@ -42,6 +42,23 @@ function table(): PlacementTable {
 }
 
 describe('replicas', () => {
+  it('are searched once for equal placements', () => {
+    const zoned = {
+      ...layout,
+      regions: layout.regions.map((one) => ({
+        ...one,
+        stores: one.stores.map((store) => ({ ...store, zone: store.name })),
+      })),
+    };
+    const own = new PlacementTable(zoned, testHash);
+    const search = vi.spyOn(own, 'zoneOf');
+    own.replicas({ 'us-east': 2, 'eu-central': 1 }, partitions[0]!);
+    expect(search).toHaveBeenCalled();
+    search.mockClear();
+    own.replicas({ 'eu-central': 1, 'us-east': 2 }, partitions[0]!);
+    expect(search).not.toHaveBeenCalled();
+  });
+
   it("for 'all' are one in each region, in the order of the layout", () => {
     for (const partition of partitions) {
       const regions = shared.replicas('all', partition).map((replica) => replica.region);

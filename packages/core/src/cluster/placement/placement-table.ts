@@ -30,6 +30,8 @@ export class PlacementTable {
   readonly #lists = new Map<string, readonly Replica[]>();
   readonly #replicasEverywhere = emptyPartitions();
   readonly #replicasByPlacement = new WeakMap<Exclude<Placement, 'all'>, ReplicasByPartition>();
+  /** Keyed by the number of replicas in each region. Each namespace has its own placement object, but most have equal ones. */
+  readonly #replicasByCounts = new Map<string, ReplicasByPartition>();
 
   constructor(
     layout: Layout,
@@ -124,7 +126,9 @@ export class PlacementTable {
     if (placement === 'all') return this.#replicasEverywhere;
     let known = this.#replicasByPlacement.get(placement);
     if (!known) {
-      known = emptyPartitions();
+      const counts = [...this.#rings.keys()].map((region) => replicasIn(placement, region)).join();
+      known = this.#replicasByCounts.get(counts) ?? emptyPartitions();
+      this.#replicasByCounts.set(counts, known);
       this.#replicasByPlacement.set(placement, known);
     }
     return known;

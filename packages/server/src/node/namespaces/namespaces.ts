@@ -13,6 +13,7 @@ import {
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_SETTINGS, checkSettings } from '@meridian/core/cluster/placement/namespace-settings';
+import { yieldToOthers } from '../runtime/timing.ts';
 import type { NamespaceChange, NamespaceService, NonAtomic } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { NotAtomic } from '../service/several-keys.ts';
@@ -23,7 +24,13 @@ import { invalidName, isNamespaceName, namespaceExists, namespaceNotFound } from
 import { ensureKnownToAll } from './new-settings.ts';
 import { ensureLasting, ensurePlacement, ensureRegions } from './placement-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'
+>;
+
+/** How many definitions a node begins to reread in one turn of the event loop. That many take a few milliseconds. */
+const READS_PER_TURN = 64;
 
 export type MoveNamespace = (namespace: Namespace, placement: Placement, options: RequestOptions) => Promise<void>;
 
@@ -97,7 +104,17 @@ export class Namespaces implements NamespaceService {
   /** Rereads from a quorum the definitions of all known namespaces, the tokens and roles, and the layout. @throws QUORUM_UNAVAILABLE */
   async refreshAll(options: RequestOptions): Promise<void> {
     const names = [...this.#context.catalog.all().map(({ name }) => name), ACCESS_NAME, LAYOUT_NAME];
-    await Promise.all(names.map((name) => this.#definitions.refresh(name, options)));
+    const slices: Promise<unknown>[] = [];
+    for (let at = 0; at < names.length; at += READS_PER_TURN) {
+      // Wait only for the event loop. Waiting for the responses would cost writers a round trip per slice.
+      if (at > 0) await yieldToOthers(this.#context.clock);
+      const reads = names.slice(at, at + READS_PER_TURN).map((name) => this.#definitions.refresh(name, options));
+      const slice = Promise.all(reads);
+      // Awaited below.
+      slice.catch(() => undefined);
+      slices.push(slice);
+    }
+    await Promise.all(slices);
   }
 
   /**

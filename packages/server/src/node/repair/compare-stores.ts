@@ -11,6 +11,7 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
 import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
@@ -158,12 +159,23 @@ export class StoreComparison implements ComparisonService {
     if (!peer || !peers.isLive(peer)) throw notReached([store]);
     const { sent, received } = counts;
     try {
-      for (const id of ids) await this.#compareNamespace({ peer, counts, options }, id, mayRecheck);
+      for (const id of this.#sharedAmong(ids, peer))
+        await this.#compareNamespace({ peer, counts, options }, id, mayRecheck);
     } catch (error) {
       throw error instanceof MeridianError ? error : notAnswered(peer);
     }
     metrics.recordsRepaired += counts.sent + counts.received - sent - received;
     metrics.comparisons += 1;
+  }
+
+  /** Leaves out the namespaces of which the peer and this store share no partition. Skipping many one by one would block the node. */
+  #sharedAmong(ids: readonly NamespaceId[], { storeName }: Peer): readonly NamespaceId[] {
+    const { catalog, self } = this.#context;
+    const shared = withSomePartition(catalog.held(), (namespace, partition) =>
+      [self.store, storeName].every((store) => catalog.isPartitionHeldBy(store, namespace, partition)),
+    );
+    const kept = new Set([CATALOG_NAMESPACE, ...shared.map(({ id }) => id)]);
+    return ids.filter((id) => kept.has(id));
   }
 
   async #compareNamespace(run: Run, id: NamespaceId, mayRecheck: boolean): Promise<void> {

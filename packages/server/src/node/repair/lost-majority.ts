@@ -4,7 +4,7 @@ import { LAYOUT_NAME } from '@meridian/core/cluster/definitions/layout-definitio
 import { areMajorityOf } from '@meridian/core/cluster/definitions/loss';
 import { CATALOG_NAMESPACE, definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
-import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
+import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
 import type { Peer } from '../cluster/peer.ts';
 import { isDoneWithin } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
@@ -120,11 +120,9 @@ function namespacesWhere(
     const replicas = catalog.quorum(deciding).layouts?.[0] ?? deciding;
     return replicas.some(({ store }) => store === self.store) && areLost(replicas, isStrong);
   };
-  const lost = catalog
-    .held()
-    .filter((namespace) =>
-      ALL_PARTITIONS.some((partition) => isLost(catalog.replicasAt(namespace, partition), namespace.mode === 'strong')),
-    );
+  const lost = withSomePartition(catalog.held(), (namespace, partition) =>
+    isLost(catalog.replicasAt(namespace, partition), namespace.mode === 'strong'),
+  );
   const ids = lost.map(({ id }) => id);
   return isLost(catalog.replicas(definitionKey(LAYOUT_NAME)), false) ? [CATALOG_NAMESPACE, ...ids] : ids;
 }

@@ -12,8 +12,9 @@ import {
 } from '@meridian/core/base/ids';
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE, isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { ALL_PARTITIONS, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { NOTHING, plus } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -107,9 +108,7 @@ export class Arrivals {
   #gaining(): readonly Namespace[] {
     const { catalog, self } = this.#context;
     const { change } = catalog;
-    return catalog
-      .held()
-      .filter((one) => ALL_PARTITIONS.some((partition) => change?.isGained(self.store, one, partition)));
+    return change ? withSomePartition(catalog.held(), (one, at) => change.isGained(self.store, one, at)) : [];
   }
 
   /**

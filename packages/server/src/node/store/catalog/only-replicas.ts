@@ -1,7 +1,8 @@
 import type { StoreName } from '@meridian/core/base/ids';
+import { withSomePartition } from '@meridian/core/cluster/placement/by-placement';
 import type { Side } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
+import type { Partition } from '@meridian/core/cluster/placement/partition';
 import type { Catalog } from './catalog.ts';
 
 /**
@@ -11,14 +12,12 @@ import type { Catalog } from './catalog.ts';
  */
 export function namespacesLostWith(catalog: Catalog, store: StoreName | undefined, side?: Side): readonly string[] {
   const isLost = (name: StoreName): boolean => name === store || catalog.layout.isWithout(name);
-  const partitions = Array.from({ length: PARTITIONS }, (_none, at) => at as Partition);
-  const areLost = (partition: Partition, namespace: Namespace): boolean => {
+  const areLost = (namespace: Namespace, partition: Partition): boolean => {
     const replicas = catalog.replicasAt(namespace, partition, side);
     return (
       replicas.some((replica) => store === undefined || replica.store === store) &&
       replicas.every((replica) => isLost(replica.store))
     );
   };
-  const lost = catalog.all().filter((namespace) => partitions.some((partition) => areLost(partition, namespace)));
-  return lost.map(({ name }) => name);
+  return withSomePartition(catalog.all(), areLost).map(({ name }) => name);
 }

@@ -1,0 +1,21 @@
+import type { Namespace } from './namespace.ts';
+import { ALL_PARTITIONS, type Partition } from './partition.ts';
+
+type Kind = Pick<Namespace, 'mode' | 'placement' | 'movingFrom'>;
+
+/**
+ * Returns the namespaces in which some partition passes `test`, in their order. `test` may depend only on a namespace's mode and
+ * placements. It runs for one of the namespaces that have the same, so that a thousand tenants cost as much as one.
+ */
+export function withSomePartition<One extends Kind>(
+  namespaces: readonly One[],
+  test: (namespace: One, partition: Partition) => boolean,
+): readonly One[] {
+  const results = new Map<string, boolean>();
+  return namespaces.filter((namespace) => {
+    const kind = JSON.stringify([namespace.mode, namespace.placement, namespace.movingFrom]);
+    const passes = results.get(kind) ?? ALL_PARTITIONS.some((partition) => test(namespace, partition));
+    results.set(kind, passes);
+    return passes;
+  });
+}
