@@ -67,7 +67,7 @@ export const SETTINGS = {
     placeholder: 'BYTES',
     fallback: '8MiB',
     unit: 'bytes',
-    description: 'The largest value that a node accepts. Larger request bodies are refused before they are read',
+    description: 'Maximum value size. Larger request bodies are rejected before they are read',
   },
   requestTimeoutMs: {
     scope: 'node',
@@ -75,7 +75,7 @@ export const SETTINGS = {
     placeholder: 'MS',
     fallback: '5000',
     unit: 'ms',
-    description: 'How long a request may take if it has no Meridian-Timeout header',
+    description: 'Timeout of requests without a Meridian-Timeout header',
   },
   connectionsMax: {
     scope: 'node',
@@ -84,7 +84,7 @@ export const SETTINGS = {
     fallback: '4096',
     unit: 'connections',
     description:
-      'How many connections of HTTP clients may be open, and how many of Redis clients. A further one replaces the one that has been idle longest, or is closed if all are in use',
+      'Maximum client connections, for HTTP and Redis separately. At the limit, a new connection replaces the longest idle one, or is closed if none is idle',
   },
   connectionsPerAddressMax: {
     scope: 'node',
@@ -92,7 +92,7 @@ export const SETTINGS = {
     placeholder: 'COUNT',
     fallback: '2048',
     unit: 'connections',
-    description: 'How many of them may come from one address. Raise it behind a proxy',
+    description: 'Maximum connections per client address. Raise it behind a proxy',
   },
   watchersMax: {
     scope: 'node',
@@ -100,8 +100,7 @@ export const SETTINGS = {
     placeholder: 'COUNT',
     fallback: '10000',
     unit: 'connections',
-    description:
-      'How many watchers and waiting reads the node takes. Their connections do not count for the two limits above',
+    description: 'Maximum watchers and long polls. They do not count towards the connection limits',
   },
   queueMsMax: {
     scope: 'node',
@@ -109,8 +108,7 @@ export const SETTINGS = {
     placeholder: 'MS',
     fallback: '20',
     unit: 'ms',
-    description:
-      'How long requests may wait for the node before it refuses some, so that the others are answered fast. With 0, it refuses none',
+    description: 'Queueing delay at which the node sheds load to keep latency low. 0 disables load shedding',
   },
   idleTimeoutMs: {
     scope: 'node',
@@ -118,28 +116,26 @@ export const SETTINGS = {
     placeholder: 'MS',
     fallback: '3620000',
     unit: 'ms',
-    description:
-      'How long an HTTP connection stays open between two requests. Must be longer than the idle timeout of a load balancer in front',
+    description: 'HTTP keep-alive timeout. It must exceed the idle timeout of any load balancer',
   },
   trustedProxies: {
     scope: 'node',
     kind: subnets(),
     placeholder: 'SUBNETS',
-    description:
-      'Proxies whose X-Forwarded-For says where a request comes from. By default, the address of the connection counts',
+    description: 'Proxies whose X-Forwarded-For header is trusted. By default, the address of the connection is used',
   },
   corsOrigins: {
     scope: 'node',
     kind: origins(),
     placeholder: 'ORIGINS',
-    description: 'Origins whose web pages may use the API from a browser (CORS), or * for all. By default, none may',
+    description: 'Origins allowed to call the API from a browser (CORS), or * for all. By default, none',
   },
   allowedHosts: {
     scope: 'node',
     kind: hosts(),
     placeholder: 'HOSTS',
     description:
-      'The host names that the node answers to over HTTP, besides its own IP address. This guards against DNS rebinding. By default any, and in the demo only those of loopback',
+      'Accepted HTTP host names, besides the IP address of the node, to prevent DNS rebinding. By default any, and in the demo only loopback names',
   },
   queryOverrides: {
     scope: 'node',
@@ -154,34 +150,33 @@ export const SETTINGS = {
     kind: choice('on', 'off'),
     placeholder: 'MODE',
     fallback: 'on',
-    description: 'Whether the node serves the console, a page for browsers at /console/',
+    description: 'Whether the node serves the web console at /console/',
   },
   httpListen: {
     scope: 'node',
     kind: listenAddress(false),
     placeholder: 'HOST:PORT',
-    description:
-      'Where the node listens for HTTP, if that is not its address in the cluster file, as behind NAT or in a container',
+    description: 'HTTP listen address, if it differs from the cluster file, as behind NAT or in a container',
   },
   peerListen: {
     scope: 'node',
     kind: listenAddress(false),
     placeholder: 'HOST:PORT',
-    description: 'The same for connections of other nodes',
+    description: 'Peer listen address, if it differs from the cluster file',
   },
   redisListen: {
     scope: 'node',
     kind: listenAddress(),
     placeholder: 'HOST:PORT',
     description:
-      'Where the node takes clients of Redis, or off. By default it takes none. In the demo, that is the address of the first region, and by default 3000 above its HTTP port',
+      'Listen address for Redis clients, or off (the default). In the demo, it applies to the first region, and defaults to the HTTP port plus 3000',
   },
   tlsCertificateFile: {
     scope: 'node',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
     description:
-      "The node's TLS certificate, followed by those between it and a root. Changed files are loaded without a restart",
+      "The node's TLS certificate, followed by any intermediates. Changed files are reloaded without a restart",
   },
   tlsKeyFile: {
     scope: 'node',
@@ -193,23 +188,21 @@ export const SETTINGS = {
     scope: 'node',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
-    description:
-      'The roots that the certificates of other nodes and of clients come from. During a change, it contains the old and the new one',
+    description: 'CA certificates that verify peers and clients. During rotation, include the old and the new CA',
   },
   httpTls: {
     scope: 'node',
     kind: choice('off', 'accept', 'require'),
     placeholder: 'MODE',
     description:
-      'Whether clients of HTTP and of Redis use TLS: off, accept (with and without), or require. By default, require with a certificate, else off',
+      'TLS for HTTP and Redis clients: off, accept (optional), or require. By default, require if a certificate is set, else off',
   },
   peerTls: {
     scope: 'node',
     kind: choice('off', 'accept', 'require'),
     placeholder: 'MODE',
     fallback: 'off',
-    description:
-      'Whether nodes use TLS between each other: off, accept (with each node that offers it, for the time of a change), or require',
+    description: 'TLS between nodes: off, accept (with peers that offer it, during a migration), or require',
   },
   diskReserveBytes: {
     scope: 'node',
@@ -217,7 +210,7 @@ export const SETTINGS = {
     placeholder: 'BYTES',
     fallback: '64MiB',
     unit: 'bytes',
-    description: 'If its disk has less free space than this, a store refuses writes (507 STORE_FULL). Reads still work',
+    description: 'Free disk space below which a store rejects writes (507 STORE_FULL). Reads still work',
   },
   dropRetentionSeconds: {
     scope: 'node',
@@ -235,7 +228,7 @@ export const SETTINGS = {
     fallback: '5000',
     unit: 'ms',
     description:
-      'How long a node still serves requests after SIGTERM, while /health/ready answers 503 so that load balancers stop using it. Ctrl-C skips this',
+      'How long a node keeps serving after SIGTERM, while /health/ready returns 503 so that load balancers drain it. Ctrl-C skips this',
   },
   stopTimeoutMs: {
     scope: 'node',
@@ -250,7 +243,7 @@ export const SETTINGS = {
     kind: choice('fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'),
     placeholder: 'LEVEL',
     fallback: 'info',
-    description: 'The least severe event that is logged',
+    description: 'Minimum severity to log',
   },
   logFormat: {
     scope: 'node',
@@ -277,13 +270,13 @@ export const SETTINGS = {
     scope: 'client',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
-    description: 'The roots that the certificates of nodes may come from. By default, those that Node trusts',
+    description: 'CA certificates that verify the nodes. By default, those that Node trusts',
   },
   certificateFile: {
     scope: 'client',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
-    description: 'Your certificate, for a cluster where clients log in with one',
+    description: 'Your client certificate, for mTLS',
   },
   certificateKeyFile: {
     scope: 'client',
@@ -310,7 +303,7 @@ export const SETTINGS = {
     placeholder: 'MS',
     fallback: '10000',
     unit: 'ms',
-    description: 'How long a node may work on one request of a client command',
+    description: 'Timeout of each request of a client command',
   },
   regions: {
     scope: 'demo',
@@ -324,8 +317,7 @@ export const SETTINGS = {
     kind: integer(1, 63_000),
     placeholder: 'PORT',
     fallback: '8001',
-    description:
-      'HTTP port of the first region of the demo. The ports between nodes are 1000 higher, those of databases 2000 higher',
+    description: 'HTTP port of the first demo region. Peer ports are 1000 higher, and database ports 2000 higher',
   },
   dataDir: {
     scope: 'demo',

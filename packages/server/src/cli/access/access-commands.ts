@@ -8,7 +8,7 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
   const group = root
     .command('token')
     .summary('create, list and revoke API tokens')
-    .description('Creates, lists and revokes API tokens. A token has roles, which say what it may do.')
+    .description("Creates, lists and revokes API tokens. A token's roles determine its permissions.")
     .addHelpText(
       'after',
       examples(
@@ -27,7 +27,7 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
       'admin, writer, reader, monitor, or a role made with "meridian role set"; may be repeated',
       (role: string, before: readonly string[] | undefined) => [...(before ?? []), role],
     )
-    .option('--expires <TIME>', 'how long it is valid, such as 12h or 90d (default: for ever)', seconds)
+    .option('--expires <TIME>', 'the validity period, such as 12h or 90d (default: no expiry)', seconds)
     .option('--save <FILE>', 'write the token to a new file that only you can read, and do not print it')
     .addHelpText(
       'after',
@@ -38,11 +38,11 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
     )
     .action(async (name: string, flags) => (await import('./token.ts')).create(name, flags, dependencies));
 
-  command('list', 'list tokens', 'Lists all tokens with their roles. Nobody can read their texts.')
+  command('list', 'list tokens', 'Lists all tokens with their roles. The secret values cannot be retrieved.')
     .addHelpText('after', examples('meridian token list', 'meridian token list --json'))
     .action(async (flags) => (await import('./token.ts')).list(flags, dependencies));
 
-  command('revoke', 'revoke a token', 'Revokes a token. Every region that can be reached refuses it within 5 seconds.')
+  command('revoke', 'revoke a token', 'Revokes a token. Every reachable region rejects it within 5 seconds.')
     .argument('<ID>', 'its id, from "meridian token list"')
     .addHelpText('after', examples('meridian token revoke 3f9a2c7d'))
     .action(async (id: string, flags) => (await import('./token.ts')).revoke(id, flags, dependencies));
@@ -52,7 +52,7 @@ export function addRoleCommands(root: Command, dependencies: Dependencies): void
   const group = root
     .command('role')
     .summary('set, list and delete roles')
-    .description('Sets, lists and deletes roles. A role says what its tokens may do, and where.')
+    .description('Sets, lists and deletes roles. A role grants permissions on namespaces and key prefixes.')
     .addHelpText(
       'after',
       examples(
@@ -90,7 +90,7 @@ A grant is written VERBS:NAMESPACE or VERBS:NAMESPACE:PREFIX. It allows the verb
     .addHelpText('after', examples('meridian role list', 'meridian role list --json'))
     .action(async (flags) => (await import('./role.ts')).list(flags, dependencies));
 
-  command('delete', 'delete a role', 'Deletes a role that no token has.')
+  command('delete', 'delete a role', 'Deletes a role that no token uses.')
     .argument('<NAME>')
     .addHelpText('after', examples('meridian role delete carts'))
     .action(async (name: string, flags) => (await import('./role.ts')).remove(name, flags, dependencies));

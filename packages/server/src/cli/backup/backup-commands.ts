@@ -4,7 +4,7 @@ import { addClientOptions, addSettings, examples } from '../input/options.ts';
 import { placementOf } from '../input/placement.ts';
 
 const TARGET =
-  'a folder that all nodes can write to (file:///backups), a bucket (s3://bucket/prefix), or a name from the cluster file';
+  'a directory shared by all nodes (file:///backups), a bucket (s3://bucket/prefix), or a target name from the cluster file';
 
 const repeated = (value: string, before: readonly string[] = []): readonly string[] => [...before, value];
 
@@ -13,7 +13,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     .command('backup')
     .summary('create, verify and restore backups')
     .description(
-      'Copies all stores to a folder or a bucket, while the cluster runs, and restores keys, namespaces or everything.',
+      'Takes online backups to a directory or bucket, and restores keys, namespaces or the whole cluster to a point in time.',
     )
     .addHelpText(
       'after',
@@ -28,36 +28,32 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
   const reading = (one: Command): Command =>
     addSettings(one, ['cluster']).option(
       '--key-file <FILE>',
-      'a file with secret keys, if the backup is encrypted; can be repeated',
+      'a private key file for an encrypted backup; can be repeated',
       repeated,
     );
   const atTime = (one: Command): Command =>
     one
       .option(
         '--at <TIME>',
-        'as it was at this time, such as 2026-12-24T18:30:00Z, or so long ago, such as 15m (default: the latest)',
+        'the restore point: a time such as 2026-12-24T18:30:00Z, or an age such as 15m (default: the latest)',
       )
       .option(
         '--cluster-number <NUMBER>',
-        'read this one of the clusters that "backup list" shows (default: the one of that time)',
+        'the cluster to read, from "backup list" (default: the one active at that time)',
       )
       .option(
         '--without-store <NAME>',
-        'do not read this store, or the disk or writer with this id; can be repeated',
+        'exclude this store, or the disk or writer with this id; can be repeated',
         repeated,
       )
-      .option('--with-retired', 'also read stores that had been retired, which may bring deleted keys back')
-      .option('--allow-missing', 'continue although keys may be missing, old or deleted');
+      .option('--with-retired', 'also read retired stores, which may resurrect deleted keys')
+      .option('--allow-missing', 'continue even if keys may be missing, stale or resurrected');
 
   addClientOptions(
-    command(
-      'create',
-      'back up the cluster now',
-      'Has every store copy what the backup lacks, and waits until all have done so.',
-    ),
+    command('create', 'back up the cluster now', 'Backs up every store incrementally, and waits for completion.'),
   )
-    .option('--public-key <KEY>', 'encrypt it for the owner of this key: age1..., from "meridian backup key"')
-    .option('--take-over', 'this cluster was restored from this place, and replaces the one that has used it')
+    .option('--public-key <KEY>', 'encrypt with this public key: age1..., from "meridian backup key"')
+    .option('--take-over', 'take over this location from the cluster that this one was restored from')
     .addHelpText(
       'after',
       examples(
@@ -67,39 +63,33 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .action(async (target: string, flags) => (await import('./backup.ts')).create(target, flags, dependencies));
 
-  reading(
-    command(
-      'list',
-      'show which times can be restored',
-      'Shows for each store from when until when it can be restored.',
-    ),
-  )
+  reading(command('list', 'show the available restore points', 'Shows the range of restore points for each store.'))
     .option('--json', 'print data as JSON')
     .action(async (target: string, flags) => (await import('./backup.ts')).list(target, flags, dependencies));
 
   reading(
     command(
       'verify',
-      'check that a backup is whole',
-      'Reads all of a backup, and says whether anything is missing or damaged. If so, it asks the nodes for a new copy.',
+      'check the integrity of a backup',
+      'Reads the whole backup, and reports missing or corrupted objects. If there are any, it requests a new full copy.',
     ),
   )
     .option('--json', 'print data as JSON')
     .action(async (target: string, flags) => (await import('./backup.ts')).verify(target, flags, dependencies));
 
-  reading(command('prune', 'remove what is too old', 'Removes what is not needed to go back as far as --keep says.'))
-    .option('--keep <TIME>', 'how far back it must be possible to go', '35d')
+  reading(command('prune', 'remove expired backup data', 'Removes backup data older than the retention period.'))
+    .option('--keep <TIME>', 'the retention period', '35d')
     .option('--yes', 'do not ask')
     .option('--json', 'print data as JSON')
     .action(async (target: string, flags) => (await import('./backup.ts')).prune(target, flags, dependencies));
 
   group
     .command('key')
-    .summary('make a key pair to encrypt backups')
+    .summary('generate a key pair for backup encryption')
     .description(
-      'Writes a secret key to a new file, and prints the public key. Whoever loses the file cannot read the backups.',
+      'Writes a private key to a new file, and prints the public key. The backups are unreadable without this file.',
     )
-    .argument('<FILE>', 'the new file for the secret key')
+    .argument('<FILE>', 'the new file for the private key')
     .option('--json', 'print data as JSON')
     .action(async (file: string, flags) => (await import('./backup.ts')).makeKey(file, flags, dependencies));
 
@@ -109,30 +99,27 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
         command(
           'restore',
           'restore keys, a namespace or everything',
-          'Says what it will restore, asks, and writes it to the cluster.',
+          'Prints a plan, asks for confirmation, and restores the data into the cluster.',
         ),
       ),
     ),
   )
-    .option('--namespace <NAME>', 'this namespace; it replaces the present one, which can be put back')
+    .option('--namespace <NAME>', 'restore this namespace; the live one is replaced, but stays recoverable')
     .option('--as <NAME>', 'into a new namespace with this name')
-    .option(
-      '--prefix <TEXT>',
-      'only keys that begin with TEXT, into the live namespace; keys that have a value keep it',
-    )
-    .option('--replace', 'with --prefix: also replace present values; with --all: also namespaces that have keys')
+    .option('--prefix <TEXT>', 'restore only keys with this prefix, into the live namespace; existing keys are kept')
+    .option('--replace', 'with --prefix: overwrite existing keys; with --all: replace non-empty namespaces')
     .option('--all', 'all namespaces, into an empty cluster')
     .option(
       '--resume',
-      'with --all: continue after an interruption, with the same --at; skips the namespaces that are restored already',
+      'with --all: continue an interrupted restore, with the same --at; skips namespaces that are already restored',
     )
-    .option('--access', 'the roles and tokens that the cluster lacks')
+    .option('--access', 'restore missing roles and tokens')
     .option(
       '--placement <REGIONS>',
-      'the replicas in each region, such as us-east=1,eu-central=2, or all (default: as they are now, or else as they were)',
+      'replicas per region, such as us-east=1,eu-central=2, or all (default: the live placement, or else that of the backup)',
       placementOf,
     )
-    .option('--plan', 'only say what it would restore')
+    .option('--plan', 'only print the plan')
     .option('--yes', 'do not ask')
     .addHelpText(
       'after',
@@ -148,7 +135,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
   atTime(reading(command('get', 'print one key of a backup', 'Prints the value that a key had.')))
     .argument('<KEY>')
     .option('--namespace <NAME>', 'the namespace of the key', 'default')
-    .option('--json', 'print all of its concurrent values as JSON')
+    .option('--json', 'print all siblings as JSON')
     .action(async (target: string, key: string, flags) =>
       (await import('./backup-get.ts')).get(target, key, flags, dependencies),
     );
@@ -158,12 +145,12 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       addClientOptions(
         command(
           'drill',
-          'prove that the backup restores',
-          'Restores everything into a new cluster on this machine, reads each key there, says how long it took, and removes the cluster.',
+          'rehearse a restore',
+          'Restores everything into a temporary local cluster, reads each key, and reports the time taken.',
         ),
       ),
     ),
   )
-    .option('--compare', 'also compare with the running cluster, for the keys that have not changed since')
+    .option('--compare', 'also compare with the running cluster, skipping keys changed since the backup')
     .action(async (target: string, flags) => (await import('./drill.ts')).drill(target, flags, dependencies));
 }

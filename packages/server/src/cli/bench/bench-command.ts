@@ -16,7 +16,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     .command('bench')
     .summary('measure throughput and latency with YCSB workloads')
     .description(
-      'Measures throughput and latency with a workload of YCSB. It works in a new namespace of its own, and removes that afterwards. Other clients of the cluster feel the load. The exit code is 1 if an operation fails.',
+      'Measures throughput and latency with a YCSB workload, in a temporary namespace. The load affects other clients of the cluster. Exits with 1 if an operation fails.',
     )
     .addOption(
       new Option('--workload <LETTER>', 'a to f, see below')
@@ -27,7 +27,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     .addOption(timeOption('--warm-up <TIME>', 'how long to run before that', 0).default(2_000, '2s'))
     .option(
       '--rate <COUNT>',
-      'operations a second, shared equally by the endpoints; latencies then count from when each was due (default: as many as the connections can do)',
+      'operations per second, divided among the endpoints; latency is measured from each scheduled start (default: unlimited)',
       parsed(integer(1, 1_000_000)),
     )
     .option(

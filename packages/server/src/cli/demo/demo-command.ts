@@ -8,7 +8,7 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
     .command('demo')
     .summary('start several regions on this machine')
     .description(
-      'Starts a cluster on this machine: one node for each region, with the real round-trip times between the regions. Ctrl-C stops it. The data is kept for the next start.',
+      'Starts a local cluster with one node per region, and realistic latency between regions. Ctrl-C stops it. Data is kept across restarts.',
     );
   addSettings(demo, [...settingsOfScope('demo'), 'redisListen', 'console', 'allowedHosts'])
     .option('--no-wan', 'do not emulate the round-trip times between regions')
@@ -19,7 +19,7 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
     )
     .option('--engine <ENGINE>', 'the storage engine: leveldb or postgres', 'leveldb')
     .option('--secure', 'use TLS, and access control with one token for an administrator and one for a reader')
-    .option('--reset', 'delete the data of earlier demos in the data folder first')
+    .option('--reset', 'first delete earlier demo data from the data directory')
     .option('--verbose', 'show all log lines of the nodes, not only warnings and errors')
     .addHelpText(
       'after',

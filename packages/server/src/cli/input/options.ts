@@ -79,7 +79,7 @@ export function addReceiptOption(command: Command): Command {
   return command.addOption(
     requestOption(
       '--receipt',
-      'print to stderr which node served the request, how many replicas answered, and how long it took',
+      'print to stderr the serving node, the number of replicas that responded, and the latency',
     ),
   );
 }
@@ -95,12 +95,12 @@ export function addExplainOption(command: Command): Command {
 export function addWriteOptions(command: Command): Command {
   return addExplainOption(addKeyOptions(command))
     .addOption(
-      requestOption('--if-match <TAG>', 'fail unless the value has this entity tag, or any value for * (exit code 4)'),
+      requestOption('--if-match <TAG>', 'fail unless the value has this ETag; * matches any value (exit code 4)'),
     )
     .addOption(
       requestOption(
         '--idempotency-key <TEXT>',
-        'apply the write only once, even if it is sent again with this TEXT within an hour',
+        'an idempotency key: retries with the same TEXT within an hour are applied once',
       ),
     );
 }

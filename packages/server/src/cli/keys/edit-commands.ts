@@ -10,7 +10,9 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
       .argument('<KEY>')
       .argument('[BY]', 'a number, such as -3 or 0.25, or a JSON object with a number for each field', '1')
       .summary('add to a counter, or to fields')
-      .description('Adds to a number or to fields of an object, and prints the sums. What is missing counts as 0.'),
+      .description(
+        'Increments a number or the fields of an object, and prints the sums. Missing keys and fields count as 0.',
+      ),
   )
     .option('--min <NUMBER>', 'change nothing if the sum would be below this (exit code 4); strong namespaces only')
     .option('--max <NUMBER>', 'change nothing if the sum would be above this')
@@ -33,7 +35,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
       .command('touch')
       .argument('<KEY>')
       .summary('change the TTL of a key')
-      .description('Changes the TTL of a value, counted from now, and nothing else.'),
+      .description('Sets the TTL of a key, counted from now, without changing its value.'),
   )
     .option('--ttl <SECONDS>', 'expire the value after this time: seconds, or 5m, 12h, 7d')
     .option('--forever', 'never expire the value')
@@ -47,7 +49,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
       .argument('<KEY>')
       .argument('<JSON>', 'an object with the fields to change; null removes a field')
       .summary('change fields of a value')
-      .description('Changes fields of a JSON object. All others stay as they are, and without --ttl so does the TTL.'),
+      .description('Updates fields of a JSON object. Other fields are unchanged, and so is the TTL without --ttl.'),
   )
     .option('--create', 'create the key if it has no value')
     .option('--ttl <SECONDS>', 'expire the key after this time: seconds, or 5m, 12h, 7d')

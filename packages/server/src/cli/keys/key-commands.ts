@@ -9,10 +9,7 @@ import {
   examples,
 } from '../input/options.ts';
 
-const MAX_STALENESS = [
-  '--max-staleness <TIME>',
-  'see all writes that are older than this, such as 5s, and read nearby if that allows it',
-] as const;
+const MAX_STALENESS = ['--max-staleness <TIME>', 'allow a nearby read that is at most this stale, such as 5s'] as const;
 
 export function addKeyCommands(root: Command, dependencies: Dependencies): void {
   addExplainOption(
@@ -25,7 +22,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     ),
   )
     .option(...MAX_STALENESS)
-    .option('--json', 'print the value with its siblings, context, entity tag, region and time as JSON')
+    .option('--json', 'print the value with its siblings, context, ETag, region and time as JSON')
     .addHelpText(
       'after',
       examples(
@@ -100,7 +97,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--end <KEY>', 'stop before this key')
     .option('--limit <COUNT>', 'list at most this many keys')
     .option('--reverse', 'list the last keys first')
-    .option('--conflicts', 'only keys with concurrent values, or an overruled delete or removal')
+    .option('--conflicts', 'only keys with siblings, or an overruled delete or removal')
     .option('--values', 'print values too')
     .option(...MAX_STALENESS)
     .option('--json', 'print one JSON object for each key')
@@ -121,11 +118,11 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       .argument('[PREFIX]', 'only keys that begin with this text')
       .summary('print keys as they change')
       .description(
-        'Prints the keys and their values, and then each change, until it is stopped. It connects again by itself.',
+        'Prints the keys and their values, then streams changes until stopped. It reconnects automatically.',
       ),
   )
     .option('--key <KEY>', 'only this key')
-    .option('--cursor <CURSOR>', 'resume from the cursor of an event of --json, or from "now" without the present keys')
+    .option('--cursor <CURSOR>', 'resume from the cursor of a --json event, or from "now" to skip existing keys')
     .option('--no-values', 'print only the keys')
     .option('--json', 'print one JSON object for each event')
     .addHelpText(

@@ -18,14 +18,14 @@ export function addTransactionCommand(root: Command, dependencies: Dependencies)
     root
       .command('transaction')
       .argument('[FILE]', 'the operations as JSON; without it, or with -, stdin')
-      .summary('read and change several keys, all or nothing')
+      .summary('read and write several keys atomically')
       .description(
-        'Applies operations in order, all or nothing, in a strong namespace. If a condition does not hold, nothing is written (exit code 4).',
+        'Applies operations atomically and in order, in a strong namespace. If a condition fails, nothing is written (exit code 4).',
       ),
   )
     .option(
       '--idempotency-key <TEXT>',
-      'apply the transaction only once, even if it is sent again with this TEXT within an hour',
+      'an idempotency key: retries with the same TEXT within an hour are applied once',
     )
     .option('--json', 'print the results as JSON')
     .addHelpText(

@@ -6,9 +6,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   const group = root
     .command('layout')
     .summary('add, remove, rebalance and retire stores')
-    .description(
-      'Shows the layout that the nodes agreed on, says what another one would move, changes to it, and retires stores that are lost.',
-    )
+    .description('Shows the agreed layout, plans and applies layout changes, and retires lost stores.')
     .addHelpText(
       'after',
       examples('meridian layout show', 'meridian layout plan cluster.yaml', 'meridian layout retire eu-1'),
@@ -16,14 +14,14 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   const command = (name: string, summary: string, description: string): Command =>
     addClientOptions(group.command(name).summary(summary).description(description));
 
-  command('show', 'show the layout', 'Shows the stores of the layout that the nodes agreed on, and its version.')
+  command('show', 'show the layout', 'Shows the stores and version of the agreed layout.')
     .addHelpText('after', examples('meridian layout show', 'meridian layout show --json'))
     .action(async (flags) => (await import('./layout.ts')).show(flags, dependencies));
 
   command(
     'plan',
-    'say what a changed cluster file would move',
-    'Says which data a changed cluster file would move, how long that takes, and which keys get fewer replicas. Without a file, what would even out the stores of each region. Changes nothing. An impossible change is refused with the reason.',
+    'preview a layout change',
+    'Shows which data a changed cluster file would move, the estimated duration, and which keys lose replicas. Without a file, plans a rebalance of each region. Changes nothing. An impossible change is rejected with the reason.',
   )
     .argument('[FILE]', 'the changed cluster file')
     .addHelpText('after', examples('meridian layout plan cluster.yaml', 'meridian layout plan cluster.yaml --json'))
@@ -31,8 +29,8 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
 
   command(
     'apply',
-    'change to the layout of a changed cluster file',
-    'Shows what a changed cluster file would move, asks, and changes the layout while the cluster runs. Start the new nodes with the changed file first. Without a file, evens out the stores of each region. Returns when all stores have the new layout. If it is interrupted, the change continues.',
+    'apply a changed cluster file',
+    'Shows the plan, asks for confirmation, and changes the layout online. Start any new nodes with the changed file first. Without a file, rebalances each region. Returns when all stores have the new layout. The change continues if the command is interrupted.',
   )
     .argument('[FILE]', 'the changed cluster file')
     .option('--yes', 'do not ask')
@@ -42,9 +40,9 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     );
 
   const actions = [
-    ['pause', 'pause the change of the layout', 'Pauses the change of the layout. Requests are still served.'],
-    ['resume', 'resume a paused change', 'Resumes the change of the layout.'],
-    ['cancel', 'go back to the former layout', 'Cancels the change of the layout, and goes back to the former one.'],
+    ['pause', 'pause the layout change', 'Pauses the layout change. Requests are still served.'],
+    ['resume', 'resume a paused change', 'Resumes the layout change.'],
+    ['cancel', 'revert to the previous layout', 'Cancels the layout change, and reverts to the previous layout.'],
   ] as const;
   for (const [action, summary, description] of actions)
     command(action, summary, description)
@@ -54,7 +52,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'retire',
     'continue without a lost store',
-    'Retires a store that is lost. The others then remove deleted data without waiting for it. Writes that only this store has are missing until it comes back. If it does, it is filled again.',
+    'Retires a lost store, so that tombstone removal no longer waits for it. Its unreplicated writes are missing until it returns, and it then bootstraps again.',
   )
     .argument('<STORE>', 'its name, from "meridian layout show"')
     .option('--yes', 'do not ask')
@@ -64,7 +62,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'accept-loss',
     'continue after most replicas lost their data',
-    'Accepts the loss that "meridian status" reports. The refused strong keys are served again as they have survived, and get versions above the lost ones. Also run it after you have put all disks back from older copies, which no node can notice: if no loss is known, it raises the versions in all strong namespaces. Revoked tokens may work again.',
+    'Accepts the loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. Revoked tokens may become valid again.',
   )
     .option('--yes', 'do not ask')
     .addHelpText('after', examples('meridian layout accept-loss'))
@@ -73,7 +71,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'start-alone',
     'let the first node of a new cluster serve alone',
-    'Lets one node serve before it has met a peer, in a new or renamed cluster. If an empty node belongs to a cluster that has data, repair its network instead: alone, it reports existing keys as missing.',
+    'Lets a node of a new or renamed cluster serve before it reaches a peer. If an empty node belongs to a cluster that has data, repair its network instead: alone, it reports existing keys as missing.',
   )
     .option('--yes', 'do not ask')
     .addHelpText('after', examples('meridian layout start-alone --endpoint http://127.0.0.1:8001'))

@@ -54,10 +54,10 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
   command(
     'drop',
     'drop a namespace and all its keys',
-    'Drops a namespace and all its keys. It can be restored for a day, or as long as the node setting --drop-retention-seconds says.',
+    'Drops a namespace and all its keys. It can be restored for a day, or as set by --drop-retention-seconds on the node.',
   )
     .argument('<NAME>')
-    .option('--purge', 'remove the data at once, so that it cannot be restored; works on a dropped namespace too')
+    .option('--purge', 'remove the data immediately and permanently; also works on a dropped namespace')
     .option('--yes', 'do not ask before --purge; without a terminal it never asks')
     .addHelpText('after', examples('meridian namespace drop orders', 'meridian namespace drop scratch --purge'))
     .action(async (name: string, flags) => (await import('./namespace.ts')).drop(name, flags, dependencies));
@@ -69,7 +69,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
   )
     .argument('<NAME>')
     .option('--id <ID>', 'which namespace to restore, if several had this name (default: the one dropped last)')
-    .option('--replace', 'put it in the place of the live namespace of this name, which can be restored in turn')
+    .option('--replace', 'replace the live namespace of this name, which stays restorable')
     .addHelpText(
       'after',
       examples('meridian namespace restore orders', 'meridian namespace restore orders --id orders.1'),

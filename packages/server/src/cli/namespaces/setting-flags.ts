@@ -36,7 +36,7 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
   partitionBy: {
     option: new Option(
       '--partition-by <PART>',
-      'which keys stay on one store of a region: those with the same {tag} (default), the whole namespace, or none. It cannot be changed',
+      'which keys share a store in each region: those with the same {tag} (default), the whole namespace, or none. It cannot be changed',
     ).choices(['tag', 'namespace', 'key']),
   },
   defaultTtl: {
@@ -56,26 +56,26 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
   keepDeletedSeconds: {
     option: new Option(
       '--keep-deleted <SECONDS>',
-      'how long deleted and expired keys stay on the disks, so that watchers can be away that long: seconds, or 10m, 1d (default: 30)',
+      'how long deleted and expired keys are retained for disconnected watchers: seconds, or 10m, 1d (default: 30)',
     ).argParser((text) => (text === '0' ? 0 : seconds(text))),
   },
   quotaBytes: {
     option: new Option(
       '--quota <SIZE>',
-      'refuse writes once keys and values take this much, each counted once: bytes, KiB, MiB or GiB; null for no quota',
+      'reject writes beyond this total size of keys and values, before replication: bytes, KiB, MiB or GiB; null for no quota',
     ).argParser(quota),
     toSetting: numberOrNull,
   },
   localReads: {
     option: new Option(
       '--local-reads <REGIONS>',
-      'in mode strong, read without a round trip in these regions: all, none, us-east,eu-central, or home for the one that wrote a key last. Writes wait for them',
+      'in strong mode, the regions that read locally under a lease: all, none, us-east,eu-central, or home for the region that last wrote each key. Writes wait for them',
     ),
     toSetting: localReadsIn,
   },
   atomicOnly: {
-    option: new Option('--atomic-only', 'refuse a Redis command, such as MULTI or MSET, if it cannot be atomic'),
-    opposite: new Option('--no-atomic-only', 'run such a command in parts, as by default'),
+    option: new Option('--atomic-only', 'reject Redis commands, such as MULTI or MSET, that cannot run atomically'),
+    opposite: new Option('--no-atomic-only', 'run such commands non-atomically (the default)'),
   },
 };
 

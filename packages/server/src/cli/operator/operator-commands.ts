@@ -10,10 +10,10 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       .description('Shows the cluster as one node sees it.'),
   )
     .option('--watch [SECONDS]', 'refresh every SECONDS (default: 1) until Ctrl-C', seconds)
-    .option('--check', 'end with exit code 1 if something is wrong, for cron and scripts')
+    .option('--check', 'exit with 1 if there is a problem, for cron and scripts')
     .option('--nodes', 'show each node, not only regions')
     .option('--jobs', 'show all background jobs of the node')
-    .option('--links', 'show what the node sends to each other node')
+    .option('--links', 'show the traffic from this node to each peer')
     .option('--ring <KEY>', 'show which stores hold the replicas of KEY, and why')
     .addHelpText(
       'after',
@@ -45,7 +45,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       .command('erase')
       .summary('purge deleted and expired data from all disks')
       .description(
-        'Makes every node remove its deleted and expired keys, with their ledger entries, and the old values of replaced fields, and rewrite the files of its store. It reports each node, and says what it cannot reach. Ends with exit code 1 unless all nodes have done it.',
+        'Physically erases deleted and expired keys, their ledger entries, and the old values of replaced fields, by rewriting the store files on every node. Reports each node, including unreachable ones. Exits with 1 unless all nodes succeed.',
       ),
   )
     .option('--yes', 'do not ask')
@@ -61,7 +61,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       .command('finish')
       .summary('enable the features of the new release')
       .description(
-        'Turns on the features that the previous release does not know. Run it once all nodes run the new version. After that, no node can go back to the previous release.',
+        'Enables the features that the previous release cannot handle. Run it once all nodes run the new version. It prevents rollback.',
       ),
   )
     .option('--yes', 'do not ask; without a terminal it never asks')
@@ -91,13 +91,13 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
       'read the addresses of the nodes from this cluster file, not from the endpoint',
     );
 
-  command('split', 'let nothing pass between two regions, or between one and all others')
+  command('split', 'partition two regions, or isolate one from all others')
     .argument('<REGION>')
     .argument('[OTHER]', 'the region at the other end (default: all)')
     .action(async (one: string, other: string | undefined, flags) =>
       (await import('./wan.ts')).split(one, other, flags, dependencies),
     );
-  command('cut', 'cut only the direct link between two regions, so that a third can carry their traffic')
+  command('cut', 'cut only the direct link between two regions, so that a third relays their traffic')
     .argument('<REGION>')
     .argument('<OTHER>')
     .action(async (one: string, other: string, flags) =>
@@ -106,7 +106,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
   command('limit', 'limit the bandwidth between two regions')
     .argument('<REGION>')
     .argument('<OTHER>')
-    .argument('<RATE>', 'such as 500kbit, 10Mbit or 1Gbit for each second, or "none"', bandwidth)
+    .argument('<RATE>', 'a rate per second, such as 500kbit, 10Mbit or 1Gbit, or "none"', bandwidth)
     .action(async (one: string, other: string, mbit: number, flags) =>
       (await import('./wan.ts')).limit(one, other, mbit, flags, dependencies),
     );

@@ -12,7 +12,7 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
       )
       .summary('write many keys from JSON, CSV, Redis or etcd')
       .description(
-        'Writes a value for each row of the input: newline-delimited JSON, a JSON array, or CSV with a header. JSON rows are objects with "key", "value" and an optional "ttl" or "expiresAt", as export and list --values --json print them. Text has a "contentType" too, and other bytes are base64 with "encoding":"base64". Rows whose time has passed are left out. CSV has the columns key, value, and ttl or expiresAt. Without a value column, the value is an object of all other columns. A server is only read: the command says what cannot move, copies the rest, and compares both sides. After an interruption it goes on where it was.',
+        'Writes a value for each input row: newline-delimited JSON, a JSON array, or CSV with a header. JSON rows are objects with "key", "value" and an optional "ttl" or "expiresAt", as printed by export and list --values --json. Text also has a "contentType", and binary values are base64 with "encoding":"base64". Expired rows are skipped. CSV has the columns key, value, and ttl or expiresAt. Without a value column, the value is an object of all other columns. A source server is only read: the command reports unsupported keys, copies the rest, and compares both sides. It resumes after an interruption.',
       ),
   )
     .option('--prefix <TEXT>', 'add this text before every key')
@@ -25,11 +25,11 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
     .option('--separator <TEXT>', 'CSV: the character between cells, if it is not detected')
     .option('--encoding <NAME>', 'the character encoding of a file that is not Unicode, such as windows-1252')
     .option('--errors <FILE>', 'write the rows that fail to this file, with the reasons; import can read it')
-    .option('--skip-unmovable', 'servers: copy the other keys if some cannot move')
-    .option('--replace', 'servers: overwrite keys that Meridian has already')
-    .option('--prune', 'servers: first name and delete the keys under --prefix that only Meridian has')
+    .option('--skip-unmovable', 'servers: skip keys that cannot be migrated')
+    .option('--replace', 'servers: overwrite existing keys')
+    .option('--prune', 'servers: first list and delete keys under --prefix that the source lacks')
     .option('--yes', 'do not ask before --prune deletes; a script needs it to delete more than 90% of the keys')
-    .option('--dry-run', 'servers: only say what cannot move, and what --prune would delete')
+    .option('--dry-run', 'servers: only report unsupported keys, and what --prune would delete')
     .option('--in-flight <COUNT>', 'how many batches to send at once', '4')
     .option('--json', 'print the summary as JSON')
     .addHelpText(
@@ -51,7 +51,7 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
       .argument('[FILE]', 'the file to write; without it, or with -, rows go to stdout')
       .summary('read all keys as newline-delimited JSON')
       .description(
-        'Writes all keys and values as rows that import can read. The file appears under its name only when it is complete. If a key has concurrent values, the winner is written. An export is no snapshot: of the writes made meanwhile, it may have some and lack others.',
+        'Writes all keys and values as rows that import can read. The file gets its final name only when complete. For a key with siblings, only the winner is exported. An export is not a snapshot: it may include only some concurrent writes.',
       ),
   )
     .option('--prefix <TEXT>', 'only keys that begin with this text')
