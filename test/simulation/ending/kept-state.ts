@@ -40,6 +40,8 @@ export const KEPT: Readonly<Record<string, string>> = {
   HeldLeases: '#readAtMs',
   KnownStores: '#learned',
   LayoutNews: '#toldAtMs',
+  LeaseLists: '#kept',
+  LeaseRequests: '#sent',
   LinkOwner: '#behindSinceMs',
   Links: '#bulk #counts',
   MajorityChecks: '#checked',

@@ -1,9 +1,16 @@
 import { removeSoon } from '../scenarios/staging.testing.ts';
-import type { LeaseRun } from './lease-cluster.ts';
+import { type LeaseRun, OTHER_NAMESPACE } from './lease-cluster.ts';
 import { type Action, runWith } from './leases.ts';
 
 const changeSetting: Action = (cluster, random) =>
   void cluster.setLocalReads(random.pick(cluster.nodes), random.pick(['home', 'home', 'home', 'all', 'none'] as const));
+
+const changeOtherSetting: Action = (cluster, random) =>
+  void cluster.setLocalReads(
+    random.pick(cluster.nodes),
+    random.pick(['home', 'all', 'none'] as const),
+    OTHER_NAMESPACE,
+  );
 
 /**
  * The runs of `leases.ts` with `localReads: home`. The writer stays in a region for a few writes, and then moves on. Of three seeds, one also
@@ -16,5 +23,10 @@ export function runSeed(seed: number): Promise<LeaseRun> {
     if (seed % 3 === 1 && random.chance(0.5)) return cluster.transact(node);
     return seed % 3 === 2 && random.chance(0.3) ? cluster.delete(node) : cluster.write(node);
   };
-  return runWith(seed, { localReads: 'home', write, prepare: removeSoon, moreFaults: [changeSetting] });
+  return runWith(seed, {
+    localReads: 'home',
+    write,
+    prepare: removeSoon,
+    moreFaults: [changeSetting, changeOtherSetting],
+  });
 }

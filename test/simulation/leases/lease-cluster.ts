@@ -15,6 +15,8 @@ import { SeededRandom } from '../ports/seeded-random.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
 
 const NAMESPACE = 'flags';
+/** Its leases are renewed together with those of the key that is judged. */
+export const OTHER_NAMESPACE = 'badges';
 export const KEY = 'flag';
 /** A write waits for a lease to end, and tries again. */
 export const WRITE_MS = 15_000;
@@ -79,13 +81,8 @@ export class LeaseCluster extends TestCluster {
     if (message[KIND] === wire.ANSWER)
       return ['all', this.#answers.get(`${to} ${message[wire.ANSWER_FIELD.id]}`) ?? 'all'];
     if (carries(message, asked.TOMBSTONES)) return ['all', 'removals'];
-    if (
-      message[KIND] !== wire.REQUEST ||
-      (message[wire.REQUEST_FIELD.call][KIND] !== asked.LEASE &&
-        message[wire.REQUEST_FIELD.call][KIND] !== asked.REGISTER)
-    )
-      return ['all'];
-    const isLease = carries(message, asked.LEASE);
+    const isLease = carries(message, asked.LEASE) || carries(message, asked.RENEW_LEASES);
+    if (!isLease && !carries(message, asked.REGISTER)) return ['all'];
     this.#answers.set(`${from} ${message[wire.REQUEST_FIELD.id]}`, isLease ? 'grants' : 'replies');
     return isLease ? ['all', 'leases'] : ['all', 'questions', isAccept(message) ? 'accepts' : 'all'];
   }
@@ -178,9 +175,9 @@ export class LeaseCluster extends TestCluster {
     this.#known = Math.max(this.#known, answer.head.version ?? 0);
   }
 
-  async setLocalReads(node: string, localReads: LocalReads | 'none'): Promise<void> {
+  async setLocalReads(node: string, localReads: LocalReads | 'none', namespace = NAMESPACE): Promise<void> {
     await this.#ask(this.member(node).process, WRITE_MS, (options) =>
-      this.node(node).service.namespaces.put(NAMESPACE, { localReads }, options),
+      this.node(node).service.namespaces.put(namespace, { mode: 'strong', localReads }, options),
     );
   }
 

@@ -1,4 +1,4 @@
-import { type Mutation, seeds } from './mutation.ts';
+import { type Mutation, scenario, seeds } from './mutation.ts';
 
 /** Bugs in reading by lease. */
 export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -269,6 +269,61 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     foundBy: seeds('lease-scenarios', 120),
+  },
+  'ended-lease-unchanged': {
+    rule: 'a renewal says "unchanged" only if no lease of its list has ended',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/leases/lease-lists.ts',
+        find: '!areEqual(kept.answer.numbers, numbers)',
+        replacement: 'numbers.some((number, at) => number && number !== kept.answer?.numbers[at])',
+      },
+    ],
+    foundBy: scenario('lease-renewals', 'oneLeaseEndsAndTheOtherLasts'),
+  },
+  'list-keeps-its-id': {
+    rule: 'a list of other namespaces has another id',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/leases/lease-requests.ts',
+        find: '!sent || !areEqual(sent.list, list)',
+        replacement: '!sent',
+      },
+    ],
+    foundBy: scenario('lease-renewals', 'readerWantsAnotherNamespace'),
+  },
+  'any-list-renewed': {
+    rule: 'a renewal stands only for the list that it names',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/leases/lease-lists.ts',
+        find: '!kept || kept.id !== listId',
+        replacement: '!kept',
+      },
+    ],
+    foundBy: scenario('lease-renewals', 'formerListArrivesLate'),
+  },
+  'forgotten-list-renewed': {
+    rule: 'a grantor that has forgotten a list says so',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/leases/lease-lists.ts',
+        find: 'return [null, []];',
+        replacement: 'return null;',
+      },
+    ],
+    foundBy: scenario('lease-renewals', 'grantorForgetsTheList'),
+  },
+  'shared-end-stops-all': {
+    rule: 'a shared store ends only the lease that a proposer waits for',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/leases/shared-grants.ts',
+        find: 'this.#pausedUntilMs.get(pairOf({ namespace, reader }))',
+        replacement: 'Math.max(0, ...this.#pausedUntilMs.values())',
+      },
+    ],
+    foundBy: scenario('lease-renewals', 'oneLeaseOfASharedStoreEnds'),
   },
   'lost-grants-count': {
     rule: 'what a lost disk has granted counts no more',

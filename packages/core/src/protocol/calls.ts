@@ -62,6 +62,7 @@ export const CUT = 24;
 export const SUBSCRIBERS = 25;
 export const READ_STEP = 26;
 export const WRITE_STEP = 27;
+export const RENEW_LEASES = 28;
 
 /** Reads one key from a replica, once its store has the writes of the session token. Result: `readResult`. */
 const read = tuple({ kind: only(READ) }, { key: recordKey }, { session: nullable(vector) });
@@ -181,6 +182,28 @@ const lease = tuple(
   { view: text(64) },
   // An empty list gives up the leases.
   { namespaces: list(text<NamespaceId>(200), 100_000) },
+);
+
+/** The leases that a reader wants from one store. The first three fields are those of a LEASE call. */
+const leaseList = tuple(
+  { reader: storeId },
+  { run: text(64) },
+  { view: text(64) },
+  // The scope `null` covers all keys.
+  {
+    groups: list(
+      tuple({ scope: nullable(list(storeName, 4096)) }, { namespaces: list(text<NamespaceId>(200), 100_000) }),
+      16,
+    ),
+  },
+);
+/** Stands for a LEASE call for each group of a list, which is sent only until it has been answered. Result: `renewLeasesResult`. */
+const renewLeases = tuple(
+  { kind: only(RENEW_LEASES) },
+  { listId: text(32) },
+  // The last answer that the reader has for this list.
+  { answerId: nullable(text(32)) },
+  { list: nullable(leaseList) },
 );
 
 /** Asks a replica to let a reader's read lease expire. The replica answers, with its own store id, only once the lease has expired. */
@@ -327,6 +350,7 @@ export const allCalls = [
   subscribers,
   readStep,
   writeStep,
+  renewLeases,
 ] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
 export type CallKind = Call[typeof KIND];
@@ -384,6 +408,8 @@ export const shortRegisterResult = tuple(
 export type ShortRegisterResult = ValueOf<typeof shortRegisterResult>;
 /** The result of a LEASE call: for each namespace the number of the lease, or null if none is granted. */
 export const leaseResult = list(nullable(text(64)), 100_000);
+/** `null` repeats the answer that the call has named. A store that does not know the list grants nothing, and gives its answer no id. */
+export const renewLeasesResult = nullable(tuple({ answerId: nullable(text(32)) }, { numbers: leaseResult }));
 export const endLeaseResult = storeId;
 export const changeResult = tuple(
   { storeId },
@@ -572,6 +598,9 @@ export type RemovedCall = ValueOf<typeof removed>;
 export type RemovedResult = ValueOf<typeof removedResult>;
 export type LeaseCall = ValueOf<typeof lease>;
 export type LeaseResult = ValueOf<typeof leaseResult>;
+export type LeaseList = ValueOf<typeof leaseList>;
+export type RenewLeasesCall = ValueOf<typeof renewLeases>;
+export type RenewLeasesResult = ValueOf<typeof renewLeasesResult>;
 export type EndLeaseCall = ValueOf<typeof endLease>;
 export type BackupCall = ValueOf<typeof backup>;
 export type BackupResult = ValueOf<typeof storeBackup>;

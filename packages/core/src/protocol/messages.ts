@@ -17,7 +17,7 @@ import {
 } from '../base/shape.ts';
 import { FORMER_NAMES_MAX } from '../cluster/cluster-identity.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
-import { allCalls, type Call } from './calls.ts';
+import { allCalls, type Call, RENEW_LEASES } from './calls.ts';
 import {
   extraFields,
   KIND,
@@ -130,17 +130,19 @@ export const PING_FIELD = ping.field;
 /** The answer to a ping. It echoes the wall-clock time that the ping carried. */
 const pong = tuple({ kind: only(PONG) }, { wallMs: whole });
 
-/** A remote call. */
-const request = tuple(
-  { kind: only(REQUEST) },
-  // The answer repeats it.
-  { id: whole },
-  // The id of the client's request, for the logs.
-  { requestId },
-  // The time that is left.
-  { timeoutMs: whole },
-  { call: oneOfOrLater(allCalls) as Shape<Call> },
-);
+/** A remote call of one of the first `kinds` kinds. */
+const requestOf = (kinds: number) =>
+  tuple(
+    { kind: only(REQUEST) },
+    // The answer repeats it.
+    { id: whole },
+    // The id of the client's request, for the logs.
+    { requestId },
+    // The time that is left.
+    { timeoutMs: whole },
+    { call: oneOfOrLater(allCalls.slice(0, kinds)) as Shape<Call> },
+  );
+const request = requestOf(allCalls.length);
 export const REQUEST_FIELD = request.field;
 /** The error in the answer to a failed call (errors.ts). */
 const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson: text(4000) });
@@ -264,7 +266,8 @@ const messages = [
 
 /** The shape of all messages that a version of the protocol knows. */
 export function messageOf(version: number): Shape<readonly [number, ...unknown[]]> {
-  const known = version < CLUSTER_ID_SINCE ? messages.slice(0, ORIGIN) : messages;
+  const known =
+    version < CLUSTER_ID_SINCE ? messages.slice(0, ORIGIN).with(REQUEST, requestOf(RENEW_LEASES)) : messages;
   return oneOfOrLater(known.map((kind) => extended(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)));
 }
 

@@ -21,6 +21,7 @@ import {
   readStepResult,
   registerResult,
   removedResult,
+  renewLeasesResult,
   resolveResult,
   scanResult,
   sentFieldContext,
@@ -35,7 +36,7 @@ import {
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
 import { messageOf } from './messages.ts';
-import { PROTOCOL_VERSION } from './protocol.ts';
+import { PROTOCOL_VERSION, SHORT_RENEWALS_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version = PROTOCOL_VERSION): string {
@@ -76,6 +77,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     shortRegisterResult,
     readStepResult,
     writeStepResult,
+    ...(version >= SHORT_RENEWALS_SINCE ? [renewLeasesResult] : []),
   ]
     .map(({ name }) => name)
     .join('\n');

@@ -10,6 +10,7 @@ export function trafficOfCall(call: asked.Call): Traffic {
       return 'replication';
     case asked.REGISTER:
     case asked.LEASE:
+    case asked.RENEW_LEASES:
     case asked.END_LEASE:
     case asked.TOMBSTONES:
     case asked.INSPECT:

@@ -3,7 +3,17 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { CHANGE, CONSULT, END_LEASE, INSPECT, LEASE, REGISTER, RESOLVE, TRANSACT } from '@meridian/core/protocol/calls';
+import {
+  CHANGE,
+  CONSULT,
+  END_LEASE,
+  INSPECT,
+  LEASE,
+  REGISTER,
+  RENEW_LEASES,
+  RESOLVE,
+  TRANSACT,
+} from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf, knownValues, leaseScope } from '@meridian/core/protocol/extra-fields';
 import { CHOSEN, DECIDED, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';
@@ -108,14 +118,22 @@ export interface Strong {
   onCommit(commit: StoreCommit): StoreCommit;
   readonly calls: CallHandlers<
     | (typeof REGISTER | typeof CHANGE | typeof CONSULT)
-    | (typeof LEASE | typeof END_LEASE)
+    | (typeof LEASE | typeof RENEW_LEASES | typeof END_LEASE)
     | (typeof TRANSACT | typeof INSPECT | typeof RESOLVE)
   >;
   readonly messages: MessageHandlers<typeof CHOSEN | typeof DECIDED>;
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
   readonly tasks: Readonly<
     Record<
-      'chosenFlags' | 'notices' | 'proposals' | 'proposalSearch' | 'markerSweep' | 'grants' | 'heldLeases' | 'waits',
+      | 'chosenFlags'
+      | 'notices'
+      | 'proposals'
+      | 'proposalSearch'
+      | 'markerSweep'
+      | 'grants'
+      | 'leaseLists'
+      | 'heldLeases'
+      | 'waits',
       BackgroundTask
     >
   >;
@@ -126,7 +144,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
 
   // The three roles of Paxos. They form a ring: the acceptor stores what the learner knows, the learner has the proposer finish what others
   // have left undone, and the proposer asks the acceptor and tells the learner.
-  const { knownStores, grants, heldLeases, confirmed, leaseEnds } = buildLeases(context, random);
+  const { knownStores, grants, leaseLists, heldLeases, confirmed, leaseEnds } = buildLeases(context, random);
   const acceptor = new DurableAcceptor(
     context,
     knownStores,
@@ -212,6 +230,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
       [CONSULT]: (call, from, request, deadline) => requests.onConsult(from, request, call, deadline),
       [LEASE]: (call, from, request) =>
         Promise.resolve(grants.onLease(from, call, extraOf(request, EXTRA.scope, leaseScope) ?? 'all')),
+      [RENEW_LEASES]: (call, from) => leaseLists.onRenew(from, call),
       [END_LEASE]: (call) => grants.onEnd(call),
       [TRANSACT]: (call, from, request, deadline) => transactions.onCall(from, request, call, deadline),
       [INSPECT]: (call, _from, request, deadline) =>
@@ -230,6 +249,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
       proposalSearch: unfinished.scanJob,
       markerSweep: markerSweep.job,
       grants,
+      leaseLists,
       heldLeases,
       waits: local,
     },

@@ -101,6 +101,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     strong.tasks.markerSweep, // Cleans up after transactions whose coordinator has died.
     parts.access, // At the stop, ends the fetching of issuers' keys, and flushes the log of refusals.
     strong.tasks.grants, // Ends the read leases that this store has granted.
+    strong.tasks.leaseLists, // Forgets which leases a silent node has asked for.
 
     // Tasks stop from the bottom of this list up. The tasks below stop before this flush, because they would begin new work. The tasks
     // above stop after it, because they send the last writes and replies.

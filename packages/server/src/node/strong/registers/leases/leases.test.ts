@@ -1,10 +1,11 @@
 // @module-tag ci
 
-import { LEASE } from '@meridian/core/protocol/calls';
+import { LEASE, RENEW_LEASES } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
 import type { SimulatedServer } from '../../../../../../../test/simulation/ports/simulated-database.ts';
+import { packSmall } from '../../../../adapters/tcp/message-codec.ts';
 import { codeOf, layoutOf, optionsOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { beginChange, untilPhase, untilStable } from '../../../layout/rebalance/changing-cluster.testing.ts';
 import { LEASE_HELD_MS, LEASE_KEPT_MS, PING_MS } from '../../../runtime/limits.ts';
@@ -55,10 +56,37 @@ describe('a strong namespace with local reads', () => {
       await cluster.settle();
       let asked = 0;
       cluster.simulated.network.inspect = (_from, _to, message) => {
-        asked += Number(carries(message, LEASE));
+        asked += Number(carries(message, LEASE) || carries(message, RENEW_LEASES));
       };
       await cluster.settle();
       expect([await readsByLease(clients, 'eu-1'), asked]).toEqual([false, 0]);
+    }));
+
+  it('has one renewal for each pair of stores, however many other namespaces have leases', () =>
+    onStrongCluster({ us: 2, eu: 2, ap: 2 }, {}, async (_clients, cluster) => {
+      const idle = async () => {
+        await cluster.time.sleep(20_000);
+        const sent = { bytes: 0, renewals: 0 };
+        cluster.simulated.network.inspect = (_from, _to, message) => {
+          sent.bytes += packSmall(message).length;
+          sent.renewals += Number(carries(message, RENEW_LEASES));
+        };
+        await cluster.time.sleep(4 * PING_MS);
+        return { ...sent };
+      };
+      const without = await idle();
+      const create = (_none: unknown, at: number) =>
+        change(cluster, { mode: 'strong', localReads: at % 2 ? 'all' : 'home' }, `tenant-${at}`);
+      await Promise.all(Array.from({ length: 20 }, create));
+      const { bytes, renewals } = await idle();
+      expect(
+        cluster
+          .node('eu-2')
+          .metrics()
+          .leases.map(({ held }) => held),
+      ).toEqual(Array(20).fill(5));
+      expect(renewals).toBe(4 * 6 * 5);
+      expect(bytes).toBeLessThan(2 * without.bytes);
     }));
 
   it('needs mode strong, and regions that exist', () =>

@@ -6,6 +6,7 @@ import type { Grantor } from './grantor.ts';
 import { Grants } from './grants.ts';
 import { HeldLeases } from './held-leases.ts';
 import { LeaseEnds } from './lease-ends.ts';
+import { LeaseLists } from './lease-lists.ts';
 import { LeaseView } from './lease-view.ts';
 import { SharedGrants } from './shared-grants.ts';
 
@@ -36,7 +37,8 @@ export function buildLeases(context: Dependencies, random: Random) {
   });
   const view = new LeaseView(context, knownStores);
   const grants: Grantor = new (context.store.shared ? SharedGrants : Grants)(context, view, random);
+  const leaseLists = new LeaseLists(context.clock, grants, random);
   const heldLeases = new HeldLeases(context, view, random);
   const confirmed = new ConfirmedKeys(context, heldLeases);
-  return { knownStores, grants, heldLeases, confirmed, leaseEnds: new LeaseEnds(context, grants) };
+  return { knownStores, grants, leaseLists, heldLeases, confirmed, leaseEnds: new LeaseEnds(context, grants) };
 }

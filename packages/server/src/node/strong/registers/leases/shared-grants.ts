@@ -43,7 +43,8 @@ export class SharedGrants implements Grantor {
   readonly #leasesSeenAtMs = new Map<string, number>();
   /** When this process first saw each id of another store, and each epoch of the layout. */
   readonly #changesSeenAtMs = new Map<string, number>();
-  readonly #pausedUntilMs = new Map<StoreId, number>();
+  /** Until when a reader gets no lease in a namespace, by `pairOf`. */
+  readonly #pausedUntilMs = new Map<string, number>();
   #isRemoving = false;
 
   constructor(context: Dependencies, view: LeaseView, random: Random) {
@@ -70,11 +71,13 @@ export class SharedGrants implements Grantor {
 
   async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: LeaseScope): Promise<LeaseResult> {
     const nowMs = this.#context.clock.monotonicMs();
-    if (this.#leases.some((lease) => lease.reader === reader && lease.isEnding))
-      this.#pausedUntilMs.set(reader, nowMs + PAUSE_MS);
-    const isPaused = (this.#pausedUntilMs.get(reader) ?? 0) > nowMs;
-    if (namespaces.length === 0 || isPaused || !this.#view.mayGrant(from, view)) return [];
-    const fresh = namespaces.map((namespace) => ({
+    for (const lease of this.#leases)
+      if (lease.reader === reader && lease.isEnding) this.#pausedUntilMs.set(pairOf(lease), nowMs + PAUSE_MS);
+    const open = namespaces.filter(
+      (namespace) => (this.#pausedUntilMs.get(pairOf({ namespace, reader })) ?? 0) <= nowMs,
+    );
+    if (open.length === 0 || !this.#view.mayGrant(from, view)) return [];
+    const fresh = open.map((namespace) => ({
       namespace,
       reader,
       scope,
@@ -83,18 +86,23 @@ export class SharedGrants implements Grantor {
       isEnding: false,
     }));
     const isRenewable = (lease: NotedLease): boolean => !lease.isEnding && isSameScope(lease.scope ?? 'all', scope);
-    const leases = await this.#change((before) => [
-      ...before.map((lease) =>
-        isRenewable(lease) && fresh.some((one) => isSame(one, lease))
-          ? { ...lease, renewals: lease.renewals + 1 }
-          : lease,
-      ),
-      ...fresh.filter((one) => !before.some((lease) => isSame(one, lease))),
-    ]);
+    const wanted = new Set(open);
+    const isWanted = (lease: NotedLease): boolean => lease.reader === reader && wanted.has(lease.namespace);
+    const leases = await this.#change((before) => {
+      const noted = new Set(before.filter(isWanted).map(({ namespace }) => namespace));
+      return [
+        ...before.map((lease) =>
+          isWanted(lease) && isRenewable(lease) ? { ...lease, renewals: lease.renewals + 1 } : lease,
+        ),
+        ...fresh.filter(({ namespace }) => !noted.has(namespace)),
+      ];
+    });
     // Check again: the transaction may have revealed that another process has recorded a replaced disk or a new layout.
     if (!this.#view.mayGrant(from, view)) return [];
-    return fresh.map((wanted) => {
-      const lease = leases.find((one) => isSame(one, wanted)) as NotedLease;
+    const byNamespace = new Map(leases.filter(isWanted).map((lease) => [lease.namespace, lease]));
+    return namespaces.map((namespace) => {
+      const lease = byNamespace.get(namespace);
+      if (!lease) return null;
       // Start the renewal's countdown to expiry now; the result is not needed. Otherwise it would start only at the next heartbeat, and a
       // write that waits for the lease to expire would wait longer.
       this.#leftMs(this.#leasesSeenAtMs, renewalOf(lease));
@@ -103,7 +111,7 @@ export class SharedGrants implements Grantor {
   }
 
   async onEnd([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
-    const isMeant = (lease: NotedLease): boolean => isSame(lease, { namespace, reader });
+    const isMeant = (lease: NotedLease): boolean => lease.namespace === namespace && lease.reader === reader;
     const { id } = this.#context.store;
     const leases = await this.#change((before) =>
       before.map((one) => (isMeant(one) ? { ...one, isEnding: true } : one)),
@@ -119,12 +127,12 @@ export class SharedGrants implements Grantor {
     const leases = this.#leases;
     const names = new Set(leases.flatMap((lease) => [lease.number, renewalOf(lease)]));
     for (const name of this.#leasesSeenAtMs.keys()) if (!names.has(name)) this.#leasesSeenAtMs.delete(name);
-    for (const [reader, untilMs] of this.#pausedUntilMs)
-      if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(reader);
-    const over = leases.map(renewalOf).filter((renewal) => this.#leftMs(this.#leasesSeenAtMs, renewal) <= 0);
-    if (over.length === 0 || this.#isRemoving) return;
+    for (const [pair, untilMs] of this.#pausedUntilMs)
+      if (untilMs <= clock.monotonicMs()) this.#pausedUntilMs.delete(pair);
+    const over = new Set(leases.map(renewalOf).filter((renewal) => this.#leftMs(this.#leasesSeenAtMs, renewal) <= 0));
+    if (over.size === 0 || this.#isRemoving) return;
     this.#isRemoving = true;
-    const removing = this.#change((before) => before.filter((lease) => !over.includes(renewalOf(lease))));
+    const removing = this.#change((before) => before.filter((lease) => !over.has(renewalOf(lease))));
     inBackground(
       log,
       'removing leases',
@@ -183,8 +191,8 @@ function leasesIn(text: string | undefined): Leases {
   return JSON.parse(text ?? '[]') as Leases;
 }
 
-function isSame(one: NotedLease, other: Pick<NotedLease, 'namespace' | 'reader'>): boolean {
-  return one.namespace === other.namespace && one.reader === other.reader;
+function pairOf({ reader, namespace }: Pick<NotedLease, 'namespace' | 'reader'>): string {
+  return `${reader} ${namespace}`;
 }
 
 function renewalOf({ number, renewals }: NotedLease): string {

@@ -1,0 +1,107 @@
+import type { NamespaceId, NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { LeaseCall, LeaseList, RenewLeasesCall } from '@meridian/core/protocol/calls';
+import { SHORT_RENEWALS_SINCE } from '@meridian/core/protocol/protocol';
+import { expect, it } from 'vitest';
+import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
+import { LeaseLists } from './lease-lists.ts';
+import { LeaseRequests } from './lease-requests.ts';
+
+const PEER = { node: 'us-1', protocol: SHORT_RENEWALS_SINCE } as never;
+
+const listOf = (all: readonly string[], home: readonly string[] = ['home'], view = 'view'): LeaseList => [
+  'eu-1.a' as StoreId,
+  'run',
+  view,
+  [
+    [['eu-1' as StoreName], home as NamespaceId[]],
+    [null, all as NamespaceId[]],
+  ],
+];
+
+/** A reader and a grantor. A lease has the name of its namespace as its number, unless it is `ended`. */
+function pair() {
+  const state = { nowMs: 0, ended: '', refusesHome: false, bytes: 0, arrival: Promise.resolve() };
+  const onLease = (_from: NodeName, [, , , view, ids]: LeaseCall, scope: unknown) =>
+    view !== 'view' || (scope !== 'all' && state.refusesHome) ? [] : ids.map((id) => (id === state.ended ? null : id));
+  const lists = new LeaseLists({ monotonicMs: () => state.nowMs } as never, { onLease }, new SeededRandom(1));
+  const call = async (_to: string, _id: string, _ms: number, sent: RenewLeasesCall) => {
+    const { arrival } = state;
+    const result = await lists.onRenew('eu-1' as NodeName, sent);
+    state.bytes = JSON.stringify([sent, result]).length;
+    await arrival;
+    return result;
+  };
+  const requests = new LeaseRequests({ calls: { call } } as never, new SeededRandom(2));
+  return { state, lists, ask: (list: LeaseList) => requests.ask(PEER, list) };
+}
+
+it('renews a thousand leases with as many bytes as one, also while one of them is refused', async () => {
+  const sizes = new Set<number>();
+  for (const [count, ended] of [
+    [1, ''],
+    [1_000, ''],
+    [1_000, 'n7'],
+  ] as const) {
+    const { state, ask } = pair();
+    const ids = Array.from({ length: count }, (_none, at) => `n${at}`);
+    await ask(listOf(ids));
+    state.ended = ended;
+    await ask(listOf(ids));
+    expect(await ask(listOf([...ids]))).toEqual(['home', ...ids.map((id) => (id === ended ? null : id))]);
+    sizes.add(state.bytes);
+  }
+  expect(sizes.size).toBe(1);
+});
+
+it('follows a change of the namespaces or of the view', async () => {
+  const { ask } = pair();
+  await ask(listOf(['a']));
+  expect(await ask(listOf(['b']))).toEqual(['home', 'b']);
+  expect(await ask(listOf(['b'], ['home'], 'other'))).toEqual([null, null]);
+});
+
+it('keeps the places of the other leases when those of one scope are refused', async () => {
+  const { state, ask } = pair();
+  state.refusesHome = true;
+  expect(await ask(listOf(['a']))).toEqual([null, 'a']);
+});
+
+it('learns of an ended lease although the first answer about it was lost', async () => {
+  const { state, ask } = pair();
+  await ask(listOf(['a', 'b']));
+  Object.assign(state, { ended: 'a', arrival: Promise.reject(new Error('lost')) });
+  expect(await ask(listOf(['a', 'b']))).toEqual([]);
+  state.arrival = Promise.resolve();
+  expect(await ask(listOf(['a', 'b']))).toEqual(['home', null, 'b']);
+});
+
+it('does not take "unchanged" for an older answer that has arrived late', async () => {
+  const { state, ask } = pair();
+  const askSlowly = async () => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    state.arrival = promise;
+    const asking = ask(listOf(['a']));
+    state.arrival = Promise.resolve();
+    await new Promise(setImmediate);
+    return () => {
+      resolve();
+      return asking;
+    };
+  };
+  const older = await askSlowly();
+  state.ended = 'a';
+  await ask(listOf(['a']));
+  const unchanged = await askSlowly();
+  expect(await older()).toEqual(['home', 'a']);
+  expect(await unchanged()).toEqual(['home', null]);
+});
+
+it('forgets a list after a minute without renewals, and then gets it again', async () => {
+  const { state, lists, ask } = pair();
+  const answers = [];
+  for (state.nowMs of [0, 60_000, 120_001, 120_500]) {
+    lists.onTick();
+    answers.push((await ask(listOf(['a']))).length);
+  }
+  expect(answers).toEqual([2, 2, 0, 2]);
+});

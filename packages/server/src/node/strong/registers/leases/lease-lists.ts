@@ -1,0 +1,86 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
+import {
+  LEASE,
+  type LeaseCall,
+  type LeaseList,
+  type LeaseResult,
+  type RenewLeasesCall,
+  type RenewLeasesResult,
+} from '@meridian/core/protocol/calls';
+import type { Clock } from '../../../../ports/clock.ts';
+import type { Random } from '../../../../ports/random.ts';
+import type { Grantor } from './grantor.ts';
+
+/** These are 60 random bits. An id is only compared with the latest one of the same two nodes. */
+export const RENEWAL_ID_LENGTH = 12;
+/** A list outlasts a short outage of its reader, whose first call after it then gets leases at once. */
+const LIST_KEPT_MS = 60_000;
+
+export interface LeaseAnswer {
+  readonly id: string;
+  readonly numbers: LeaseResult;
+}
+
+interface Kept {
+  readonly id: string;
+  readonly list: LeaseList;
+  answer: LeaseAnswer | undefined;
+  usedAtMs: number;
+}
+
+/**
+ * The grantor's side of renewals: the list of leases that each node has last asked for, and the last answer to it. A renewal names both
+ * by their ids. This only shortens the messages: the `Grantor` still decides each lease of the list, at each renewal.
+ *
+ * Invariant: an id stands for one list, or for one answer, and is never used for another, even after a restart.
+ */
+export class LeaseLists {
+  readonly #clock: Clock;
+  readonly #grants: Pick<Grantor, 'onLease'>;
+  readonly #random: Random;
+  readonly #kept = new Map<NodeName, Kept>();
+
+  constructor(clock: Clock, grants: Pick<Grantor, 'onLease'>, random: Random) {
+    this.#clock = clock;
+    this.#grants = grants;
+    this.#random = random;
+  }
+
+  async onRenew(from: NodeName, [, listId, answerId, list]: RenewLeasesCall): Promise<RenewLeasesResult> {
+    if (list && this.#kept.get(from)?.id !== listId)
+      this.#kept.set(from, { id: listId, list, answer: undefined, usedAtMs: 0 });
+    const kept = this.#kept.get(from);
+    if (!kept || kept.id !== listId) return [null, []];
+    kept.usedAtMs = this.#clock.monotonicMs();
+    const numbers = await numbersFor(kept.list, (call, scope) => this.#grants.onLease(from, call, scope));
+    if (!kept.answer || !areEqual(kept.answer.numbers, numbers))
+      kept.answer = { id: this.#random.id(RENEWAL_ID_LENGTH), numbers };
+    return kept.answer.id === answerId ? null : [kept.answer.id, numbers];
+  }
+
+  onTick(): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [node, { usedAtMs }] of this.#kept) if (nowMs - usedAtMs > LIST_KEPT_MS) this.#kept.delete(node);
+  }
+}
+
+/** Makes a LEASE call for each scope of the list, and returns an entry for each of its namespaces. */
+export async function numbersFor(
+  [reader, run, view, groups]: LeaseList,
+  ask: (call: LeaseCall, scope: LeaseScope) => LeaseResult | Promise<LeaseResult>,
+): Promise<LeaseResult> {
+  const asking = groups.map(async ([scope, namespaces]) => {
+    const numbers = await ask([LEASE, reader, run, view, namespaces], scope ?? 'all');
+    return namespaces.map((_id, at) => numbers[at] ?? null);
+  });
+  return (await Promise.all(asking)).flat();
+}
+
+type Nested = string | null | readonly Nested[];
+
+export function areEqual(one: Nested, other: Nested | undefined): boolean {
+  if (one === other) return true;
+  if (!Array.isArray(one) || !Array.isArray(other) || one.length !== other.length) return false;
+  return one.every((item, at) => areEqual(item, other[at]));
+}

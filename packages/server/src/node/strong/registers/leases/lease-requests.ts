@@ -1,0 +1,64 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import {
+  type LeaseList,
+  type LeaseResult,
+  leaseResult,
+  RENEW_LEASES,
+  type RenewLeasesCall,
+  renewLeasesResult,
+} from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import { SHORT_RENEWALS_SINCE } from '@meridian/core/protocol/protocol';
+import type { Random } from '../../../../ports/random.ts';
+import type { Peer } from '../../../cluster/peer.ts';
+import { LEASE_HELD_MS } from '../../../runtime/limits.ts';
+import type { NodeContext } from '../../../store/context.ts';
+import { areEqual, type LeaseAnswer, numbersFor, RENEWAL_ID_LENGTH } from './lease-lists.ts';
+
+interface Sent {
+  readonly id: string;
+  readonly list: LeaseList;
+  /** The grantor's latest answer to this list. Until there is one, each call carries the list. */
+  answer: LeaseAnswer | undefined;
+}
+
+/** The reader's side of asking for leases. While nothing changes, a call and its result have a constant size (see `LeaseLists`). */
+export class LeaseRequests {
+  readonly #context: Pick<NodeContext, 'calls'>;
+  readonly #random: Random;
+  readonly #sent = new Map<NodeName, Sent>();
+
+  constructor(context: Pick<NodeContext, 'calls'>, random: Random) {
+    this.#context = context;
+    this.#random = random;
+  }
+
+  /** Asks a node for the leases of `list`. Resolves with their numbers in its order, or with none if the call fails. */
+  ask({ node, protocol = 0 }: Peer, list: LeaseList): Promise<LeaseResult> {
+    const asking = protocol >= SHORT_RENEWALS_SINCE ? this.#renew(node, list) : this.#askInFull(node, list);
+    return asking.catch(() => []);
+  }
+
+  async #renew(node: NodeName, list: LeaseList): Promise<LeaseResult> {
+    let sent = this.#sent.get(node);
+    if (!sent || !areEqual(sent.list, list)) {
+      sent = { id: this.#random.id(RENEWAL_ID_LENGTH), list, answer: undefined };
+      this.#sent.set(node, sent);
+    }
+    // "Unchanged" refers to the answer that this call names. Another may arrive while it is on its way.
+    const named = sent.answer;
+    const call: RenewLeasesCall = [RENEW_LEASES, sent.id, named?.id ?? null, named ? null : list];
+    const result = await this.#context.calls.call(node, 'lease', LEASE_HELD_MS, call, renewLeasesResult);
+    if (!result) return named?.numbers ?? [];
+    const [id, numbers] = result;
+    sent.answer = id === null ? undefined : { id, numbers };
+    return numbers;
+  }
+
+  #askInFull(node: NodeName, list: LeaseList): Promise<LeaseResult> {
+    return numbersFor(list, (call, scope) => {
+      const extras: Extras = scope === 'all' ? [] : [[EXTRA.scope, scope]];
+      return this.#context.calls.call(node, 'lease', LEASE_HELD_MS, call, leaseResult, extras);
+    });
+  }
+}
