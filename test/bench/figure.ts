@@ -1,7 +1,24 @@
 import type { PartName } from './options.ts';
 
 export type Unit =
-  'requests/s' | 'transfers/s' | 'keys/s' | 'keys' | 'ms' | 'µs' | 'ns' | 'bytes' | 'kB' | 'MiB' | 'Mbit/s';
+  | 'requests/s'
+  | 'transfers/s'
+  | 'keys/s'
+  | 'keys'
+  | 'ms'
+  | 'µs'
+  | 'ns'
+  | 'bytes'
+  | 'kB'
+  | 'MiB'
+  | 'Mbit/s'
+  | 'MB'
+  | 'messages'
+  | 'characters'
+  | 'syncs'
+  | 'series'
+  | 'times'
+  | '%';
 
 /** One line of the result: a measurement, a reference value from the same run, and the target for their ratio. */
 export interface Figure {

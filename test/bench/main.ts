@@ -7,6 +7,7 @@ import { accessPart } from './parts/access.ts';
 import { backupPart } from './parts/backup.ts';
 import { bytesPart } from './parts/bytes.ts';
 import { catchUpPart } from './parts/catch-up.ts';
+import { clusterSizePart } from './parts/cluster-size.ts';
 import { comparePart } from './parts/compare.ts';
 import { compressionPart } from './parts/compression.ts';
 import { expiryPart } from './parts/expiry.ts';
@@ -78,6 +79,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   size: sizePart,
   backup: backupPart,
   compression: compressionPart,
+  'cluster-size': clusterSizePart,
 };
 
 /** Measures the parts and prints their figures. If the run is interrupted, it prints those of the parts that have ended. */

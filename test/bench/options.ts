@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { type Shape, shapeOf, storesIn } from './cluster-size/shape.ts';
 
 export const PARTS = [
   'get',
@@ -35,6 +36,7 @@ export const PARTS = [
   'size',
   'backup',
   'compression',
+  'cluster-size',
 ] as const;
 export type PartName = (typeof PARTS)[number];
 
@@ -69,6 +71,11 @@ export interface Options {
   readonly ycsbKeys: number;
   readonly ycsbSeconds: number;
   readonly expiryMinutes: number;
+  /** The simulated clusters, in ascending size. */
+  readonly shapes: readonly Shape[];
+  /** Where to write their costs, as Markdown and as SVG. */
+  readonly tableFile: string | undefined;
+  readonly chartFile: string | undefined;
   readonly isJson: boolean;
 }
 
@@ -83,6 +90,10 @@ export const HELP = `Compares Meridian with a bare Fastify route, with Garage an
                                    load more keys, in the parts growth, backup and ycsb
   npm run bench -- --only size --gibibytes 5
                                    compare stores of 5 GiB and a tenth of that, instead of 20
+  npm run bench -- --only cluster-size --shape 3x1 --shape 3x9
+                                   simulate three regions of one store, and of nine (default: 3x1, 3x3, 3x9, 3x33)
+  npm run bench -- --only cluster-size --table costs.md --chart costs.svg
+                                   also write the costs of these clusters as a table and a chart
   npm run bench -- --json          print the figures as JSON
 
 docs/reference/benchmarks.md explains how each figure is measured.`;
@@ -108,6 +119,7 @@ const FULL = {
   ycsbKeys: 1_000_000,
   ycsbSeconds: 60,
   expiryMinutes: 60,
+  shapes: ['3x1', '3x3', '3x9', '3x33'],
 };
 const QUICK = {
   rounds: 2,
@@ -129,6 +141,7 @@ const QUICK = {
   ycsbKeys: 100_000,
   ycsbSeconds: 5,
   expiryMinutes: 4,
+  shapes: ['3x1', '3x3'],
 };
 
 /**
@@ -144,6 +157,9 @@ export function readOptions(args: readonly string[]): Options | undefined {
       rounds: { type: 'string' },
       keys: { type: 'string' },
       gibibytes: { type: 'string' },
+      shape: { type: 'string', multiple: true },
+      table: { type: 'string' },
+      chart: { type: 'string' },
       json: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
     },
@@ -157,7 +173,14 @@ export function readOptions(args: readonly string[]): Options | undefined {
   const largeGiB = Number(values.gibibytes ?? size.sizesGiB[1]);
   if (!(largeGiB >= 1)) throw new Error('--gibibytes: expected a number from 1');
   const sizesGiB = [largeGiB / 10, largeGiB] as const;
-  return { ...size, ...sizesOf(values.keys), sizesGiB, rounds, parts: partsOf(values.only), isJson: values.json };
+  const parts = partsOf(values.only);
+  if ((values.shape ?? values.table ?? values.chart) !== undefined && !parts.includes('cluster-size'))
+    throw new Error('--shape, --table and --chart need the part cluster-size');
+  const shapes = (values.shape ?? size.shapes).map(shapeOf).sort((one, other) => storesIn(one) - storesIn(other));
+  if (values.chart !== undefined && new Set(shapes.map(storesIn)).size < 2)
+    throw new Error('--chart: expected shapes of two or more sizes');
+  const files = { tableFile: values.table, chartFile: values.chart };
+  return { ...size, ...sizesOf(values.keys), ...files, sizesGiB, shapes, rounds, parts, isJson: values.json };
 }
 
 function partsOf(names: readonly string[]): readonly PartName[] {

@@ -2,6 +2,8 @@ import { type Figure, isMet, type Target, type Unit } from './figure.ts';
 
 const COLUMNS = ['what', 'measured', 'compared with', 'ratio', 'target', ''] as const;
 const ALIGN_RIGHT: ReadonlySet<number> = new Set([1, 3, 4]);
+const WITH_TENTHS: ReadonlySet<Unit> = new Set(['transfers/s', 'Mbit/s', 'MB', 'times']);
+const WITH_TENTHS_IF_ANY: ReadonlySet<Unit> = new Set(['messages', '%']);
 
 /** The figures as a table, followed by the notes. */
 export function reportLines(figures: readonly Figure[]): readonly string[] {
@@ -9,7 +11,7 @@ export function reportLines(figures: readonly Figure[]): readonly string[] {
     one.what,
     amount(one.measured, one.unit) + (one.spread === undefined ? '' : ` ±${Math.round(100 * one.spread)}%`),
     `${amount(one.beside.value, one.unit)}  ${one.beside.what}`,
-    `${one.ratio.toFixed(2)} x`,
+    one.beside.value === 0 ? '' : `${one.ratio.toFixed(2)} x`,
     targetText(one.target),
     verdict(one),
   ]);
@@ -40,10 +42,13 @@ function targetText(target: Target | undefined): string {
 }
 
 export function amount(value: number, unit: Unit): string {
-  const digits =
-    unit === 'ms' ? (value < 10 ? 2 : 1) : Number((unit === 'transfers/s' || unit === 'Mbit/s') && value < 100);
-  const text = value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
-  return `${text} ${unit}`;
+  return `${numberText(value, unit)} ${unit}`;
+}
+
+export function numberText(value: number, unit: Unit): string {
+  const hasTenths = WITH_TENTHS.has(unit) || (WITH_TENTHS_IF_ANY.has(unit) && !Number.isInteger(value));
+  const digits = unit === 'ms' ? (value < 10 ? 2 : 1) : Number(hasTenths && value < 100);
+  return value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
 }
 
 function pad(text: string, width: number, isRight: boolean): string {

@@ -2,18 +2,6 @@
 // the work that follows the answer. They are exact, so a change that lowers one updates it here, and one that raises it says why.
 
 import { plainKeyOf } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import {
-  APPLIED,
-  FOLLOW,
-  MARK,
-  MARK_SEEN,
-  type Message,
-  PING,
-  PONG,
-  REPLICATION_BATCH,
-  REPLICATION_BATCH_FIELD,
-} from '@meridian/core/protocol/messages';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { KeyOperation } from '@meridian/server/node/service/key-values';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
@@ -32,6 +20,7 @@ import {
   put,
   transact,
 } from '../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { isOnlyProgress } from './cluster/progress-messages.ts';
 
 type Request = (cluster: TestCluster, node: string) => Promise<unknown>;
 type Case = readonly [name: string, rows: number, messages: number, request: Request];
@@ -39,7 +28,6 @@ type Options = Partial<RequestOptions>;
 
 /** Long enough for all work that is put off, except for the removal of an idempotency key. */
 const AFTERMATH_MS = 40_000;
-const PROGRESS: readonly number[] = [PING, PONG, MARK, MARK_SEEN, FOLLOW, APPLIED];
 const IDEMPOTENT = { conditions: { idempotencyKey: 'once' } };
 const QUORUM = { level: 'quorum' } as const;
 const STRONG = { level: 'strong' } as const;
@@ -170,11 +158,4 @@ function itCosts(regions: Regions, settings: NamespaceChange, cases: readonly Ca
     };
     return onCluster(regions, play, prepare);
   });
-}
-
-/** Heartbeats and reports of progress are not counted, because their number depends on when the timers fire. */
-function isOnlyProgress(message: Message): boolean {
-  return message[KIND] === REPLICATION_BATCH
-    ? message[REPLICATION_BATCH_FIELD.rows].length === 0
-    : PROGRESS.includes(message[KIND]);
 }

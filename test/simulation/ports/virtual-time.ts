@@ -24,6 +24,13 @@ export class VirtualTime {
   #order = 0;
   #fired = 0;
   readonly #heap: Event[] = [];
+  readonly #eventsMax: number;
+  /** Called when an event, and all that it has begun without a timer, has run. */
+  afterEvent: (() => void) | undefined;
+
+  constructor(eventsMax = EVENTS_MAX) {
+    this.#eventsMax = eventsMax;
+  }
 
   get nowMs(): number {
     return this.#nowMs;
@@ -54,9 +61,11 @@ export class VirtualTime {
       if (!event.fire) continue;
       this.#nowMs = event.atMs;
       this.#fired += 1;
-      if (this.#fired > EVENTS_MAX) throw new Error(`more than ${EVENTS_MAX} events: the run is in an endless loop`);
+      if (this.#fired > this.#eventsMax)
+        throw new Error(`more than ${this.#eventsMax} events: the run is in an endless loop`);
       event.fire();
       await (this.#fired % EVENTS_OF_A_TURN === 0 ? new Promise(setImmediate) : settled());
+      this.afterEvent?.();
     }
   }
 

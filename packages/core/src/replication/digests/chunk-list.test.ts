@@ -6,7 +6,7 @@ const ID = 'shop.1' as NamespaceId;
 const key = (name: string) => recordKey(ID, name);
 const chunk = (upTo: string, keys = 1): Chunk => ({
   upTo: upTo === 'end' ? endOfNamespace(ID) : key(upTo),
-  digests: new Map(),
+  digests: new BigUint64Array(0),
   keys,
   bytes: 10 * keys,
   expiresAtMs: Number.POSITIVE_INFINITY,

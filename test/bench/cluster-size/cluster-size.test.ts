@@ -1,0 +1,48 @@
+// @module-tag ci
+
+// Holds the counts of the benchmark `cluster-size`. A change that lowers one lowers its bound here, and one that raises it says why.
+
+import { describe, expect, it } from 'vitest';
+import { type Counts, countsOf, loadOf } from './costs.ts';
+import { chunksOf } from './digest-memory.ts';
+import { shapeOf } from './shape.ts';
+
+/** Counts that depend on when timers fire have a margin of about a tenth. */
+const AT_MOST: Readonly<Record<keyof Counts | 'loadedPutMessages', readonly [at3: number, at27: number]>> = {
+  rowBytes: [300, 1_300],
+  tokenCharacters: [440, 1_080],
+  loadedPutMessages: [1.05, 4.2],
+  promptSyncs: [7, 79],
+  allSyncs: [7, 79],
+  putMessages: [2, 2],
+  strongPutMessages: [6, 6],
+  strongGetMessages: [4, 4],
+  transactionMessages: [22, 110],
+  listMessages: [0, 16],
+  failedReadsPercent: [100, 13],
+  unrelatedFailedReadsPercent: [0, 0],
+  idleMessages: [8.5, 110],
+  idleBytes: [550, 7_000],
+  leasedIdleRatio: [28, 29],
+  series: [430, 800],
+};
+
+describe('the costs of a simulated cluster', () => {
+  it.each([
+    ['3x1', 0],
+    ['3x9', 1],
+  ] as const)('stay within their bounds in the shape %s', async (text, column) => {
+    const shape = shapeOf(text);
+    const counts: Record<string, number> = { ...(await countsOf(shape)), ...(await loadOf(shape, 1)) };
+    for (const [name, { [column]: bound }] of Object.entries(AT_MOST)) {
+      expect.soft(counts[name], name).toBeLessThanOrEqual(bound);
+      // A count of zero would mean that the benchmark has stopped measuring it.
+      if (bound > 0) expect.soft(counts[name], name).toBeGreaterThan(0);
+    }
+  });
+
+  it('include one digest per chunk and peer, with three replicas per region', () => {
+    const bytes = chunksOf(shapeOf('3x9'), 20_000).map(({ digests }) => digests.byteLength);
+    expect(Math.max(...bytes)).toBe(26 * 8);
+  });
+});

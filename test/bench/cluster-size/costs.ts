@@ -1,0 +1,57 @@
+import { boundedReadsWithStoreDown } from './absent-store.ts';
+import { onShape } from './counting-cluster.ts';
+import { digestMegabytes } from './digest-memory.ts';
+import { idleBytesWithLeases, idleTraffic, metricsSeries } from './idle.ts';
+import { longestStallMs } from './join-stall.ts';
+import { putsUnderLoad } from './load.ts';
+import { lonePut, requestMessages } from './requests.ts';
+import { type Shape, shapeOf, storesIn } from './shape.ts';
+import { sizesWithHistory } from './sizes.ts';
+
+/** Each store holds the definitions of all namespaces, so creating a thousand takes too long in a larger simulation. */
+const JOINED_STORES_MAX = 9;
+/** They cover whole periods of the heartbeats. */
+const LOAD_ROUNDS = 5;
+
+export type Counts = Awaited<ReturnType<typeof countsOf>>;
+export type Costs = Awaited<ReturnType<typeof costsOf>>;
+
+/** The figures that are the same in each run, on any machine. */
+export function countsOf(shape: Shape) {
+  return onShape(shape, async (cluster) => {
+    const [eventual, strong] = await Promise.all([
+      cluster.create('plain'),
+      cluster.create('exact', { mode: 'strong' }),
+    ]);
+    await cluster.untilQuiet();
+    const idle = await idleTraffic(cluster);
+    return {
+      ...idle,
+      series: await metricsSeries(cluster),
+      ...(await lonePut(cluster, eventual)),
+      ...(await requestMessages(cluster, eventual, strong)),
+      ...(await sizesWithHistory(cluster, eventual)),
+      ...(await boundedReadsWithStoreDown(cluster, eventual)),
+      leasedIdleRatio: (await idleBytesWithLeases(cluster)) / idle.idleBytes,
+    };
+  });
+}
+
+export function loadOf(shape: Shape, rounds = LOAD_ROUNDS) {
+  return onShape(shape, async (cluster) => putsUnderLoad(cluster, await cluster.create('loaded'), rounds));
+}
+
+/** All figures, with those of CPU time and memory. */
+export async function costsOf(shape: Shape) {
+  const stores = storesIn(shape);
+  const counts = await countsOf(shape);
+  // Otherwise the first shape would pay for the compilation of the code.
+  await loadOf(shapeOf('3x3'));
+  return {
+    stores,
+    ...counts,
+    ...(await loadOf(shape)),
+    digestMegabytes: await digestMegabytes(shape),
+    joinStallMs: stores <= JOINED_STORES_MAX ? await onShape(shape, longestStallMs) : undefined,
+  };
+}
