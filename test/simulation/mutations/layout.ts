@@ -45,8 +45,8 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/rows/merge-rows.ts',
-        find: 'isArriving(row.key) ? EMPTY_VECTOR : view.applied',
-        replacement: 'view.applied',
+        find: 'isArriving(row.key) ? EMPTY_VECTOR : applied',
+        replacement: 'applied',
       },
     ],
     foundBy: scenario('layout', 'namespaceGainsRegion'),

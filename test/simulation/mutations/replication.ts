@@ -310,7 +310,7 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/local-store.ts',
-        find: 'held ?? recordBefore(this.removedNotes.of(view, namespaceIdOf(key))?.seen)',
+        find: 'held ?? recordBefore(this.removedNotes.before(view, key, this.#catalog))',
         replacement: 'held ?? recordBefore(undefined)',
       },
     ],

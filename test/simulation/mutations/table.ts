@@ -25,6 +25,7 @@ import { SHARING_MUTATIONS } from './sharing.ts';
 import { SLEEP_MUTATIONS } from './sleeps.ts';
 import { SLOW_BACKUP_MUTATIONS } from './slow-backups.ts';
 import { SLOW_PART_MUTATIONS } from './slow-parts.ts';
+import { SMALL_RECORD_MUTATIONS } from './small-records.ts';
 import { STEP_MUTATIONS } from './steps.ts';
 import { TRANSACTION_MUTATIONS } from './transactions.ts';
 import { WATCH_MUTATIONS } from './watch.ts';
@@ -52,6 +53,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LOSS_MUTATIONS,
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,
+  ...SMALL_RECORD_MUTATIONS,
   ...LINK_MUTATIONS,
   ...RETRY_MUTATIONS,
   ...OFFER_MUTATIONS,

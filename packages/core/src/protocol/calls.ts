@@ -14,6 +14,7 @@ import {
 } from '../base/shape.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { detailedEdit } from '../record/edits/edit-fields.ts';
+import { type EncodedScope, encodedScope } from '../replication/removed-writes.ts';
 import type { ResetReason } from '../replication/watch/checkpoint.ts';
 import {
   context,
@@ -464,6 +465,11 @@ export const backupResult = list(storeBackup, 100);
 /** What a store has garbage-collected in one namespace: the floor covers all removed registers, and the vector all removed records. */
 export const removalSummary = tuple({ floor }, { vector });
 export const removedResult = tuple({ storeId }, { summaries: list(removalSummary, 100_000) });
+/** From `REMOVAL_SCOPES_SINCE` on, the scope of the vector may follow. */
+const scopedSummary = extended(removalSummary, encodedScope) as Shape<
+  readonly [...ValueOf<typeof removalSummary>, EncodedScope?]
+>;
+export const scopedRemovedResult = tuple({ storeId }, { summaries: list(scopedSummary, 100_000) });
 
 /** Appended to a page of a key listing, because the page may cover more keys than it has rows. */
 const coverage = tuple(
@@ -595,7 +601,7 @@ export type AbsentResult = ValueOf<typeof absentResult>;
 export type TombstonesCall = ValueOf<typeof tombstones>;
 export type AgreementResult = ValueOf<typeof agreementResult>;
 export type RemovedCall = ValueOf<typeof removed>;
-export type RemovedResult = ValueOf<typeof removedResult>;
+export type RemovedResult = ValueOf<typeof scopedRemovedResult>;
 export type LeaseCall = ValueOf<typeof lease>;
 export type LeaseResult = ValueOf<typeof leaseResult>;
 export type LeaseList = ValueOf<typeof leaseList>;

@@ -24,6 +24,7 @@ import {
   renewLeasesResult,
   resolveResult,
   scanResult,
+  scopedRemovedResult,
   sentFieldContext,
   sentTotals,
   shortRegisterResult,
@@ -36,7 +37,7 @@ import {
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
 import { messageOf } from './messages.ts';
-import { PROTOCOL_VERSION, SHORT_RENEWALS_SINCE } from './protocol.ts';
+import { PROTOCOL_VERSION, REMOVAL_SCOPES_SINCE, SHORT_RENEWALS_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version = PROTOCOL_VERSION): string {
@@ -56,7 +57,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     absentResult,
     digestsResult,
     agreementResult,
-    removedResult,
+    version >= REMOVAL_SCOPES_SINCE ? scopedRemovedResult : removedResult,
     backupResult,
     listedResult,
     sentEdit,

@@ -8,9 +8,12 @@ import type { Dot } from './dot.ts';
  */
 export type VersionVector = ReadonlyMap<StoreId, Sequence>;
 
+/** A vector of which only single entries are read, so that it need not be built. */
+export type VectorLookup = Pick<VersionVector, 'get'>;
+
 export const EMPTY_VECTOR: VersionVector = new Map();
 
-export function sequenceIn(vector: VersionVector, store: StoreId): Sequence {
+export function sequenceIn(vector: VectorLookup, store: StoreId): Sequence {
   return vector.get(store) ?? NO_SEQUENCE;
 }
 
@@ -24,12 +27,12 @@ function compareIds(one: StoreId, other: StoreId): number {
 }
 
 /** Whether the vector has seen the write of this dot. */
-export function covers(vector: VersionVector, dot: Dot): boolean {
+export function covers(vector: VectorLookup, dot: Dot): boolean {
   return sequenceIn(vector, dot.store) >= dot.sequence;
 }
 
 /** Whether `left` has seen everything that `right` has. Two versions are concurrent if neither descends the other. */
-export function descends(left: VersionVector, right: VersionVector): boolean {
+export function descends(left: VectorLookup, right: VersionVector): boolean {
   for (const [store, sequence] of right) if (sequenceIn(left, store) < sequence) return false;
   return true;
 }

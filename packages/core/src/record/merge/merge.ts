@@ -1,5 +1,5 @@
 import { sameDot } from '../causality/dot.ts';
-import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
+import { covers, descends, EMPTY_VECTOR, join, type VectorLookup } from '../causality/version-vector.ts';
 import {
   compareSiblings,
   EMPTY_RECORD,
@@ -36,7 +36,7 @@ const NO_CHANGES: MergedChanges = { changes: undefined, isLocal: true, isIncomin
 export function mergeRecords(
   local: VersionedRecord | undefined,
   incoming: VersionedRecord,
-  applied: VersionVector = EMPTY_VECTOR,
+  applied: VectorLookup = EMPTY_VECTOR,
 ): MergeOutcome {
   if (replacesAllOf(local ?? EMPTY_RECORD, incoming, applied))
     return { record: incoming, changed: true, isIncoming: true, hasRivals: false };
@@ -44,7 +44,7 @@ export function mergeRecords(
 }
 
 /** The usual case, which needs no new record: the incoming one is a single new write that has seen all that the local one has. */
-function replacesAllOf(local: VersionedRecord, incoming: VersionedRecord, applied: VersionVector): boolean {
+function replacesAllOf(local: VersionedRecord, incoming: VersionedRecord, applied: VectorLookup): boolean {
   if (incoming.siblings.length !== 1 || !hasOnlySiblings(local) || !hasOnlySiblings(incoming)) return false;
   const { dot } = incoming.siblings[0] as Sibling;
   const isKnown = covers(local.vector, dot) || covers(applied, dot);
@@ -58,7 +58,7 @@ function hasOnlySiblings({ ledger, changes }: VersionedRecord): boolean {
 function mergeEntries(
   local: VersionedRecord | undefined,
   incoming: VersionedRecord,
-  applied: VersionVector,
+  applied: VectorLookup,
 ): MergeOutcome {
   const before = local ?? EMPTY_RECORD;
   const hasChanges = before.changes !== undefined || incoming.changes !== undefined;
@@ -97,7 +97,7 @@ function mergeEntries(
 function mergedChangesOf(
   local: VersionedRecord,
   incoming: VersionedRecord,
-  applied: VersionVector,
+  applied: VectorLookup,
   takesMarks: boolean,
 ): MergedChanges {
   return mergeChanges(

@@ -1,5 +1,5 @@
-import { type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
-import { join, type VersionVector } from '../../record/causality/version-vector.ts';
+import { type Sequence, type StoreId, type StoreName, storeNameOf } from '../../base/ids.ts';
+import { join, sequenceIn, type VersionVector } from '../../record/causality/version-vector.ts';
 import type { VersionedRecord } from '../../record/entries/record.ts';
 
 /**
@@ -11,8 +11,22 @@ import type { VersionedRecord } from '../../record/entries/record.ts';
 export type SessionToken = VersionVector;
 
 /**
+ * In a token, this entry stands for *settled* writes that were left out, because every store had them. A store that has its data covers
+ * it. One with a new or an older disk does not. It has the form of a store id, so that tokens and exports keep their formats.
+ */
+export const SETTLED = '0.settled' as StoreId;
+
+/** Replaces the entries that `settled` covers by the mark `SETTLED`. */
+export function withoutSettled(token: SessionToken, settled: VersionVector): SessionToken {
+  const left = new Map<StoreId, Sequence>();
+  for (const [store, sequence] of token) if (sequence > sequenceIn(settled, store)) left.set(store, sequence);
+  return left.size === token.size ? token : left.set(SETTLED, 1 as Sequence);
+}
+
+/**
  * Whether a replica has merged all writes in a session token, and so may serve the session. `appliedOf` gives the sequence up to
  * which it has merged a store's writes. Stores that are not replicas of the key are ignored, because they never write that key.
+ * `appliedOf(SETTLED)` must be 1 if the replica has all settled writes.
  */
 export function coversSession(
   appliedOf: (store: StoreId) => number,
@@ -20,7 +34,7 @@ export function coversSession(
   holdsKey: (store: StoreName) => boolean,
 ): boolean {
   for (const [store, sequence] of token) {
-    if (appliedOf(store) < sequence && holdsKey(storeNameOf(store))) return false;
+    if (appliedOf(store) < sequence && (store === SETTLED || holdsKey(storeNameOf(store)))) return false;
   }
   return true;
 }

@@ -61,6 +61,8 @@ export class Peer {
   isServing = true;
   /** Whether it does not serve only because it is stopping. */
   isLeaving = false;
+  /** Whether the peer's store is a database, which may have a cache. */
+  isStoreShared = false;
   applied: VersionVector = EMPTY_VECTOR;
   /**
    * The expiry promise of the peer's store: it will not prolong values that had expired by this time (`ExpiryPromise.pastMs`). This field,

@@ -91,7 +91,7 @@ export class AbsentRecords {
 
   #decide(view: UpdateView, keys: readonly RecordKey[], claims: VersionVector): UpdateDecision<ReadonlySet<RecordKey>> {
     const writes: RecordWrite[] = [];
-    const { localStore, clusterClock } = this.#context;
+    const { catalog, localStore, clusterClock } = this.#context;
     const nowMs = clusterClock.wallMs();
     const awaited: RecordKey[] = [];
     const removed = keys.flatMap((key, at) => {
@@ -108,7 +108,7 @@ export class AbsentRecords {
       writes.push({ key, record: left ? encodeRecord(left) : null });
       return left ? [] : [{ key, sequence: (view.nextSequence - 1) as Sequence, vector: record.vector }];
     });
-    const notes = new Map(localStore.removedNotes.after(view, removedOf(removed)));
+    const notes = new Map(localStore.removedNotes.after(view, removedOf(removed, catalog)));
     if (writes.length > 0) notes.set(...untracedRemoval(nowMs));
     return { writes, notes, result: new Set([...awaited, ...removed.map(({ key }) => key)]) };
   }

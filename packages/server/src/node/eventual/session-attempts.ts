@@ -1,5 +1,5 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import { coversSession, type SessionToken } from '@meridian/core/replication/quorums/session';
+import { coversSession, SETTLED, type SessionToken } from '@meridian/core/replication/quorums/session';
 import type { Peer } from '../cluster/peer.ts';
 import type { ReadOutcome } from '../routing/outcomes.ts';
 import { liveReplicas } from '../routing/peer-reads.ts';
@@ -40,5 +40,6 @@ export function sessionAttempts(
 }
 
 function reportedBy(peer: Peer, id: StoreId): number {
+  if (id === SETTLED) return Number(peer.isBootstrapped);
   return id === peer.storeId ? peer.sequence : (peer.applied.get(id) ?? 0);
 }

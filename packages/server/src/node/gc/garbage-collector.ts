@@ -324,7 +324,10 @@ export class GarbageCollector {
       return sameVector(decodeVector(bytes), vector) && descends(applied, vector);
     });
     const writes = removed.map(({ key }): RecordWrite => ({ key, record: null }));
-    const summary = removedOf(removed.map((row) => ({ ...row, expiredAtMs: deadFromMs(row.record) })));
+    const summary = removedOf(
+      removed.map((row) => ({ ...row, expiredAtMs: deadFromMs(row.record) })),
+      this.#context.catalog,
+    );
     const notes = this.#context.localStore.removedNotes.after(view, summary, this.#context.clusterClock.wallMs());
     return { writes, notes, result: removed };
   }

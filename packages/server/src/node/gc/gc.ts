@@ -111,7 +111,7 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
     },
     calls: {
       [TOMBSTONES]: (call) => questions.onTombstones(call),
-      [REMOVED]: (call) => answerRemoved(context, call),
+      [REMOVED]: (call, from) => answerRemoved(context, call, peers.get(from)?.protocol),
     },
     tasks: { claimReports: reports, expiryPromises: promises.job, removal: removal.job, erasure: erasure.job },
   };

@@ -19,10 +19,12 @@ import {
   type RemovedCall,
   type RemovedResult,
   removalSummary,
-  removedResult,
+  scopedRemovedResult,
 } from '@meridian/core/protocol/calls';
+import { REMOVAL_SCOPES_SINCE } from '@meridian/core/protocol/protocol';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { EMPTY_VECTOR, join, meet } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
+import { decodeScope, encodeScope, joinRemoved } from '@meridian/core/replication/removed-writes';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
@@ -55,12 +57,15 @@ const TIMEOUT_MS = 10_000;
 export async function answerRemoved(
   context: Pick<Dependencies, 'localStore' | 'store'>,
   [, namespaces]: RemovedCall,
+  protocol = 0,
 ): Promise<RemovedResult> {
   const { store, localStore } = context;
   await store.shared?.refresh();
   const removed = namespaces.map((id) => {
     const { round, version } = floorOfNamespace(store, id);
-    return [[round, version], vectorEntries(localStore.removedFrom(id)?.seen ?? EMPTY_VECTOR)] as const;
+    const { seen = EMPTY_VECTOR, scope } = localStore.removedFrom(id) ?? {};
+    const summary = [[round, version], vectorEntries(seen)] as const;
+    return scope && protocol >= REMOVAL_SCOPES_SINCE ? ([...summary, encodeScope(scope)] as const) : summary;
   });
   return [store.id, removed];
 }
@@ -111,7 +116,9 @@ export async function takeOverFloors(
   const asked = serving.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (asked.length === 0) return;
   const call: RemovedCall = [REMOVED, ids];
-  const answers = await Promise.all(asked.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, removedResult)));
+  const answers = await Promise.all(
+    asked.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
+  );
   await store.update([], (view) => {
     const notes = new Map<string, string>();
     const seenIn = new Map<NamespaceId, Removed>();
@@ -122,8 +129,9 @@ export async function takeOverFloors(
       localStore.removedRegisters.forget(id);
       // A write must not appear to supersede writes that this store has never merged. The first write of a key starts from the version
       // vector of all removed records. So cap the vector that the peers report at this store's claims.
-      const seen = meet(theirs.map(([, entries]) => vectorOf(entries)).reduce(join, EMPTY_VECTOR), view.applied);
-      if (seen.size > 0) seenIn.set(id, { upTo: NO_SEQUENCE, seen });
+      const all = joinRemoved(theirs.map(([, seen, scope]) => ({ seen: vectorOf(seen), scope: decodeScope(scope) })));
+      const seen = meet(all.seen, view.applied);
+      if (seen.size > 0) seenIn.set(id, { upTo: NO_SEQUENCE, seen, scope: all.scope });
     });
     for (const [name, text] of localStore.removedNotes.after(view, seenIn)) notes.set(name, text);
     return { writes: [], notes, result: undefined };
@@ -191,7 +199,7 @@ async function belowFloors(
   let left = rows;
   for (const name of new Set(rows.flatMap(({ key }) => [...(lacking.get(key) ?? [])]))) {
     const { node } = peers.ofStore(name) as Peer;
-    const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], removedResult);
+    const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], scopedRemovedResult);
     const [floorRound = 0] = removed?.[removalSummary.field.floor] ?? [];
     const isAbove = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
     left = left.filter((row) => !(lacking.get(row.key)?.has(name) && isAbove(row)));

@@ -73,6 +73,7 @@ export class Heartbeat {
   onDown(peer: Peer, reason: string, isStopping: boolean): void {
     peer.isUp = false;
     peer.link.onDown();
+    this.#parts.replication.receiver.onDown(peer);
     if (!isStopping) this.#context.log.warn({ peer: peer.node, peerRegion: peer.region, reason }, 'peer disconnected');
   }
 

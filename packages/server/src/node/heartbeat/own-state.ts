@@ -48,6 +48,7 @@ export function ownState(
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
     ...(isLeaving && status.isStoreOffered ? [[EXTRA.isLeaving, true] as const] : []),
     ...(lacksFormerData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
+    ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
     ...lossFields(losses),
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),

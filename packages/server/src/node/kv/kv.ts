@@ -17,6 +17,7 @@ import { Preparer } from './preparer.ts';
 import { QuotaCheck } from './quota-check.ts';
 import { Reads } from './read.ts';
 import { RecentWrites } from './recent-writes.ts';
+import { SettledWrites } from './settled-writes.ts';
 import { SeveralKeys } from './several-keys.ts';
 import { ShortStoreIds } from './short-store-ids.ts';
 import { SlowRequests } from './slow-requests.ts';
@@ -80,6 +81,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
     preparer: new Preparer(context, tokens, quotaCheck),
     reads,
     recordWrites,
+    settled: new SettledWrites(context),
     strong,
     strongTransactions: new StrongTransactions(context, strong, transactions, guesses),
     tokens,

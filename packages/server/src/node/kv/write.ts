@@ -23,6 +23,7 @@ import { keyEffectsOf } from './key-effects.ts';
 import type { OperationRecords } from './operation-records.ts';
 import type { Preparer } from './preparer.ts';
 import type { Reads } from './read.ts';
+import type { SettledWrites } from './settled-writes.ts';
 import type { StrongKeyValues } from './strong-key-values.ts';
 import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
@@ -37,6 +38,7 @@ export interface WriteParts {
   readonly preparer: Preparer;
   readonly reads: Reads;
   readonly recordWrites: RecordWrites;
+  readonly settled: SettledWrites;
   readonly strong: StrongKeyValues;
   readonly strongTransactions: StrongTransactions;
   readonly tokens: Tokens;
@@ -99,7 +101,8 @@ export class Writes {
       if (throttled) await throttle.take(namespace.id, throttled.length, request.deadline);
       const run = { namespace, session: tokens.openSession(request.session), request };
 
-      const sessionToStore = namespace.mode === 'strong' || request.level === 'session' ? run.session : EMPTY_VECTOR;
+      const storesSession = namespace.mode === 'strong' || request.level === 'session';
+      const sessionToStore = storesSession ? this.#parts.settled.toStore(run.session) : EMPTY_VECTOR;
       const preparing = preparer.prepareAll(namespace, commit, sessionToStore, request);
       const prepared = preparing instanceof Promise ? await preparing : preparing;
 
@@ -125,13 +128,13 @@ export class Writes {
   }
 
   #applyEachStrong(
-    { namespace, request }: Run,
+    { namespace, session, request }: Run,
     prepared: Mutations,
   ): CommitResult['outcomes'] | Promise<CommitResult['outcomes']> {
     return mapAll<Outcome<PreparedWrite>, Outcome<OperationAnswer>>(prepared, (write) => {
       if (write instanceof Error) return write;
       const { asked, refusal } = write;
-      const asAsked = { asked: asked.action as Mutation<PutValue>, sawNoValue: asked.context === '', refusal };
+      const asAsked = { asked: asked.action as Mutation<PutValue>, sawNoValue: asked.context === '', refusal, session };
       return this.#parts.strong.write(namespace, write, asAsked, request).catch(asFailure);
     });
   }

@@ -41,6 +41,7 @@ function positionsAfter(
   };
   const { positions } = mergeChanges(view, [batch], {
     origin: ORIGIN,
+    deferredClaims: { extend: (_origin, position) => position },
     stream: { mergedTo: mergedTo as Sequence, isBootstrap: true },
     isBootstrapped,
     isBootstrapEnding: false,

@@ -5,7 +5,8 @@ import type { ReplicationBatch } from '@meridian/core/protocol/messages';
 import type { Decompress } from '@meridian/core/record/values/compressed-value';
 import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
-import { mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
+import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
+import { type MergeView, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
 /** The state of the replication stream that delivered the batches. */
 interface Stream {
@@ -18,6 +19,7 @@ interface Stream {
 interface Receiver {
   readonly origin: StoreId;
   readonly stream: Stream;
+  readonly deferredClaims: Pick<DeferredClaims, 'extend'>;
   /** Whether this store has completed its bootstrap. */
   readonly isBootstrapped: boolean;
   /** Whether this store's bootstrap is in its last step, which removes the records that the peers have garbage-collected. */
@@ -56,7 +58,8 @@ export function mergeChanges(
 ): UpdateDecision<MergedBatches> {
   const { origin, stream, wallMs, addChosen, isBootstrapEnding } = receiver;
   let { mergedTo } = stream;
-  let position: StreamPosition = view.position(origin) ?? START_POSITION;
+  const stored = view.position(origin) ?? START_POSITION;
+  let position = receiver.deferredClaims.extend(origin, stored) ?? stored;
   const before = position;
   const isBootstrap = !before.isFilled && !receiver.isBootstrapped;
   const joined: RowToMerge[] = [];
@@ -100,7 +103,7 @@ export function mergeChanges(
   const { writes, result } = mergeRows(shifted, joined, rules);
   return {
     writes,
-    ...(isSamePosition(position, before) ? {} : { positions: positionsAfter(receiver, before, position) }),
+    ...(isSamePosition(position, stored) ? {} : { positions: positionsAfter(receiver, before, position) }),
     result: {
       position,
       mergedTo,
@@ -125,11 +128,10 @@ function positionsAfter(
 }
 
 /** The same view with only the records at these places. */
-function viewOfRows(view: UpdateView, places: readonly number[]): UpdateView {
+function viewOfRows(view: UpdateView, places: readonly number[]): MergeView {
   return {
     store: view.store,
     nextSequence: view.nextSequence,
-    applied: view.applied,
     record: (at) => view.record(places[at] as number),
     position: (origin) => view.position(origin),
     note: (name) => view.note(name),

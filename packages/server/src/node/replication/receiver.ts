@@ -28,6 +28,7 @@ import { inBackground } from '../runtime/timing.ts';
 import { noteSource, readAgain, wasReadIncomplete } from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
+import { ClaimDeferral } from './claim-deferral.ts';
 import { type ExpandDependencies, hasDeltas, RowExpander } from './expand-rows.ts';
 import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
@@ -83,6 +84,7 @@ interface ReceiverParts {
  * Invariants:
  * - Batches of one stream are merged in order, and never across a gap.
  * - Records and the position of their stream are committed in one transaction, and acknowledged only after that.
+ * - A batch without records may leave its position to a later commit (`ClaimDeferral`). It is then not acknowledged.
  * - Batches of a stream that has since been requested again are dropped on arrival.
  */
 export class StreamReceiver {
@@ -92,6 +94,7 @@ export class StreamReceiver {
   /** Origins whose cursor is being reset on disk, so that they are read again from the beginning. */
   readonly #beingReset = new Set<StoreId>();
   readonly #expander: RowExpander;
+  readonly #deferral: ClaimDeferral;
   #wasBootstrapped = false;
   #lastStream: number;
   #isStopped = false;
@@ -106,12 +109,18 @@ export class StreamReceiver {
     this.#context = context;
     this.#parts = parts;
     this.#expander = new RowExpander(context);
+    this.#deferral = new ClaimDeferral(context);
     this.#lastStream = firstStream;
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#origins.clear();
+    this.#deferral.save();
+  }
+
+  onDown(peer: Peer): void {
+    this.#deferral.onDown(peer);
   }
 
   metrics() {
@@ -270,7 +279,7 @@ export class StreamReceiver {
       ([id, sequence]) =>
         id !== origin.storeId &&
         storeNameOf(id) === name &&
-        (this.#context.store.positions.get(id)?.applied ?? 0) < sequence,
+        (this.#context.localStore.deferredClaims.positionOf(id)?.applied ?? 0) < sequence,
     );
   }
 
@@ -283,13 +292,14 @@ export class StreamReceiver {
    */
   onTick(): void {
     this.#updateOrigins();
+    this.#deferral.onTick();
     for (const origin of this.#origins.values()) {
       const peer = this.#context.peers.get(origin.node);
       if (!peer?.isUp || peer.storeId !== origin.storeId || origin.isMerging) continue;
       this.#readAgainAfterBootstrap(origin, peer);
       if (this.#context.links.isArriving(origin.node, FLOW.stream))
         origin.movedAtMs = this.#context.clock.monotonicMs();
-      const position = this.#context.store.positions.get(origin.storeId) ?? START_POSITION;
+      const position = this.#context.localStore.deferredClaims.positionOf(origin.storeId) ?? START_POSITION;
       const isBehind =
         position.applied < peer.sequence || (!position.isFilled && !this.#context.bootstrap.isBootstrapped());
       if (isBehind && peer.answeredAtMs - origin.movedAtMs > STREAM_STALL_MS) this.#ask(origin);
@@ -307,6 +317,12 @@ export class StreamReceiver {
     // An origin never exceeds its flow-control window, so an inbox this large holds duplicates. Dropping a batch is safe, because it can be
     // requested again.
     if (origin.inboxBytes > 2 * this.#parts.limits.windowBytesMax) return;
+    if (!origin.isMerging && this.#deferral.takes(changes, origin.mergedTo)) {
+      origin.mergedTo = changes[REPLICATION_BATCH_FIELD.upTo];
+      origin.movedAtMs = this.#context.clock.monotonicMs();
+      this.#parts.onProgress(origin.storeId);
+      return;
+    }
     origin.inbox.push(changes);
     origin.inboxBytes += bytesOfRows(rowsOf(changes));
     if (!origin.isMerging) this.#startMerging(origin);
@@ -359,6 +375,7 @@ export class StreamReceiver {
           mergeChanges(view, batches, {
             decompress: this.#context.valueCompressor.atOnce.decompress,
             origin: origin.storeId,
+            deferredClaims: this.#context.localStore.deferredClaims,
             stream: { mergedTo, isBootstrap },
             isBootstrapped: this.#context.bootstrap.isBootstrapped(),
             isBootstrapEnding: this.#context.bootstrap.isEnding,

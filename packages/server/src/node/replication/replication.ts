@@ -1,4 +1,4 @@
-import type { StoreId } from '@meridian/core/base/ids';
+import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { APPLIED, COMMITTED, FOLLOW, REPLICATION_BATCH, UNFOLLOW } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';
 import type { MessageHandlers } from '../cluster/handlers.ts';
@@ -90,7 +90,8 @@ export function buildReplication(context: Dependencies, needs: Needs): Replicati
  * tracking of this store's staleness, its readiness, and the bootstrap of this store.
  */
 function onProgress({ catchUp, peers, appliedSequences, bootstrap }: Dependencies, origin: StoreId): void {
-  for (const peer of peers.all()) if (peer.storeId === origin) peers.refresh(peer, appliedSequences.appliedOf);
+  for (const peer of peers.nodesOf(storeNameOf(origin)))
+    if (peer.storeId === origin) peers.refresh(peer, appliedSequences.appliedOf);
   appliedSequences.onProgress();
   catchUp.onProgress();
   bootstrap.onProgress();

@@ -63,6 +63,7 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       links,
       cacheLimits: CACHE_LIMITS,
       peers: new Map(),
+      placement: { regionOfStore: () => undefined },
       clock: new ProcessClock(time, 0),
       clusterClock: { wallMs: () => 1 },
       log: silent,

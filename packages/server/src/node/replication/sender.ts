@@ -1,3 +1,4 @@
+import { appended } from '@meridian/core/base/appended';
 import {
   NO_SEQUENCE,
   type NodeName,
@@ -32,7 +33,8 @@ import { lastWriteIn } from './row-sources.ts';
 import { SendAhead } from './send-ahead.ts';
 import { RowShortener, type ShortenDependencies } from './shorten-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log' | 'status'> & ShortenDependencies;
+type Dependencies = Pick<NodeContext, 'calls' | 'clock' | 'log' | 'placement' | 'self' | 'status'> &
+  ShortenDependencies;
 
 /**
  * The longest silence towards a follower while this store scans its index of changes and finds nothing to send. After this time the
@@ -43,6 +45,14 @@ const SILENCE_MS_MAX = 500;
 
 /** Under load, a follower that no write waits for gets one batch in this time, and so syncs its disk once for all of it. */
 const PACE_MS = 5;
+/**
+ * The stores of a region divide a stream among them. So the pace to another region is multiplied by its number of stores, up to this time,
+ * which keeps the batches as full as with one store.
+ */
+const PACE_MS_MAX = 50;
+
+/** With more followers, the rows of a commit are sorted by their replicas first, so that each follower sees only its own. */
+const FEW_FOLLOWERS = 2;
 
 /** A follower that lags by more than this has a backlog, even if it was sent everything. */
 const BACKLOG_MS = 500;
@@ -61,6 +71,7 @@ interface Follower {
   readonly storeId: StoreId;
   /** The number that the follower gave to its request for this stream. Every batch carries it. */
   readonly stream: number;
+  readonly paceMs: number;
   /** The sequence up to which this store's index of changes has been read for the follower. */
   readTo: Sequence;
   /**
@@ -115,7 +126,7 @@ interface SenderParts {
 
 /**
  * The sending side of replication: it streams this store's changes to its followers. A follower that keeps up gets each commit at once, or
- * under load within `PACE_MS`. A follower that is behind gets batches from the store's index of changes, in the order of their sequences.
+ * under load within its pace. A follower that is behind gets batches from the store's index of changes, in the order of their sequences.
  *
  * Invariants:
  * - Only durable commits are sent.
@@ -243,6 +254,7 @@ export class StreamSender {
       storeName,
       storeId: followerId,
       stream,
+      paceMs: this.#paceMsTo(storeName),
       readTo: cursor,
       isWhole: false,
       sentTo: cursor,
@@ -280,6 +292,13 @@ export class StreamSender {
     }
     this.#pump(follower);
     this.#finishView(follower);
+  }
+
+  #paceMsTo(storeName: StoreName): number {
+    const { placement, self } = this.#context;
+    const region = placement.regionOfStore(storeName);
+    if (region === undefined || region === self.region) return PACE_MS;
+    return Math.min(PACE_MS_MAX, PACE_MS * placement.storesOf(region).length);
   }
 
   onUnfollow(node: NodeName, [, origin, followerId, stream]: Unfollow): void {
@@ -353,14 +372,22 @@ export class StreamSender {
   /** Sends a new commit to each follower that has been sent all earlier ones. The other followers catch up from the index. */
   onCommit(commit: StoreCommit): void {
     this.#times.add(commit.upTo, this.#context.clock.monotonicMs());
+    const isSorted = this.#followers.size > FEW_FOLLOWERS && !this.#context.catalog.change;
+    const rowsByStore = isSorted ? this.#ownRowsByStore(commit) : undefined;
     for (const follower of this.#followers.values()) {
+      const mayWant = rowsByStore && !follower.isBootstrap ? rowsByStore.get(follower.storeName) : commit.rows;
+      if (!mayWant && !follower.isReading && follower.readTo === commit.from && this.#knowsEnd(follower)) {
+        follower.readTo = commit.upTo;
+        follower.isWhole = commit.isWhole;
+        continue;
+      }
       if (this.#hasBacklog(follower)) {
         const rows = commit.rows.filter((row) => this.#isWantedBy(follower, row));
         if (this.#ahead.offer(follower.node, rows)) follower.overtaker.onSentAhead(commit);
       }
       if (follower.isReading) continue;
       if (follower.readTo === commit.from && this.#knowsEnd(follower) && this.#hasRoom(follower)) {
-        this.#hold(follower, commit.rows, commit.upTo, commit.isWhole);
+        this.#hold(follower, mayWant ?? [], commit.upTo, commit.isWhole);
         this.#sendPaced(follower);
       } else {
         if (commit.rows.some((row) => this.#isWantedBy(follower, row))) {
@@ -369,6 +396,20 @@ export class StreamSender {
         this.#pump(follower);
       }
     }
+  }
+
+  /** The rows of a commit that may have a write of this store, by the stores that hold them. */
+  #ownRowsByStore({ rows }: StoreCommit): ReadonlyMap<StoreName, readonly StoredRow[]> {
+    const { catalog, store } = this.#context;
+    const byStore = new Map<StoreName, StoredRow[]>();
+    for (const row of rows) {
+      const mayBeOwn = isRegisterBytes(row.record)
+        ? this.#isOwnChoice(row.record)
+        : isWanted(store.id, row.record, NO_SEQUENCE, false);
+      if (!mayBeOwn) continue;
+      for (const { store: name } of catalog.holders(row.key)) byStore.set(name, appended(byStore.get(name) ?? [], row));
+    }
+    return byStore;
   }
 
   #hasBacklog(follower: Follower): boolean {
@@ -518,7 +559,7 @@ export class StreamSender {
   #sendPaced(follower: Follower): void {
     if (follower.held.length === 0) return;
     const { clock } = this.#context;
-    const waitMs = follower.sentAtMs + PACE_MS - clock.monotonicMs();
+    const waitMs = follower.sentAtMs + follower.paceMs - clock.monotonicMs();
     if (waitMs <= 0 || this.#isFull(follower.held.length, follower.heldBytes)) this.#send(follower, follower.isWhole);
     else if (!follower.isPaced) {
       follower.isPaced = true;

@@ -105,6 +105,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     onGrowth: (growth) => storeChunks.onGrowth(growth),
     onBrokenInvariant: ({ message }) => log.error({ reason: message }, 'a write was stopped before it stored anything'),
   });
+  const { deferredClaims } = localStore;
   const refusals = new Refusals(peers);
   const self: Self = { node, region, store: storeName, whoAmI: () => ({ node, region, store: store.id }) };
   const parts: Omit<NodeContext, 'status'> = {
@@ -119,13 +120,11 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     valueCompressor,
     catalog,
     storeChunks,
-    appliedSequences: new AppliedSequences(
-      store,
-      catalog,
-      peers,
-      clock,
-      () => bootstrap.isBootstrapped() && !above.hasPendingComparisons(),
-    ),
+    appliedSequences: new AppliedSequences(store, catalog, peers, clock, {
+      deferredClaims,
+      hasAllOfLostStores: () => bootstrap.isBootstrapped() && !above.hasPendingComparisons(),
+      isIntact: () => (peers.otherStores().length === 0 ? status.mayVote : status.isCounted),
+    }),
     bootstrap,
     peers,
     emptyStart: new EmptyStart(
@@ -133,7 +132,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       peers,
       clock.wallMs() >= (options.emptyNodesWaitFromMs ?? Number.POSITIVE_INFINITY),
     ),
-    catchUp: new CatchUp({ bootstrap, clock, isRetired, peers, region, store }),
+    catchUp: new CatchUp({ bootstrap, clock, deferredClaims, isRetired, peers, region }),
     refusals,
     membership: new Membership({
       nameInFile: placement.layout.cluster,

@@ -156,7 +156,7 @@ export class Catalog extends KnownDefinitions {
     return this.change.holders(namespace, this.partitionIn(namespace, key));
   }
 
-  partitionIn({ partitionBy }: Namespace, key: RecordKey): Partition {
+  partitionIn({ partitionBy }: Pick<Namespace, 'partitionBy'>, key: RecordKey): Partition {
     if (this.#lastHashed?.key !== key || this.#lastHashed.partitionBy !== partitionBy)
       this.#lastHashed = { key, partitionBy, partition: partitionOf(this.#hashes.text, key, partitionBy) };
     return this.#lastHashed.partition;

@@ -20,6 +20,7 @@ import {
 import { Catalog } from '../catalog/catalog.ts';
 import { onStore, type StoreAlone } from '../store.testing.ts';
 import { AppliedSequences } from './applied-sequences.ts';
+import { DeferredClaims } from './deferred-claims.ts';
 
 const eu = 'eu-1.bbbb' as StoreId;
 const otherUs = 'us-2.dddd' as StoreId;
@@ -39,7 +40,11 @@ const key = (() => {
 })();
 
 function appliedSequencesOf({ store, clock }: StoreAlone): AppliedSequences {
-  return new AppliedSequences(store, catalog, new Peers([], 'us-1' as NodeName, clock, () => false), clock, () => true);
+  return new AppliedSequences(store, catalog, new Peers([], 'us-1' as NodeName, clock, () => false), clock, {
+    deferredClaims: new DeferredClaims(store),
+    hasAllOfLostStores: () => true,
+    isIntact: () => true,
+  });
 }
 
 async function follow({ store }: StoreAlone, origin: StoreId, cursor: number, applied: number): Promise<void> {

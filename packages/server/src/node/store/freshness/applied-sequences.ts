@@ -7,11 +7,23 @@ import {
   storeNameOf,
 } from '@meridian/core/base/ids';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
-import { coversSession, type SessionToken } from '@meridian/core/replication/quorums/session';
+import { coversSession, SETTLED, type SessionToken } from '@meridian/core/replication/quorums/session';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Store } from '../../../ports/store.ts';
 import type { Peers } from '../../cluster/peers.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import type { DeferredClaims } from './deferred-claims.ts';
+
+interface Parts {
+  readonly deferredClaims: Pick<DeferredClaims, 'positionOf'>;
+  /**
+   * Sessions stop waiting for a write that was lost with a disk, but only once this store has every write of that disk that survives on
+   * other stores. This says whether it has.
+   */
+  readonly hasAllOfLostStores: () => boolean;
+  /** Whether this store is bootstrapped, and a peer has confirmed that its disk is not an older copy. It then has all settled writes. */
+  readonly isIntact: () => boolean;
+}
 
 interface Waiter {
   readonly isCovered: () => boolean;
@@ -33,7 +45,7 @@ const UNKNOWN_IDS_MAX = 1_000;
  * Invariant: a session is served only if this store has every relevant write that its token names, except writes that are lost for good.
  */
 export class AppliedSequences {
-  readonly #hasAllOfLostStores: () => boolean;
+  readonly #parts: Parts;
   readonly #store: Store;
   readonly #catalog: Catalog;
   readonly #peers: Peers;
@@ -42,23 +54,22 @@ export class AppliedSequences {
   /** For each store id whose writes may be lost: when a session token first named them. */
   readonly #unknown = new Map<StoreId, UnknownWrites>();
 
-  /**
-   * Sessions stop waiting for a write that was lost with a disk, but only once this store has every write of that disk that survives on
-   * other stores. `hasAllOfLostStores` says whether it has.
-   */
-  constructor(store: Store, catalog: Catalog, peers: Peers, clock: Clock, hasAllOfLostStores: () => boolean) {
-    this.#hasAllOfLostStores = hasAllOfLostStores;
+  constructor(store: Store, catalog: Catalog, peers: Peers, clock: Clock, parts: Parts) {
+    this.#parts = parts;
     this.#store = store;
     this.#catalog = catalog;
     this.#peers = peers;
     this.#clock = clock;
   }
 
-  /** This store's claim about `store`: the sequence up to which it has merged all of that store's writes. */
-  appliedOf = (store: StoreId): Sequence =>
-    store === this.#store.id ? this.#store.sequence : (this.#store.positions.get(store)?.applied ?? NO_SEQUENCE);
+  /** The sequence up to which this store has merged all writes of `store`. It includes a deferred claim, so do not tell it to a peer. */
+  appliedOf = (store: StoreId): Sequence => {
+    if (store === this.#store.id) return this.#store.sequence;
+    if (store === SETTLED) return Number(this.#parts.isIntact()) as Sequence;
+    return this.#parts.deferredClaims.positionOf(store)?.applied ?? NO_SEQUENCE;
+  };
 
-  /** For each other store, the sequence up to which this store has merged its writes. */
+  /** For each other store, the sequence up to which this store has merged its writes. These claims are durable. */
   claims(): VersionVector {
     const claims = new Map<StoreId, Sequence>();
     for (const [origin, { applied }] of this.#store.positions) if (applied > 0) claims.set(origin, applied);
@@ -81,7 +92,8 @@ export class AppliedSequences {
    * have survived and arrived since.
    */
   isCopyEnough(claims: VersionVector, key: RecordKey, token: SessionToken): boolean {
-    return token.size === 0 || coversSession((store) => sequenceIn(claims, store), token, this.#holders(key));
+    const appliedOf = (store: StoreId) => (store === SETTLED ? this.appliedOf(store) : sequenceIn(claims, store));
+    return token.size === 0 || coversSession(appliedOf, token, this.#holders(key));
   }
 
   #holders(key: RecordKey): (store: StoreName) => boolean {
@@ -110,7 +122,7 @@ export class AppliedSequences {
    */
   #isLost(id: StoreId, sequence: Sequence): boolean {
     const name = storeNameOf(id);
-    if (id === this.#store.id || this.appliedOf(id) >= sequence) return false;
+    if (id === this.#store.id || id === SETTLED || this.appliedOf(id) >= sequence) return false;
     const isOwn = name === storeNameOf(this.#store.id);
     const nodes = this.#peers.nodesOf(name);
     if (!(isOwn || nodes.length > 0) || nodes.some(({ storeId }) => storeId === id)) return false;
@@ -118,7 +130,7 @@ export class AppliedSequences {
     for (const { reportedAtMs, storeId, applied } of this.#peers.all()) {
       if (reportedAtMs <= firstSeenAtMs || storeId === id || sequenceIn(applied, id) >= sequence) return false;
     }
-    return this.#hasAllOfLostStores();
+    return this.#parts.hasAllOfLostStores();
   }
 
   #firstSeenAtMs(id: StoreId, sequence: Sequence): number {

@@ -1,19 +1,19 @@
 import { type RegionName, type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
 import type { Clock } from '../../../ports/clock.ts';
-import type { Store } from '../../../ports/store.ts';
 import { isCutOff } from '../../cluster/cut-off.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { Peers } from '../../cluster/peers.ts';
 import { FIRST_GREETING_MS, SUSPECT_MS } from '../../runtime/limits.ts';
+import type { DeferredClaims } from './deferred-claims.ts';
 
 interface Dependencies {
   readonly bootstrap: { isBootstrapped(): boolean; readonly isNeverBootstrapped: boolean };
   readonly clock: Clock;
+  readonly deferredClaims: Pick<DeferredClaims, 'positionOf'>;
   readonly isRetired: (name: StoreName) => boolean;
   readonly peers: Peers;
   readonly region: RegionName;
-  readonly store: Store;
 }
 
 /** The time that a stream gets to begin. It covers a first request that was lost. */
@@ -147,6 +147,6 @@ export class CatchUp {
   }
 
   #positionOf(id: StoreId): StreamPosition {
-    return this.#context.store.positions.get(id) ?? START_POSITION;
+    return this.#context.deferredClaims.positionOf(id) ?? START_POSITION;
   }
 }

@@ -17,7 +17,7 @@ function covering(situation: Partial<typeof LOST> = {}) {
     stub<Catalog>({ holders: () => replicasOn('us', 'eu', 'ap') }),
     stub<Peers>({ all: () => [peer], nodesOf: (name) => (name === 'eu' ? [peer] : []) }),
     clock,
-    () => hasSurvivors,
+    { deferredClaims: { positionOf: () => undefined }, hasAllOfLostStores: () => hasSurvivors, isIntact: () => true },
   );
   return {
     appliedSequences,

@@ -1,13 +1,22 @@
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import { join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import type { Partition } from '@meridian/core/cluster/placement/partition';
+import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import {
+  decodeScope,
+  type EncodedScope,
+  encodeScope,
+  joinRemoved,
+  type RemovedWrites,
+  removedAt,
+  removedIn,
+} from '@meridian/core/replication/removed-writes';
 import type { UpdateView } from '../../../ports/store.ts';
+import type { Catalog } from '../catalog/catalog.ts';
 
 /** A summary of the deleted and expired records that a store has removed from a namespace. */
-export interface Removed {
+export interface Removed extends RemovedWrites {
   /** The highest sequence of a removed row. */
   readonly upTo: Sequence;
-  /** The join of the version vectors of all removed records. */
-  readonly seen: VersionVector;
   /** The latest time at which a removed row had expired. */
   readonly expiredUpToMs?: number | undefined;
   /** When a register was last removed whose row still showed a value, because only the node's memory knew of its deletion. */
@@ -17,14 +26,18 @@ export interface Removed {
 interface Known {
   readonly text: string;
   readonly removed: Removed;
+  readonly byPartition: Map<Partition, VersionVector>;
 }
+
+type Noted = Omit<Removed, 'seen' | 'scope'> & { readonly seen: [StoreId, Sequence][]; readonly scope?: EncodedScope };
+type Placing = Pick<Catalog, 'byId' | 'hasRegionOfSeveralStores' | 'partitionIn'>;
 
 const PREFIX = 'removed/';
 
 /**
  * Remembers enough about removed tombstones and expired records that a later write of the same key supersedes them. Each namespace has one
- * summary with a version vector, and a write to a key without a record starts from that vector (`replication/gc.ts`). The summary
- * is a metadata entry, which is updated in the transaction that removes the records.
+ * summary with a version vector, and a write to a key without a record starts from the part for its partition
+ * (`replication/removed-writes.ts`). The summary is a metadata entry, which is updated in the transaction that removes the records.
  */
 export class RemovedNotes {
   /** The name of the last note is kept, because a string that was just built is slow to look up. */
@@ -34,15 +47,30 @@ export class RemovedNotes {
 
   /** The summary of the records that were removed from a namespace. `undefined` if none were. */
   of(view: Pick<UpdateView, 'note'>, id: NamespaceId): Removed | undefined {
+    return this.#read(view, id)?.removed;
+  }
+
+  /** The removed writes that a new record of this key must supersede. */
+  before(view: Pick<UpdateView, 'note'>, key: RecordKey, catalog: Placing): VersionVector | undefined {
+    const known = this.#read(view, namespaceIdOf(key));
+    if (!known?.removed.scope) return known?.removed.seen;
+    const partition = catalog.partitionIn({ partitionBy: known.removed.scope.by }, key);
+    const vector = known.byPartition.get(partition) ?? removedIn(known.removed, partition);
+    known.byPartition.set(partition, vector);
+    return vector;
+  }
+
+  #read(view: Pick<UpdateView, 'note'>, id: NamespaceId): Known | undefined {
     if (id !== this.#last.id) this.#last = { id, name: PREFIX + id };
     const text = view.note(this.#last.name);
     if (text === undefined) return undefined;
     const known = this.#known.get(id);
-    if (known?.text === text) return known.removed;
-    const noted = JSON.parse(text) as Omit<Removed, 'seen'> & { readonly seen: [StoreId, Sequence][] };
-    const removed = { ...noted, seen: new Map(noted.seen) };
-    this.#known.set(id, { text, removed });
-    return removed;
+    if (known?.text === text) return known;
+    const noted = JSON.parse(text) as Noted;
+    const removed = { ...noted, seen: new Map(noted.seen), scope: decodeScope(noted.scope) };
+    const parsed = { text, removed, byPartition: new Map() };
+    this.#known.set(id, parsed);
+    return parsed;
   }
 
   /** The metadata entries with the updated summaries of removed records. Store them in the transaction that removes the records. */
@@ -55,12 +83,18 @@ export class RemovedNotes {
     for (const [id, now] of removed) {
       const before = this.of(view, id);
       const upTo = Math.max(now.upTo, before?.upTo ?? 0);
-      const seen = before ? join(before.seen, now.seen) : now.seen;
+      const { seen, scope } = joinRemoved(before ? [before, now] : [now]);
       // A time from a clock that was ahead must not hide all later ones.
       const earlierMs = now.expiredUpToMs && (before?.expiredUpToMs ?? 0) > nowMs ? 0 : before?.expiredUpToMs;
       const expiredUpToMs = Math.max(earlierMs ?? 0, now.expiredUpToMs ?? 0) || undefined;
       const unshownAtMs = now.unshownAtMs ?? before?.unshownAtMs;
-      const text = JSON.stringify({ upTo, seen: [...seen], expiredUpToMs, unshownAtMs });
+      const text = JSON.stringify({
+        upTo,
+        seen: [...seen],
+        expiredUpToMs,
+        unshownAtMs,
+        scope: scope && encodeScope(scope),
+      });
       if (text !== view.note(PREFIX + id)) notes.set(PREFIX + id, text);
     }
     return notes;
@@ -90,17 +124,21 @@ interface RemovedRow {
   readonly unshownAtMs?: number | undefined;
 }
 
-/** Summarizes the rows that are being removed, for each namespace. */
-export function removedOf(rows: readonly RemovedRow[]): Map<NamespaceId, Removed> {
+/** Summarizes the rows that are being removed, for each namespace. Registers have no version vector, and so need no `catalog`. */
+export function removedOf(rows: readonly RemovedRow[], catalog?: Placing): Map<NamespaceId, Removed> {
   const removed = new Map<NamespaceId, Removed>();
-  for (const { key, sequence, vector, expiredAtMs = 0, unshownAtMs } of rows) {
-    const id = namespaceIdOf(key);
-    const before = removed.get(id);
+  for (const [id, ofNamespace] of Map.groupBy(rows, ({ key }) => namespaceIdOf(key))) {
+    // With one store per region, every partition has the same writers.
+    const namespace = catalog?.hasRegionOfSeveralStores ? catalog.byId(id) : undefined;
+    const writesOf = ({ key, vector }: RemovedRow): RemovedWrites =>
+      catalog && namespace && namespace !== 'dropped'
+        ? removedAt(vector, namespace.partitionBy ?? 'key', catalog.partitionIn(namespace, key))
+        : { seen: vector };
     removed.set(id, {
-      upTo: before && before.upTo > sequence ? before.upTo : sequence,
-      seen: before ? join(before.seen, vector) : vector,
-      expiredUpToMs: Math.max(before?.expiredUpToMs ?? 0, expiredAtMs),
-      unshownAtMs: unshownAtMs ?? before?.unshownAtMs,
+      ...joinRemoved(ofNamespace.map(writesOf)),
+      upTo: ofNamespace.reduce((most, { sequence }) => Math.max(most, sequence), 0) as Sequence,
+      expiredUpToMs: ofNamespace.reduce((most, { expiredAtMs }) => Math.max(most, expiredAtMs ?? 0), 0),
+      unshownAtMs: ofNamespace.findLast(({ unshownAtMs }) => unshownAtMs !== undefined)?.unshownAtMs,
     });
   }
   return removed;

@@ -2,7 +2,7 @@ import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { type AddChosen, mergeRegister } from '@meridian/core/consensus/paxos/merge-register';
-import { descends, EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { descends, EMPTY_VECTOR, type VectorLookup } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
@@ -29,6 +29,8 @@ export interface MergeResult {
    */
   readonly missingOwnSequence: Sequence | undefined;
 }
+
+export type MergeView = Omit<UpdateView, 'applied'>;
 
 interface MergedRow {
   readonly key: RecordKey;
@@ -64,13 +66,17 @@ export interface MergeRules {
  * order of `rows`. A key may occur more than once.
  */
 export function mergeRows(
-  view: UpdateView,
+  view: MergeView,
   rows: readonly RowToMerge[],
   { wallMs, isBootstrap, takesAll, addChosen, isArriving, decompress }: MergeRules,
 ): { readonly writes: readonly RecordWrite[]; readonly result: MergeResult } {
   const written = new Map<RecordKey, MergedRow>();
   let missingOwnSequence: Sequence | undefined;
   let newConflicts = 0;
+  // `view.applied` would copy the claims about all stores.
+  const applied: VectorLookup = {
+    get: (id) => (id === view.store ? ((view.nextSequence - 1) as Sequence) : view.position(id)?.applied),
+  };
   const merge = (row: RowToMerge, at: number): void => {
     if (isRegisterBytes(row.bytes)) {
       const before = written.get(row.key)?.bytes ?? view.record(at);
@@ -85,7 +91,7 @@ export function mergeRows(
       missingOwnSequence = Math.max(missingOwnSequence ?? 0, ownSequence) as Sequence;
     const before = view.record(at);
     const local = written.get(row.key)?.record ?? (before && decodeRecord(before));
-    let outcome = mergeRecords(local, incoming, isArriving(row.key) ? EMPTY_VECTOR : view.applied);
+    let outcome = mergeRecords(local, incoming, isArriving(row.key) ? EMPTY_VECTOR : applied);
     if (!outcome.changed) return;
     // The claims of a new disk may cover the TTL that has ended a record, but not its changes. Taking only those would revive the key.
     if (!local && !outcome.isIncoming && incoming.changes && isDeadAt(incoming, wallMs))

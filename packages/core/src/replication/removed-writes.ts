@@ -1,0 +1,95 @@
+import { PARTITION_BY, type PartitionBy } from '../base/hash-tag.ts';
+import type { StoreId } from '../base/ids.ts';
+import { list, text, tuple, type ValueOf } from '../base/shape.ts';
+import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
+import { join, type VersionVector } from '../record/causality/version-vector.ts';
+
+/**
+ * The writes of the records that a store has removed from one namespace. A new record starts from them (`recordBefore`).
+ *
+ * Invariant: `removedIn(summary, partition)` covers the version vector of every record that was removed from that partition.
+ *
+ * The scope records where each store id has actually occurred. Filtering by the key's replicas would be simpler, but would miss the writes
+ * of former replicas and of imported records, and so bring deleted values back.
+ */
+export interface RemovedWrites {
+  /** The join of the version vectors of all removed records. */
+  readonly seen: VersionVector;
+  /** Without a scope, all of `seen` applies to every partition. Releases up to 0.8.0 kept none. */
+  readonly scope?: RemovalScope | undefined;
+}
+
+export interface RemovalScope {
+  /** How the partitions were computed. */
+  readonly by: PartitionBy;
+  /** For a store id, one bit for each partition in which it has occurred. An id without an entry applies to every partition. */
+  readonly partitions: ReadonlyMap<StoreId, bigint>;
+}
+
+/** The summary of one removed record. */
+export function removedAt(seen: VersionVector, by: PartitionBy, partition: Partition): RemovedWrites {
+  const bit = 1n << BigInt(partition);
+  return { seen, scope: { by, partitions: new Map([...seen.keys()].map((id) => [id, bit])) } };
+}
+
+/** The writes that a new record in this partition must supersede. `partition` must be computed as `scope.by` says. */
+export function removedIn({ seen, scope }: RemovedWrites, partition: Partition): VersionVector {
+  const bit = 1n << BigInt(partition);
+  return new Map([...seen].filter(([id]) => ((scope?.partitions.get(id) ?? bit) & bit) !== 0n));
+}
+
+/** A summary of all records that any of `summaries` has. */
+export function joinRemoved(summaries: readonly RemovedWrites[]): RemovedWrites {
+  const seen = summaries.reduce<VersionVector>((all, one) => join(all, one.seen), new Map());
+  const by = summaries.findLast(({ scope }) => scope)?.scope?.by;
+  if (by === undefined) return { seen };
+  const partitions = new Map([...seen.keys()].map((id) => [id, 0n]));
+  for (const one of summaries)
+    for (const id of one.seen.keys()) {
+      // Partitions that were computed in another way say nothing about these.
+      const [before, more] = [partitions.get(id), one.scope?.by === by ? one.scope.partitions.get(id) : undefined];
+      if (before === undefined || more === undefined) partitions.delete(id);
+      else partitions.set(id, before | more);
+    }
+  return partitions.size === 0 ? { seen } : { seen, scope: { by, partitions } };
+}
+
+/** A bitmap in hexadecimal begins with this mark. A list of partitions has two digits in base 32 for each. */
+const BITMAP_MARK = '#';
+const BITMAP_LENGTH_MAX = BITMAP_MARK.length + PARTITIONS / 4;
+
+/** The form of a scope in a store's metadata and between nodes. */
+export const encodedScope = tuple(
+  { by: text<PartitionBy>(16) },
+  { partitions: list(tuple({ storeId: text<StoreId>(220) }, { partitions: text(BITMAP_LENGTH_MAX) }), 4096) },
+);
+export type EncodedScope = ValueOf<typeof encodedScope>;
+
+export function encodeScope({ by, partitions }: RemovalScope): EncodedScope {
+  return [by, [...partitions].map(([id, bits]) => [id, encodePartitions(bits)] as const)];
+}
+
+/** A scope that a later release has computed in an unknown way gives `undefined`, which is always safe. */
+export function decodeScope(encoded: EncodedScope | undefined): RemovalScope | undefined {
+  if (!encoded) return undefined;
+  const [by, entries] = encoded;
+  if (!PARTITION_BY.includes(by)) return undefined;
+  return { by, partitions: new Map(entries.map(([id, partitions]) => [id, decodePartitions(partitions)])) };
+}
+
+/** Takes the shorter form. In a large cluster, two stores share only a few partitions. */
+function encodePartitions(bits: bigint): string {
+  const bitmap = BITMAP_MARK + bits.toString(16);
+  const digits = bits.toString(2);
+  let listed = '';
+  for (let at = digits.indexOf('1'); at >= 0 && listed.length < bitmap.length; at = digits.indexOf('1', at + 1))
+    listed += (digits.length - 1 - at).toString(32).padStart(2, '0');
+  return listed.length < bitmap.length ? listed : bitmap;
+}
+
+function decodePartitions(encoded: string): bigint {
+  if (encoded.startsWith(BITMAP_MARK)) return BigInt(`0x${encoded.slice(BITMAP_MARK.length)}`);
+  let bits = 0n;
+  for (let at = 0; at < encoded.length; at += 2) bits |= 1n << BigInt(Number.parseInt(encoded.slice(at, at + 2), 32));
+  return bits;
+}

@@ -1,0 +1,81 @@
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { SETTLED_SESSIONS_SINCE } from '@meridian/core/protocol/protocol';
+import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { type SessionToken, withoutSettled } from '@meridian/core/replication/quorums/session';
+import type { Peer } from '../cluster/peer.ts';
+import { PING_MS } from '../runtime/limits.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' | 'peers' | 'store' | 'upgrade'>;
+
+/** The cache of a shared store can show a replaced record for two seconds (`BEHIND_MS_MAX`). This is that time with a margin. */
+const CACHED_MS = 3_000;
+
+interface Sample {
+  readonly atMs: number;
+  readonly claims: VersionVector;
+}
+
+const NO_SAMPLE: Sample = { atMs: Number.NEGATIVE_INFINITY, claims: EMPTY_VECTOR };
+
+/**
+ * Knows which writes are *settled*: every store has reported a durable claim that covers them, and no cache can show anything older. No
+ * reader has to wait for such a write, so a value need not store that its writer had seen it.
+ */
+export class SettledWrites {
+  readonly #context: Dependencies;
+  #settled = EMPTY_VECTOR;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
+  /** Becomes `#settled` once the caches have caught up with it. */
+  #next = NO_SAMPLE;
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  /**
+   * The part of a writer's session that its value must store. With one store per region that is all of it: it is short there, and it lets
+   * a node that restarts in a network partition serve readers of the value before any peer has confirmed its disk.
+   */
+  toStore(session: SessionToken): SessionToken {
+    const { catalog, clock, upgrade } = this.#context;
+    if (session.size === 0 || !catalog.hasRegionOfSeveralStores || !upgrade.isOn(SETTLED_SESSIONS_SINCE))
+      return session;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#checkedAtMs >= PING_MS) this.#check(nowMs);
+    return withoutSettled(session, this.#settled);
+  }
+
+  #check(nowMs: number): void {
+    const { peers, store } = this.#context;
+    this.#checkedAtMs = nowMs;
+    const mayBeCached = store.shared !== undefined || [...peers.all()].some(({ isStoreShared }) => isStoreShared);
+    if (!mayBeCached) this.#settled = this.#claimsOfAll();
+    else if (nowMs - this.#next.atMs >= CACHED_MS) {
+      this.#settled = this.#next.claims;
+      this.#next = { atMs: nowMs, claims: this.#claimsOfAll() };
+    }
+  }
+
+  /** The lowest claims of all stores that are not retired. A store that is down counts with its last report. */
+  #claimsOfAll(): VersionVector {
+    const { appliedSequences, catalog, peers } = this.#context;
+    const least = new Map(appliedSequences.allClaims());
+    for (const [name, nodes] of peers.otherStores()) {
+      if (catalog.layout.isWithout(name)) continue;
+      for (const [id, sequence] of least) {
+        const claim = claimAt(nodes, id);
+        if (claim < sequence) least.set(id, claim);
+      }
+    }
+    return least;
+  }
+}
+
+/** The highest claim about `id` that a node of one store has reported. */
+function claimAt(nodes: readonly Peer[], id: StoreId): Sequence {
+  let highest = 0;
+  for (const { storeId, sequence, applied } of nodes)
+    highest = Math.max(highest, storeId === id ? sequence : sequenceIn(applied, id));
+  return highest as Sequence;
+}

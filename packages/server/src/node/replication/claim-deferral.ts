@@ -1,0 +1,64 @@
+import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import type { ReplicationBatch } from '@meridian/core/protocol/messages';
+import type { Peer } from '../cluster/peer.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'store'>;
+
+/** A store without other commits syncs its deferred claims after this time. Only background work of other stores waits for them. */
+export const DEFERRED_MS_MAX = 5_000;
+
+/** Decides which replication batches need no commit of their own, and when their claims must be saved (`DeferredClaims`). */
+export class ClaimDeferral {
+  readonly #context: Dependencies;
+  #isSaving = false;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  /** Defers the claim of a batch without rows that directly follows `mergedTo`. Returns false if the batch must be committed. */
+  takes([, origin, _follower, from, upTo, isWhole, rows]: ReplicationBatch, mergedTo: Sequence): boolean {
+    if (rows.length > 0 || !isWhole || from !== mergedTo) return false;
+    const { bootstrap, catalog, clock, localStore, peers, store } = this.#context;
+    // With one store per region, a write causes only a few such batches. A layout change waits for the claims in each phase.
+    if (!catalog.hasRegionOfSeveralStores || catalog.layout.isChanging || !bootstrap.isBootstrapped()) return false;
+    // The nodes of a shared store learn its claims only from the database, and measure their lag by the claims that followers announce.
+    if (store.shared || peers.nodesOf(storeNameOf(origin)).length > 1) return false;
+    return localStore.deferredClaims.defer(origin, from, upTo, clock.monotonicMs());
+  }
+
+  /** A store that comes back with an older disk learns that from its peers' claims about it. So they are saved as soon as it goes away. */
+  onDown({ storeId }: Peer): void {
+    if (this.#context.localStore.deferredClaims.waiting().some(([origin]) => origin === storeId)) this.save();
+  }
+
+  onTick(): void {
+    const { clock, localStore, peers } = this.#context;
+    const dueMs = clock.monotonicMs() - DEFERRED_MS_MAX;
+    if (this.#isSaving || this.#failedAtMs > dueMs) return;
+    const isAway = (origin: StoreId): boolean => {
+      const peer = peers.ofStore(storeNameOf(origin));
+      return peer?.storeId !== origin || peers.isQuiet(peer);
+    };
+    if (localStore.deferredClaims.waiting().some(([origin, sinceMs]) => sinceMs <= dueMs || isAway(origin)))
+      this.save();
+  }
+
+  /** Commits all deferred claims. `LocalStore` reports a failure, and a later tick tries again. */
+  save(): void {
+    const { clock, localStore } = this.#context;
+    const { deferredClaims } = localStore;
+    if (deferredClaims.waiting().length === 0) return;
+    this.#isSaving = true;
+    void localStore
+      .update([], (view) => deferredClaims.addTo({ writes: [], result: undefined }, view))
+      .catch(() => {
+        this.#failedAtMs = clock.monotonicMs();
+      })
+      .finally(() => {
+        this.#isSaving = false;
+      });
+  }
+}

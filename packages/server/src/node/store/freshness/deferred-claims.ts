@@ -1,0 +1,83 @@
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import type { StreamPosition } from '@meridian/core/replication/change-stream';
+import type { Store, UpdateDecision, UpdateView } from '../../../ports/store.ts';
+
+/** An origin has reported that none of its writes above `from` and up to `to` concerns this store. */
+interface Deferred {
+  readonly from: Sequence;
+  readonly to: Sequence;
+  /** The monotonic time of the first such report that is not on disk. */
+  readonly sinceMs: number;
+}
+
+/**
+ * Holds the claims that cover no new row until the store's next commit. In a large cluster most writes concern only a few stores, and
+ * syncing such a claim would make every write cost a sync on every disk.
+ *
+ * Invariants:
+ * - A deferred claim is true of the data on disk, so this node's requests may rely on it. A crash loses nothing but the knowledge.
+ * - Peers, backups and garbage collection see only `Store.positions`, which is durable.
+ */
+export class DeferredClaims {
+  readonly #store: Pick<Store, 'positions'>;
+  readonly #deferred = new Map<StoreId, Deferred>();
+
+  constructor(store: Pick<Store, 'positions'>) {
+    this.#store = store;
+  }
+
+  /** How far this store has merged the changes of `origin`, including what is deferred. */
+  positionOf(origin: StoreId): StreamPosition | undefined {
+    return this.extend(origin, this.#store.positions.get(origin));
+  }
+
+  /** Adds the deferred claim to a stored position, unless that position has been reset or has passed it. */
+  extend(origin: StoreId, stored: StreamPosition | undefined): StreamPosition | undefined {
+    const deferred = this.#deferred.get(origin);
+    if (!deferred || !isAtRest(stored) || stored.applied < deferred.from || stored.applied >= deferred.to)
+      return stored;
+    return { cursor: deferred.to, applied: deferred.to, isFilled: true };
+  }
+
+  /** Raises the claim about `origin` over a range without rows. Returns false if the range does not directly follow the claim. */
+  defer(origin: StoreId, from: Sequence, to: Sequence, nowMs: number): boolean {
+    const stored = this.#store.positions.get(origin);
+    const known = this.extend(origin, stored);
+    if (!isAtRest(stored) || known?.applied !== from || to <= from) return false;
+    const sinceMs = known === stored ? nowMs : (this.#deferred.get(origin) as Deferred).sinceMs;
+    this.#deferred.set(origin, { from: stored.applied, to, sinceMs });
+    return true;
+  }
+
+  /** The origins with a deferred claim, each with the monotonic time since which it has waited. */
+  waiting(): readonly (readonly [origin: StoreId, sinceMs: number])[] {
+    this.forgetSaved();
+    return [...this.#deferred].map(([origin, { sinceMs }]) => [origin, sinceMs]);
+  }
+
+  /** Adds the deferred claims to a decision, so that they become durable with it. */
+  addTo<Result>(decision: UpdateDecision<Result>, view: UpdateView): UpdateDecision<Result> {
+    let positions: Map<StoreId, StreamPosition> | undefined;
+    for (const origin of this.#deferred.keys()) {
+      const stored = view.position(origin);
+      const known = this.extend(origin, stored);
+      if (!known || known === stored || decision.positions?.has(origin)) continue;
+      positions ??= new Map(decision.positions);
+      positions.set(origin, known);
+    }
+    if (!positions) return decision;
+    // A decision may be an instance of a class, so its fields are named.
+    const { writes, notes, leadsToRemoval, workBytes, result } = decision;
+    return { writes, positions, notes, leadsToRemoval, workBytes, result } as UpdateDecision<Result>;
+  }
+
+  forgetSaved(): void {
+    for (const origin of this.#deferred.keys())
+      if (this.positionOf(origin) === this.#store.positions.get(origin)) this.#deferred.delete(origin);
+  }
+}
+
+/** Whether the stream has reached the end of the origin's index. Otherwise rows that were merged may still wait for their claim. */
+function isAtRest(position: StreamPosition | undefined): position is StreamPosition {
+  return position?.isFilled === true && position.cursor === position.applied;
+}
