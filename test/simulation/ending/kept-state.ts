@@ -29,7 +29,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   Calls: '#executed #permits',
   CatalogMonitor: '#differing',
   CatchUp: '#backlogs',
-  ClaimReports: '#reports',
+  ClaimReports: '#down #reports #reportsBesideDown',
   ClaimsOfLostStores: '#compared',
   ClusterClock: '#rough',
   ClusterGate: '#versions',

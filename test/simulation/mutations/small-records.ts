@@ -26,6 +26,11 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: ', scope: all.scope', replacement: '' }],
     foundBy: scenario('small-records', 'valueDoesNotNameEveryStore'),
   },
+  'removal-waits-for-unrelated-store': {
+    rule: 'the removal of a key waits only for its replicas',
+    edits: [{ file: `${NODE}/gc/dead-rows.ts`, find: 'reports.of(name, replicas)', replacement: 'reports.of(name)' }],
+    foundBy: scenario('small-records', 'removalGoesOnBesideAbsentStore'),
+  },
   'settled-without-all-stores': {
     rule: 'a value stores the writes of its session that some store lacks',
     edits: [{ file: `${NODE}/kv/settled-writes.ts`, find: 'claim < sequence', replacement: 'false' }],

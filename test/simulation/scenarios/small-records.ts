@@ -9,6 +9,7 @@ import {
   deleteKey,
   isolate,
   KEYS,
+  REMOVAL_MS,
   removeSoon,
   unlessRefused,
   until,
@@ -166,4 +167,23 @@ export function olderDiskKeepsCausalOrder(): Promise<void> {
 
 export function emptyDiskKeepsCausalOrder(): Promise<void> {
   return onChangedDisk(true);
+}
+
+/** ap-1 crashes when its last write has reached only some stores. Keys that it does not hold are still removed within seconds. */
+export function removalGoesOnBesideAbsentStore(): Promise<void> {
+  return onCluster(
+    { us: 2, eu: 1, ap: 1 },
+    async (cluster) => {
+      await createNamespace(cluster, SHOP.in, { placement: { us: 2, eu: 1 }, keepDeletedSeconds: 0 });
+      cluster.passes = withoutStream('ap-1', 'eu-1');
+      await cluster.put('ap-1', 'last', 'value');
+      await cluster.time.sleep(1_000);
+      cluster.crash('ap-1');
+      await cluster.put('us-1', 'key', 'value', SHOP);
+      await deleteKey(cluster, 'us-1', 'key', SHOP.in);
+      await cluster.time.sleep(REMOVAL_MS);
+      deepStrictEqual(rowOf(cluster, 'eu-1', 'key'), undefined, 'a removal waits for a store without the key');
+    },
+    removeSoon,
+  );
 }

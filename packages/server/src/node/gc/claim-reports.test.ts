@@ -14,14 +14,51 @@ it.each<[string, Partial<typeof WELL>, number | undefined]>([
   ['lets nothing expired go while a comparison is owed', { pending: ['eu'] }, 0],
 ])('the report of another store %s', (_name, given, pastMs) => {
   const { isBootstrapped, merged, compared, pending } = { ...WELL, ...given };
-  const peer = { storeId: 'eu.a', sequence: 5, applied: vector({}), promisedPastMs: 9, isBootstrapped };
+  const peer = {
+    storeName: 'eu',
+    storeId: 'eu.a',
+    sequence: 5,
+    applied: vector({}),
+    promisedPastMs: 9,
+    isBootstrapped,
+  };
   const reports = new ClaimReports(
     stub({
-      peers: { otherStores: () => [['eu']], ofStore: () => peer },
+      peers: { otherStores: () => [['eu']], ofStore: () => peer, isStoreLive: () => true },
       appliedSequences: { allClaims: () => vector({ 'eu.a': merged }) },
     }),
     stub({ comparedAt: () => vector({ 'eu.a': compared }), pendingStores: () => pending }),
   );
   reports.onTick();
   expect(reports.of('eu' as StoreName)?.pastMs).toBe(pastMs);
+});
+
+it.each([
+  ['counts for a key that this store does not hold', ['us', 'eu'], false, 9],
+  ['does not count for a key that this store holds', ['us', 'eu', 'ap'], false, undefined],
+  ['does not count if this store is retired', ['us', 'eu'], true, undefined],
+])('a report with missing writes of a store that is down %s', (_name, replicas, isRetired, pastMs) => {
+  const eu = {
+    storeName: 'eu',
+    storeId: 'eu.a',
+    sequence: 5,
+    applied: vector({ 'ap.a': 3 }),
+    promisedPastMs: 9,
+    isBootstrapped: true,
+  };
+  const ap = { ...eu, storeName: 'ap', storeId: 'ap.a', applied: vector({}) };
+  const reports = new ClaimReports(
+    stub({
+      catalog: { layout: { isWithout: () => isRetired } },
+      peers: {
+        otherStores: () => [['eu'], ['ap']],
+        ofStore: (name) => (name === 'eu' ? eu : ap),
+        isStoreLive: (name) => name === 'eu',
+      },
+      appliedSequences: { allClaims: () => vector({ 'eu.a': 5, 'ap.a': 2 }) },
+    }),
+    stub({ comparedAt: () => undefined, pendingStores: () => [] }),
+  );
+  reports.onTick();
+  expect(reports.of('eu' as StoreName, replicas.map((store) => ({ store })) as never)?.pastMs).toBe(pastMs);
 });

@@ -1,10 +1,13 @@
-import type { StoreName } from '@meridian/core/base/ids';
-import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { type Sequence, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import { EMPTY_VECTOR, join, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { addReport, type ClaimReport, NO_REPORTS, type Reports } from '@meridian/core/replication/gc';
 import { claimsOf, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'appliedSequences' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers'>;
+
+const ALL_WRITES = Number.MAX_SAFE_INTEGER as Sequence;
 
 /**
  * What `ClaimReports` needs to know about anti-entropy comparisons. They matter because the last writes of a lost disk spread only through
@@ -23,11 +26,17 @@ interface Comparisons {
 /**
  * Tracks how far each other store has merged all writes, which decides when a tombstone may be removed. A store's report counts only once
  * this store has merged everything that the report covers, so that any write concurrent with the delete has arrived here.
+ *
+ * The last writes of a store that is down may have reached only some stores. They cannot concern a key that it does not hold, so for such
+ * keys a report counts without them.
  */
 export class ClaimReports {
   readonly #context: Dependencies;
   readonly #comparisons: Comparisons;
   readonly #reports = new Map<StoreName, Reports>();
+  /** The stores that are down, as if all their writes were merged, and the reports that count then. */
+  #down = EMPTY_VECTOR;
+  readonly #reportsBesideDown = new Map<StoreName, Reports>();
 
   constructor(context: Dependencies, comparisons: Comparisons) {
     this.#context = context;
@@ -39,13 +48,32 @@ export class ClaimReports {
     const { peers, appliedSequences } = this.#context;
     const claims = appliedSequences.allClaims();
     const uncompared = this.#comparisons.pendingStores();
+    const down = this.#downStores();
+    if (!sameVector(down, this.#down)) this.#reportsBesideDown.clear();
+    this.#down = down;
+    const besideDown = join(claims, down);
     for (const [store] of peers.otherStores()) {
       const peer = peers.ofStore(store);
-      if (peer) this.#reports.set(store, this.#after(peer, claims, uncompared.includes(store)));
+      if (!peer) continue;
+      const isUncompared = uncompared.includes(store);
+      this.#update(this.#reports, peer, claims, isUncompared);
+      if (down.size > 0) this.#update(this.#reportsBesideDown, peer, besideDown, isUncompared);
     }
   }
 
-  #after(peer: Peer, ownClaims: VersionVector, isUncompared: boolean): Reports {
+  /** A retired store is left out, because it may have missed the layout change that took a key from it. */
+  #downStores(): VersionVector {
+    const { catalog, peers } = this.#context;
+    const isDown = (name: StoreName): boolean => !peers.isStoreLive(name) && !catalog.layout.isWithout(name);
+    const ids = peers.otherStores().flatMap(([name]) => (isDown(name) && peers.ofStore(name)?.storeId) || []);
+    return new Map(ids.map((id) => [id, ALL_WRITES]));
+  }
+
+  #update(reports: Map<StoreName, Reports>, peer: Peer, ownClaims: VersionVector, isUncompared: boolean): void {
+    reports.set(peer.storeName, this.#after(reports.get(peer.storeName) ?? NO_REPORTS, peer, ownClaims, isUncompared));
+  }
+
+  #after(before: Reports, peer: Peer, ownClaims: VersionVector, isUncompared: boolean): Reports {
     const report = claimsOf(peer);
     // Discard the progress reports of a store that is being bootstrapped, because it may still receive records that the other
     // stores have removed.
@@ -55,14 +83,17 @@ export class ClaimReports {
     // prolonged already, by a write of a lost disk that reached the peer but not this store. Only the comparison would bring that write
     // here.
     const latest = isUncompared ? { ...report, pastMs: 0 } : report;
-    return addReport(this.#reports.get(peer.storeName) ?? NO_REPORTS, latest, merged);
+    return addReport(before, latest, merged);
   }
 
   /**
    * Which writes `store` has merged, according to its latest report that tombstone removal may rely on. A report qualifies once this store
-   * has merged the same writes. `undefined` if no report qualifies yet.
+   * has merged the same writes. `undefined` if no report qualifies yet. `replicas` are those of the key in question, if it is one.
    */
-  of(store: StoreName): ClaimReport | undefined {
-    return this.#reports.get(store)?.counted;
+  of(store: StoreName, replicas?: readonly Replica[]): ClaimReport | undefined {
+    const besideDown = replicas && this.#reportsBesideDown.get(store)?.counted;
+    const isApart =
+      besideDown && [...this.#down.keys()].every((id) => replicas.every((one) => one.store !== storeNameOf(id)));
+    return isApart ? besideDown : this.#reports.get(store)?.counted;
   }
 }

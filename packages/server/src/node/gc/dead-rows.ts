@@ -51,10 +51,10 @@ export function sortDeadRows(
     if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
     const vector = decodeVector(row.record);
     const endMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
-    const waitsFor = catalog
-      .mustHaveSeen(row.key)
+    const replicas = catalog.mustHaveSeen(row.key);
+    const waitsFor = replicas
       .map(({ store: name }) => name)
-      .filter((name) => !allowsRemoval(name === self.store ? own : reports.of(name), vector, endMs));
+      .filter((name) => !allowsRemoval(name === self.store ? own : reports.of(name, replicas), vector, endMs));
     if (waitsFor.length === 0) removable.push({ ...row, vector });
     else waiting.push({ ...row, waitsFor, hasLostWrite: hasLostWrite(vector) });
   }
