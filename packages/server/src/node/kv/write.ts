@@ -14,7 +14,7 @@ import { Conflict, NO_VALUES, type OperationAnswer, type PutValue } from '../ser
 import { asFailure, mapAll, type Outcome } from '../service/outcome.ts';
 import { noteWrite, type RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-import { stalenessMsIn } from '../store/freshness/staleness.ts';
+import { rowStalenessMsIn } from '../store/freshness/staleness.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
 import { headOf, SeenByWrite } from './answer-heads.ts';
 import { countingReads } from './atomic-batch-limits.ts';
@@ -29,7 +29,10 @@ import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 import { checkTicket } from './write-ids.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'peers' | 'upgrade' | 'sleeps'>;
+type Dependencies = Pick<
+  NodeContext,
+  'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'peers' | 'upgrade' | 'sleeps'
+>;
 
 export interface WriteParts {
   readonly throttle: Gc['throttle'];
@@ -145,12 +148,11 @@ export class Writes {
     prepared: readonly Outcome<PreparedOperation>[],
     written: readonly Outcome<WriteOutcome>[],
   ): CommitResult['outcomes'] {
-    const behindMs = stalenessMsIn(this.#context, run.namespace);
     let next = 0;
     return prepared.map((operation) => {
       if (operation instanceof Error) return operation;
       const outcome = written[next++] as Outcome<WriteOutcome>;
-      return outcome instanceof Error ? outcome : this.#answer(run, operation, outcome, behindMs);
+      return outcome instanceof Error ? outcome : this.#answer(run, operation, outcome);
     });
   }
 
@@ -163,17 +165,16 @@ export class Writes {
     const { strongTransactions, recordWrites, reads } = this.#parts;
     if (namespace.mode === 'strong') return strongTransactions.commit(namespace, commit, prepared, session, request);
     const written = await recordWrites.writeTogether(prepared, request, countingReads(request));
-    const behindMs = stalenessMsIn(this.#context, namespace);
     // The checks of keys that are not written come last, and have no outcome.
     const answers = mapAll<CommitOperation, Outcome<OperationAnswer>>(commit.operations, ({ action }, at) => {
       const operation = prepared[at] as PreparedOperation;
       const outcome = written[at] as WriteOutcome;
-      if (action !== 'get') return this.#answer(run, operation, outcome, behindMs);
+      if (action !== 'get') return this.#answer(run, operation, outcome);
       // The writes are durable, so a value that cannot be shown must fail only its own read.
       try {
         const values = reads.plainValuesOf(namespace, operation.key, outcome.record, request);
-        if (!(values instanceof Promise)) return this.#answer(run, operation, outcome, behindMs, values);
-        return values.then((later) => this.#answer(run, operation, outcome, behindMs, later), asFailure);
+        if (!(values instanceof Promise)) return this.#answer(run, operation, outcome, values);
+        return values.then((later) => this.#answer(run, operation, outcome, later), asFailure);
       } catch (thrown) {
         return asFailure(thrown);
       }
@@ -182,17 +183,20 @@ export class Writes {
   }
 
   #answer(
-    { session, request }: Run,
+    { namespace, session, request }: Run,
     { key }: PreparedOperation,
     outcome: WriteOutcome,
-    behindMs: number | null,
     values = NO_VALUES,
   ): OperationAnswer {
     const { served, sequence } = outcome;
     const { level, deadline } = request;
     noteWrite(request, served.store, sequence);
     // Below level quorum, the answer shows what one replica holds, which may be stale.
-    const stalenessMs = countsAllRegions(level) ? 0 : served.rounds === 0 ? behindMs : null;
+    const stalenessMs = countsAllRegions(level)
+      ? 0
+      : served.rounds === 0
+        ? rowStalenessMsIn(this.#context, namespace, key)
+        : null;
     return {
       head: headOf(this.#parts.tokens, new SeenByWrite(key, session, outcome, stalenessMs), served, level, deadline),
       values,

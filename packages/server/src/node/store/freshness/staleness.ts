@@ -34,8 +34,16 @@ export function isWrittenByReplicasOnly(
  * value itself may come later, at worst by replication. So only a reader that checks its key for such a value may state that shorter time.
  */
 export function rowStalenessMs(context: RowDependencies, key: RecordKey): number | null {
+  return rowStalenessMsIn(context, namespaceOf(context, namespaceIdOf(key)), key);
+}
+
+/** Like `rowStalenessMs`, for a caller that has the key's namespace at hand. */
+export function rowStalenessMsIn(
+  context: RowDependencies,
+  namespace: Namespace | undefined,
+  key: RecordKey,
+): number | null {
   const { catalog } = context;
-  const namespace = namespaceOf(context, namespaceIdOf(key));
   if (!catalog.hasRegionOfSeveralStores || !isWrittenByReplicasOnly(context, namespace))
     return anyRowStalenessMs(context, namespace);
   const writers = catalog.replicas(key).map(({ store }) => store);
