@@ -1,5 +1,6 @@
 import { ABSENT_STORE_MUTATIONS } from './absent-stores.ts';
 import { BACKUP_MUTATIONS } from './backups.ts';
+import { BURST_MUTATIONS } from './bursts.ts';
 import { BUSY_KEY_MUTATIONS } from './busy-keys.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
 import { GUESS_MUTATIONS } from './guesses.ts';
@@ -58,6 +59,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...RETRY_MUTATIONS,
   ...OFFER_MUTATIONS,
   ...BUSY_KEY_MUTATIONS,
+  ...BURST_MUTATIONS,
   ...SETTING_MUTATIONS,
   ...SLEEP_MUTATIONS,
   ...LEFTOVER_MUTATIONS,

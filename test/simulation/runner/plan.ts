@@ -64,6 +64,7 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
   if (drawsWorkloads && drawsLaterRounds) drawFrom(WORKLOADS, 3);
   if (drawsLaterRounds && !names.includes('plain')) drawFrom(SETTINGS, 4);
   if (drawsFaults) drawFrom(FAULTS, 4);
+  if (drawsWorkloads && !namesFaults) drawFrom(WORKLOADS, 4);
   return new Set(Object.keys(PARTS).filter((name) => plan.has(name)));
 }
 

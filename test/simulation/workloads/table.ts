@@ -1,6 +1,7 @@
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Spec, Workload } from '../runner/parts.ts';
 import { BoundedReadWorkload } from './bounded-reads.ts';
+import { BurstWorkload } from './bursts.ts';
 import { DuplicateWorkload } from './duplicates.ts';
 import { KeyValueWorkload } from './key-values/workload.ts';
 import { LargeValueWorkload } from './large-values.ts';
@@ -103,6 +104,15 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     create: (run, random) => new DuplicateWorkload(run, random),
     share: 0.2,
     round: 3,
+    faultsMs: 16_000,
+    restMs: 3_000,
+    needs: ['wide-windows'],
+  },
+  bursts: {
+    about: 'bursts of MULTI, scripts and updates on one strong key, which share commits',
+    create: (run, random) => new BurstWorkload(run, random),
+    share: 0.08,
+    round: 4,
     faultsMs: 16_000,
     restMs: 3_000,
     needs: ['wide-windows'],

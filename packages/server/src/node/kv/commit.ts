@@ -1,4 +1,4 @@
-import type { MeridianError } from '@meridian/core/base/errors';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { KeyOperation, OperationAnswer, ReadAnswer } from '../service/key-values.ts';
@@ -44,4 +44,9 @@ export interface CommitResult {
   readonly isRepeat?: boolean | undefined;
   readonly hasTurn?: boolean | undefined;
   readonly isGuess?: boolean | undefined;
+}
+
+/** Whether a commit was refused for what it would write, which other values might have changed. An outage or overload refuses any commit. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof MeridianError && (error.status < 429 || error.status === 507);
 }

@@ -88,7 +88,16 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
     operations,
   });
   const locks = new KeyLocks(context.clock);
-  const updates = new Updates(context, { namespaces, reads, writes, locks, registerRequests, decidedReads, random });
+  const updates = new Updates(context, {
+    namespaces,
+    reads,
+    writes,
+    locks,
+    registerRequests,
+    decidedReads,
+    quotaCheck,
+    random,
+  });
   const keyValues = new KeyValues({ reads, writes, updates, locks, recent: new RecentWrites(context.clock) });
   const listing = new Listing(context, { namespaces, keyValues, view, tokens, operations });
   return {

@@ -1,6 +1,7 @@
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { refusedEdit } from '@meridian/core/record/edits/edit-refusals';
 import { editValueInTurn, type PlainValue } from '@meridian/core/record/edits/edit-value';
+import type { WallClock } from '../../ports/clock.ts';
 import type { PutValue, SeenValue, Updated, UpdateMutation } from '../service/key-values.ts';
 import type { NodeContext } from '../store/context.ts';
 import { withDefaultTtl, withTtl } from './ttl.ts';
@@ -26,13 +27,9 @@ export function wholeMutationOf(
   if (mutation && edits.length === 0) return mutation;
   const { namespace, key, found } = read;
   const wallMs = clusterClock.wallMs();
-  const valueOfPut = (value: PutValue): PlainValue => {
-    const { body, contentType, ttlMs, expiresAtMs } = withTtl(value, value, namespace, clusterClock);
-    return { body, contentType, expiresAtMs: expiresAtMs ?? (ttlMs === null ? null : Math.floor(wallMs) + ttlMs) };
-  };
   const start = mutation
     ? mutation.kind === 'put'
-      ? valueOfPut(mutation.value)
+      ? plainValueOfPut(mutation.value, namespace, clusterClock)
       : undefined
     : found && plainValueOf(found);
   const prepared = edits.map((edit) => withDefaultTtl(edit, namespace));
@@ -43,6 +40,16 @@ export function wholeMutationOf(
   return {
     kind: 'put',
     value: { body, contentType, ...(expiresAtMs === null ? { ttlSeconds: null } : { expiresAtMs }) },
+  };
+}
+
+/** The value that a put would leave now, with its time of expiry. */
+export function plainValueOfPut(value: PutValue, namespace: Namespace, clock: WallClock): PlainValue {
+  const { body, contentType, ttlMs, expiresAtMs } = withTtl(value, value, namespace, clock);
+  return {
+    body,
+    contentType,
+    expiresAtMs: expiresAtMs ?? (ttlMs === null ? null : Math.floor(clock.wallMs()) + ttlMs),
   };
 }
 

@@ -1,0 +1,32 @@
+import type { Sequence } from '@meridian/core/base/ids';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_RECORD } from '@meridian/core/record/entries/record';
+import { type AnswerHead, NO_VALUES, type ReadAnswer, type UpdateMutation } from '../../service/key-values.ts';
+import { seenWithFields, type ValueReader } from '../seen-values.ts';
+import { plainValueOfPut } from '../whole-mutation.ts';
+
+/** No register has this ETag, so a client that watches the key finds it changed. No token names a value that may never be stored. */
+const UNCOMMITTED = { etag: 'uncommitted', context: '', session: '' };
+
+/** What a read of a strong key would return after `mutation`, for the next update of a batch. */
+export function answerAfter(
+  reader: ValueReader,
+  namespace: Namespace,
+  before: ReadAnswer,
+  mutation: UpdateMutation,
+): ReadAnswer {
+  const { receipt } = before.head;
+  const head: AnswerHead = { ...UNCOMMITTED, receipt };
+  if (mutation.kind === 'delete') return { head, values: NO_VALUES };
+  const timeMs = Math.floor(reader.clusterClock.wallMs());
+  const sibling = {
+    ...plainValueOfPut(mutation.value, namespace, reader.clusterClock),
+    dot: { store: receipt.store, sequence: 1 as Sequence },
+    timeMs,
+    session: EMPTY_VECTOR,
+  };
+  // The batch itself decides about a value that is about to expire.
+  const showing = { nowMs: 0, isLww: false, decompress: reader.valueCompressor.atOnce.decompress };
+  return { head, values: seenWithFields(reader, { ...EMPTY_RECORD, siblings: [sibling] }, showing, undefined) };
+}

@@ -1,0 +1,111 @@
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { Deadline } from '../../runtime/deadline.ts';
+import { type KeyLocks, tooManyWaiting } from '../../runtime/key-locks.ts';
+import type { RequestOptions } from '../../service/request.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { isRelaxed } from '../strong-key-values.ts';
+import { type BatchDependencies, type QueuedUpdate, type ScheduledUpdater, UpdateBatch } from './update-batch.ts';
+
+type Dependencies = BatchDependencies['context'] & Pick<NodeContext, 'clock'>;
+
+/** A read-modify-write of one key. */
+export type OneKeyUpdate<Result = unknown> = Pick<QueuedUpdate, 'namespace' | 'key' | 'options' | 'deadline'> & {
+  readonly updater: ScheduledUpdater<Result>;
+};
+
+interface Parts extends Omit<BatchDependencies, 'context'> {
+  readonly locks: KeyLocks;
+  /** Reads, decides and commits, until no other write comes in between. The key is locked meanwhile. */
+  readonly run: <Result>(update: OneKeyUpdate<Result>) => Promise<Result>;
+}
+
+/** Bounds the work that a conflict repeats, and the requests that one unknown outcome affects. */
+const BATCH_UPDATES_MAX = 256;
+
+/**
+ * The updates that wait for a key of a strong namespace at this node. Each commit holds the key for a round trip between regions, so all
+ * that have arrived meanwhile share the next one (`update-batch.ts`). An update that finds no others waits for none.
+ */
+export class UpdateQueues {
+  /** A key has a queue for as long as one of its updates waits or runs. */
+  readonly #queues = new Map<string, QueuedUpdate[]>();
+  readonly #context: Dependencies;
+  readonly #parts: Parts;
+
+  constructor(context: Dependencies, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** @throws RATE_LIMITED if it has waited for the key longer than its timeout, and what `Updates.run` throws */
+  add<Result>(
+    namespace: Namespace,
+    key: string,
+    updater: ScheduledUpdater<Result>,
+    options: RequestOptions,
+  ): Promise<Result> {
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    const deadline = new Deadline(this.#context.clock, options.timeoutMs);
+    const update = { namespace, key, updater, options, deadline, resolve, reject, isAlone: !mayShare(options) };
+    const name = `${namespace.id} ${key}`;
+    const queue = this.#queues.get(name);
+    if (queue) queue.push(update);
+    else void this.#drain(name, update);
+    return promise as Promise<Result>;
+  }
+
+  /** The lock is released after each commit, so that a steady stream of updates does not keep other writes of the key out. */
+  async #drain(name: string, first: QueuedUpdate): Promise<void> {
+    const queue = [first];
+    this.#queues.set(name, queue);
+    // Each update has its own timeout, which is checked when it is taken from the queue.
+    const wanted = { namespace: first.namespace.name, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
+    const keys = [first.key];
+    while (queue.length > 0) await this.#parts.locks.hold(wanted, keys, () => this.#runNext(queue));
+    this.#queues.delete(name);
+  }
+
+  /** It never rejects. Updates that arrive from now on must not join, because the read may miss a write that their clients know of. */
+  async #runNext(queue: QueuedUpdate[]): Promise<void> {
+    const updates = takeBatch(queue);
+    const [first] = updates;
+    if (!first) return;
+    if (updates.length === 1) return this.#parts.run(first).then(first.resolve, first.reject);
+    const batch = new UpdateBatch({ context: this.#context, quotaCheck: this.#parts.quotaCheck }, updates);
+    // With the first deadline, a key that is always overloaded would get no second attempt, which is the one that has a turn.
+    const { deadline } = updates.at(-1) as QueuedUpdate;
+    const { namespace, key } = first;
+    await this.#parts.run({ namespace, key, deadline, updater: batch, options: batch.options }).then(
+      () => batch.succeed(),
+      (error: unknown) => batch.fail(error),
+    );
+    queue.unshift(...batch.deferred);
+  }
+}
+
+/** Removes the next updates that can share a commit from the queue, and rejects those whose clients may have given up. */
+function takeBatch(queue: QueuedUpdate[]): readonly QueuedUpdate[] {
+  const batch: QueuedUpdate[] = [];
+  let taken = 0;
+  for (const update of queue) {
+    const [first] = batch;
+    if (batch.length === BATCH_UPDATES_MAX || (first && !fitTogether(first, update))) break;
+    taken += 1;
+    if (update.deadline.spentMs > update.deadline.timeoutMs) update.reject(tooManyWaiting());
+    else batch.push(update);
+  }
+  queue.splice(0, taken);
+  return batch;
+}
+
+function fitTogether(first: QueuedUpdate, other: QueuedUpdate): boolean {
+  return !first.isAlone && !other.isAlone && first.options.timeoutMs === other.options.timeoutMs;
+}
+
+/** A batch has one read and one write. So no update of it may have an option that changes what these return, store or check. */
+function mayShare(options: RequestOptions): boolean {
+  const { session, conditions, writeId, turn, refusesOverlap, takesCompressed } = options;
+  return (
+    !isRelaxed(options) && (session ?? conditions ?? writeId ?? turn ?? refusesOverlap ?? takesCompressed) === undefined
+  );
+}

@@ -1,0 +1,100 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+const BATCH = 'packages/server/src/node/kv/batching/update-batch.ts';
+const QUEUES = 'packages/server/src/node/kv/batching/update-queues.ts';
+const ANSWER = 'packages/server/src/node/kv/batching/uncommitted-answer.ts';
+
+/** Updates of one strong key share a commit, and each ends as it would alone. */
+export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'burst-not-batched': {
+    rule: 'updates that wait for a key share the next commit',
+    edits: [{ file: QUEUES, find: 'isAlone: !mayShare(options)', replacement: 'isAlone: true' }],
+    foundBy: scenario('bursts', 'aRateLimiterInOneRegion'),
+  },
+  'batch-runs-on-read-value': {
+    rule: 'each update of a batch runs on the value that the one before it has left',
+    edits: [{ file: BATCH, find: 'this.#run(update, found,', replacement: 'this.#run(update, read,' }],
+    foundBy: seeds('bursts+calm+plain'),
+  },
+  'batch-responds-before-commit': {
+    rule: 'an update that writes nothing gets its result only once the batch is committed',
+    edits: [
+      {
+        file: BATCH,
+        find: 'endings.push(ending);',
+        replacement: "endings.push(ending);\nif ('result' in ending && !mutation) update.resolve(ending.result);",
+      },
+    ],
+    foundBy: seeds('bursts+calm+plain'),
+  },
+  'batch-repeated-after-unknown-outcome': {
+    rule: 'an update whose commit may still take effect does not run again',
+    edits: [{ file: BATCH, find: '(hasWritten.includes(true) ? !hasWritten[at] : at > 0)', replacement: 'at > 0' }],
+    foundBy: scenario('bursts', 'anUnknownOutcomeIsThatOfTheWriters'),
+  },
+  'batch-shares-failed-read': {
+    rule: 'a read that fails for the first update of a batch does not fail the others',
+    edits: [{ file: BATCH, find: ': at > 0)', replacement: ': false)' }],
+    foundBy: scenario('bursts', 'aReadThatFailsForItsCaller'),
+  },
+  'batch-shares-rejection': {
+    rule: 'after a rejected commit, each update of the batch runs alone',
+    edits: [{ file: BATCH, find: 'if (isRefusal(error))', replacement: 'if (false)' }],
+    foundBy: scenario('bursts', 'aRejectedCommitFailsOnlyItsCause'),
+  },
+  'batch-checks-quota-once': {
+    rule: 'each update of a batch must fit into the quota',
+    edits: [{ file: BATCH, find: 'refusal ? { error: refusal } : ', replacement: '' }],
+    foundBy: scenario('bursts', 'failuresStayWithTheirCallers'),
+  },
+  'batch-keeps-etag': {
+    rule: 'WATCH sees the writes of earlier updates of its batch',
+    edits: [{ file: ANSWER, find: '...UNCOMMITTED,', replacement: '...UNCOMMITTED, etag: before.head.etag,' }],
+    foundBy: scenario('bursts', 'watchSeesTheScriptsBeforeIt'),
+  },
+  'batch-creates-and-deletes': {
+    rule: 'a batch does not delete a key that it has created',
+    edits: [{ file: BATCH, find: 'read.values.length === 0', replacement: 'false' }],
+    foundBy: scenario('bursts', 'watchSeesAKeyThatCameAndWent'),
+  },
+  'batch-takes-overdue-update': {
+    rule: 'an update that has waited longer than its timeout does not run',
+    edits: [{ file: QUEUES, find: 'update.deadline.spentMs > update.deadline.timeoutMs', replacement: 'false' }],
+    foundBy: scenario('bursts', 'anUpdateThatHasWaitedTooLong'),
+  },
+  'batch-retries-overdue-update': {
+    rule: 'an update takes part in no further attempt after its own deadline',
+    edits: [{ file: BATCH, find: 'if (this.#lastEndings) this.#rejectOverdue();', replacement: '' }],
+    foundBy: scenario('bursts', 'eachUpdateHasItsOwnDeadline'),
+  },
+  'batch-waits-for-long-script': {
+    rule: 'a script has its full time only as the first of a batch',
+    edits: [{ file: BATCH, find: 'isGuess || !isFirst', replacement: 'isGuess' }],
+    foundBy: scenario('bursts', 'slowScriptsDoNotDelayEarlierOnes'),
+  },
+  'batch-without-time-limit': {
+    rule: 'a batch begins no further update once its time is over',
+    edits: [{ file: BATCH, find: 'deciding.isOver || ', replacement: '' }],
+    foundBy: scenario('bursts', 'slowScriptsDoNotDelayEarlierOnes'),
+  },
+  'batch-without-byte-limit': {
+    rule: 'a batch begins no further update once it has written many bytes',
+    edits: [{ file: BATCH, find: ' || writtenBytes > WRITTEN_BYTES_MAX', replacement: '' }],
+    foundBy: scenario('bursts', 'batchesAreBounded'),
+  },
+  'batch-shows-expired-value': {
+    rule: 'no update runs on an uncommitted value that is about to expire',
+    edits: [{ file: BATCH, find: 'found !== read && this.#expiresSoon(found)', replacement: 'false' }],
+    foundBy: scenario('bursts', 'valuesThatExpireWithinABatch'),
+  },
+  'batch-commits-expired-value': {
+    rule: 'an update whose value is about to expire does not fail the ones before it',
+    edits: [{ file: BATCH, find: '!isFirst && this.#expiresSoon(next)', replacement: 'false' }],
+    foundBy: scenario('bursts', 'valuesThatExpireWithinABatch'),
+  },
+  'batch-drops-options': {
+    rule: 'an update with conditions or a session has a commit of its own',
+    edits: [{ file: QUEUES, find: 'isAlone: !mayShare(options)', replacement: 'isAlone: false' }],
+    foundBy: scenario('bursts', 'anIdempotencyKeyBelongsToOneUpdate'),
+  },
+};

@@ -1,0 +1,291 @@
+// Many scripts arrive for one strong key at once, with the demo's delays. They share commits, and each must end as it would alone.
+
+import { deepStrictEqual, ok } from 'node:assert';
+import { permissionsOf } from '@meridian/core/cluster/access/permissions';
+import { AccessLog } from '@meridian/server/node/access/access-log';
+import { guardedService } from '@meridian/server/node/access/guarded-service';
+import type { Updater } from '@meridian/server/node/service/key-values';
+import type { RequestOptions } from '@meridian/server/node/service/request';
+import { GuessDeclined, type KeysUpdater } from '@meridian/server/node/service/several-keys';
+import { codeOf, type TestCluster, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
+import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
+import { NODES, strongOptions } from '../../../packages/server/src/node/strong/registers/strong-cluster.testing.ts';
+import {
+  inBank,
+  msOf,
+  rttMs,
+  withDemoDelays,
+} from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
+import { SeededRandom } from '../ports/seeded-random.ts';
+import { connectToRedis } from '../workloads/mixed/redis-front-end.ts';
+
+type Command = readonly string[];
+
+const TRIP_MS = rttMs('ap-1', 'us-1');
+const QUIET = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
+
+const inDemo = (play: (cluster: TestCluster) => Promise<void>, settings = {}) => inBank(play, settings, withDemoDelays);
+const optionsOf = (more: Partial<RequestOptions> = {}) => strongOptions({ timeoutMs: 5_000, ...more });
+const times = <Item>(length: number, make: (at: number) => Item) => Array.from({ length }, (_none, at) => make(at));
+const multi = (...commands: readonly Command[]): readonly Command[] => [['MULTI'], ...commands, ['EXEC']];
+const stored = async (cluster: TestCluster) => (await cluster.get('us-1', 'k', { in: 'bank', level: 'strong' }))[0];
+
+function connect(cluster: TestCluster, node = 'ap-1') {
+  return connectToRedis(cluster.node(node), new SeededRandom(1), 'bank', optionsOf());
+}
+
+/** Its result is the new text. */
+function appending(letter: string, ttlSeconds?: number): Updater<string> {
+  return {
+    decide: (found) => {
+      const result = (valuesOf(found)[0] ?? '') + letter;
+      const value = { body: Buffer.from(result), contentType: 'text/plain', ttlSeconds };
+      return { result, mutation: { kind: 'put', value } };
+    },
+  };
+}
+
+const READING: Updater<string> = { decide: (found) => ({ result: valuesOf(found)[0] ?? '' }) };
+
+/** The result of an update in Tokyo, or the code of its error. */
+async function update(
+  cluster: TestCluster,
+  updater: Updater<string>,
+  options: Partial<RequestOptions> = {},
+  { keyValues } = cluster.node('ap-1').service,
+): Promise<unknown> {
+  const updating = keyValues.update('bank', 'k', updater, optionsOf(options));
+  return updating.catch(() => codeOf(updating));
+}
+
+/** Begins the calls in their order while an update that writes nothing holds the key, so that all of them queue up. */
+async function inOneBurst(cluster: TestCluster, calls: readonly (() => Promise<unknown>)[]): Promise<unknown[]> {
+  const holding = update(cluster, READING);
+  const results = await Promise.all(calls.map((call, at) => cluster.time.sleep(1 + at).then(call)));
+  await holding;
+  return results;
+}
+
+function updatesInOneBurst(cluster: TestCluster, updaters: readonly Updater<string>[]): Promise<unknown[]> {
+  return inOneBurst(
+    cluster,
+    updaters.map((updater) => () => update(cluster, updater)),
+  );
+}
+
+async function countAt(cluster: TestCluster, nodes: readonly string[], tripsMax: number): Promise<void> {
+  const counts: unknown[] = [];
+  const count = async (node: string) =>
+    counts.push(await connect(cluster, node)(...multi(['INCR', 'k'], ['EXPIRE', 'k', '60'])));
+  const ms = await msOf(cluster, () => Promise.all(nodes.flatMap((node) => times(60, () => count(node)))));
+  const expected = times(60 * nodes.length, (at) => String([at + 1, 1]));
+  deepStrictEqual(new Set(counts.map(String)), new Set(expected));
+  ok(ms < tripsMax * TRIP_MS, `the burst takes ${ms} ms`);
+  deepStrictEqual(await stored(cluster), String(expected.length));
+  ok(Number(await connect(cluster)(['TTL', 'k'])) > 50, 'the TTL is lost');
+}
+
+export function aRateLimiterInOneRegion(): Promise<void> {
+  return inDemo((cluster) => countAt(cluster, ['ap-1'], 4));
+}
+
+export function aRateLimiterInAllRegions(): Promise<void> {
+  return inDemo((cluster) => countAt(cluster, NODES, 16));
+}
+
+export function scriptsOnAHash(): Promise<void> {
+  const script = "redis.call('HSET', KEYS[1], ARGV[1], 1) return redis.call('HLEN', KEYS[1])";
+  return inDemo(async (cluster) => {
+    const adding = times(40, (at) => () => connect(cluster)(['EVAL', script, '1', 'k', `field-${at}`]));
+    deepStrictEqual(
+      await inOneBurst(cluster, adding),
+      times(40, (at) => at + 1),
+    );
+    deepStrictEqual(await connect(cluster, 'eu-1')(['HLEN', 'k']), 40);
+  });
+}
+
+export function failuresStayWithTheirCallers(): Promise<void> {
+  return inDemo(
+    async (cluster) => {
+      const permissions = permissionsOf([{ verbs: ['read', 'write'], namespace: 'bank', prefix: '' }]);
+      const log = new AccessLog(QUIET, cluster.member('ap-1').process!.clock, 'enforce');
+      const client = { name: 'writer', roles: [], isAuthenticated: true, permissions };
+      const mayNotDelete = guardedService(cluster.node('ap-1').service, client, 'enforce', log);
+      const failing = [
+        () => update(cluster, { decide: () => ({ result: '', mutation: { kind: 'delete' } }) }, {}, mayNotDelete),
+        () => update(cluster, { decide: () => ({ result: '', edits: [{ kind: 'increment', by: 1 }] }) }),
+        () => update(cluster, appending('x'.repeat(20_000))),
+        () => connect(cluster)(['EVAL', "error('broken')", '1', 'k']),
+      ];
+      const calls = failing.flatMap((fail) => [() => update(cluster, appending('a')), fail]);
+      const results: unknown[] = [];
+      const ms = await msOf(cluster, async () => results.push(...(await inOneBurst(cluster, calls))));
+      deepStrictEqual(results, ['a', 'FORBIDDEN', 'aa', 'WRONG_TYPE', 'aaa', 'QUOTA_EXCEEDED', 'aaaa', '-ERR']);
+      ok(ms < 4 * TRIP_MS, `the burst takes ${ms} ms`);
+      deepStrictEqual(await stored(cluster), 'aaaa');
+    },
+    { quotaBytes: 10_000 },
+  );
+}
+
+/** The quota is lowered after the second update has been checked against it. */
+export function aRejectedCommitFailsOnlyItsCause(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { namespaces } = cluster.node('ap-1').service;
+    const lowering: Updater<string> = {
+      decide: async (found, namespace) => {
+        await namespaces.put('bank', { mode: 'strong', quotaBytes: 10_000 }, optionsOf());
+        return READING.decide(found, namespace);
+      },
+    };
+    const results = await updatesInOneBurst(cluster, [appending('a'), appending('x'.repeat(20_000)), lowering]);
+    deepStrictEqual(results, ['a', 'QUOTA_EXCEEDED', 'a']);
+  });
+}
+
+export function aReadThatFailsForItsCaller(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const withoutMemory = { ...appending('x'), schedule: () => Promise.reject(new Error('no memory')) };
+    const caught = () =>
+      cluster.node('ap-1').service.keyValues.update('bank', 'k', withoutMemory, optionsOf()).catch(String);
+    const results = await inOneBurst(cluster, [caught, () => update(cluster, appending('a')), caught]);
+    deepStrictEqual(results, ['Error: no memory', 'a', 'Error: no memory']);
+  });
+}
+
+export function watchSeesTheScriptsBeforeIt(): Promise<void> {
+  return inDemo(async (cluster) => {
+    await cluster.put('ap-1', 'k', 'old', { in: 'bank' });
+    const clients = times(3, () => connect(cluster));
+    for (const redis of clients) await redis(['WATCH', 'k']);
+    const setting = clients.map((redis, at) => () => redis(...multi(['SET', 'k', `new ${at}`])));
+    deepStrictEqual(await inOneBurst(cluster, setting), [['+OK'], null, null]);
+  });
+}
+
+export function watchSeesAKeyThatCameAndWent(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const redis = connect(cluster);
+    await redis(['WATCH', 'k']);
+    const deleting: Updater<string> = { decide: () => ({ result: 'deleted', mutation: { kind: 'delete' } }) };
+    deepStrictEqual(await updatesInOneBurst(cluster, [appending('a'), deleting]), ['a', 'deleted']);
+    deepStrictEqual(await redis(...multi(['SET', 'k', 'mine'])), null);
+  });
+}
+
+/** Only Tokyo's own store accepts the commit, so it may or may not take effect. */
+export function anUnknownOutcomeIsThatOfTheWriters(): Promise<void> {
+  return inDemo(async (cluster) => {
+    cluster.passes = (from, _to, message) => from !== 'ap-1' || !isAccept(message);
+    const results = await updatesInOneBurst(cluster, [appending('a'), READING, appending('b')]);
+    deepStrictEqual(results, ['OUTCOME_UNKNOWN', 'RATE_LIMITED', 'OUTCOME_UNKNOWN']);
+    cluster.passes = () => true;
+    await cluster.settle();
+    ok([undefined, 'ab'].includes(await stored(cluster)), 'a part of the batch was applied');
+  });
+}
+
+export function anUpdateThatHasWaitedTooLong(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const slow = update(cluster, { decide: () => cluster.time.sleep(6_000).then(() => ({ result: '' })) });
+    const early = update(cluster, appending('early'));
+    await cluster.time.sleep(3_000);
+    deepStrictEqual(await Promise.all([early, update(cluster, appending('late'))]), ['RATE_LIMITED', 'late']);
+    await slow;
+  });
+}
+
+/** Another region writes during each attempt, until the first of two updates has run out of time. */
+export function eachUpdateHasItsOwnDeadline(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { time } = cluster;
+    const slow = update(cluster, { decide: () => time.sleep(4_000).then(() => ({ result: '' })) });
+    const untilMs = time.nowMs + 5_000;
+    const early = update(cluster, appending('early'));
+    await time.sleep(3_000);
+    const overtaken: Updater<string> = {
+      decide: async (found, namespace) => {
+        while (time.nowMs < untilMs) await cluster.put('us-1', 'k', 'theirs ', { in: 'bank' });
+        return appending('late').decide(found, namespace);
+      },
+    };
+    deepStrictEqual(await Promise.all([early, update(cluster, overtaken)]), ['RATE_LIMITED', 'theirs late']);
+    await slow;
+  });
+}
+
+export function slowScriptsDoNotDelayEarlierOnes(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { time } = cluster;
+    const { severalKeys } = cluster.node('ap-1').service;
+    // As a long Lua script does, it gives up on a guess.
+    const script = (ms: number) => () => {
+      const decide: KeysUpdater<string>['decide'] = async (_found, _namespace, isGuess) => {
+        if (isGuess) throw new GuessDeclined();
+        return time.sleep(ms).then(() => ({ result: 'done', writes: [] }));
+      };
+      return severalKeys.update('bank', { read: ['k'] }, { decide }, optionsOf());
+    };
+    const slow: Updater<string> = { decide: () => time.sleep(200).then(() => ({ result: 'slow' })) };
+    const timed = () => msOf(cluster, () => update(cluster, appending('a'))).then((ms) => ms < 1_500);
+    deepStrictEqual(await inOneBurst(cluster, [script(1), timed, script(2_000)]), ['done', true, 'done']);
+    const results = await inOneBurst(cluster, [timed, ...times(10, () => () => update(cluster, slow))]);
+    deepStrictEqual(results, [true, ...times(10, () => 'slow')]);
+  });
+}
+
+export function valuesThatExpireWithinABatch(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const slowly = (updater: Updater<string>): Updater<string> => ({
+      decide: (found, namespace) => cluster.time.sleep(20).then(() => updater.decide(found, namespace)),
+    });
+    deepStrictEqual(await updatesInOneBurst(cluster, [appending('a', 0.001), slowly(READING), READING]), ['a', '', '']);
+    const value = { body: Buffer.from('x'), contentType: 'text/plain', expiresAtMs: 1 };
+    const expired: Updater<string> = { decide: () => ({ result: '', mutation: { kind: 'put', value } }) };
+    deepStrictEqual(await updatesInOneBurst(cluster, [appending('b'), expired]), ['b', 'RATE_LIMITED']);
+  });
+}
+
+/** The version of a key counts its commits. */
+export function batchesAreBounded(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const version = async () =>
+      Number((await cluster.node('ap-1').service.keyValues.get('bank', 'k', optionsOf())).head.version);
+    const commitsOf = async (count: number, updater: Updater<string>): Promise<number> => {
+      const before = await version();
+      await Promise.all([update(cluster, READING), ...times(count, () => update(cluster, updater))]);
+      return (await version()) - before;
+    };
+    await update(cluster, appending('a'));
+    deepStrictEqual(await commitsOf(600, appending('a')), 3);
+    const value = { body: Buffer.alloc(400_000, 'a'), contentType: 'text/plain' };
+    deepStrictEqual(await commitsOf(6, { decide: () => ({ result: '', mutation: { kind: 'put', value } }) }), 2);
+  });
+}
+
+export function anIdempotencyKeyBelongsToOneUpdate(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const conditions = { idempotencyKey: 'once' };
+    const value = { body: Buffer.from('set'), contentType: 'text/plain' };
+    const setting = () =>
+      update(cluster, { decide: () => ({ result: '', mutation: { kind: 'put', value } }) }, { conditions });
+    await inOneBurst(cluster, [() => update(cluster, appending('a')), setting, () => update(cluster, appending('b'))]);
+    await setting();
+    deepStrictEqual(await stored(cluster), 'setb');
+  });
+}
+
+export function aPlainWriteGetsItsTurn(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const endMs = cluster.time.nowMs + 3_000;
+    const streams = times(4, async (at) => {
+      await cluster.time.sleep(50 * at);
+      while (cluster.time.nowMs < endMs) await update(cluster, appending('a'));
+    });
+    await cluster.time.sleep(500);
+    const ms = await msOf(cluster, () => connect(cluster)(['SET', 'k', 'plain']));
+    ok(ms < 3 * TRIP_MS, `a write has waited for ${ms} ms`);
+    await Promise.all(streams);
+  });
+}
