@@ -49,7 +49,10 @@ export async function addNode(
   const document = parseDocument(before);
   addNodes(document, nodes, version + 1);
   const clusterFile: NewFile = { path: NAMES.cluster, text: textOf(document), mode: 'secret' };
-  const { files } = await render((path) => (path === NAMES.cluster ? clusterFile.text : read(path)), folders);
+  const { files, nodes: all } = await render(
+    (path) => (path === NAMES.cluster ? clusterFile.text : read(path)),
+    folders,
+  );
   const kept = `cluster-${version}.yaml`;
   replaceFiles(folder, [{ path: kept, text: before, mode: 'secret' }, clusterFile, ...files]);
   keepOutOfGit(folder, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
@@ -58,7 +61,7 @@ export async function addNode(
   const lines = [
     `Added ${nodes.map(({ name, host, port }) => `${name} (${addressOf(host, port)})`).join(', ')} to ${NAMES.cluster}. The file as it was is ${kept}.`,
     '',
-    ...startLines(nodes, flags.folder, shellWord),
+    ...startLines(nodes, all, flags.folder),
     '',
     'Then let the cluster take them in:',
     `  ${flags.folder === '.' ? '' : `cd ${shellWord(flags.folder)} && `}meridian layout apply ${NAMES.cluster}`,

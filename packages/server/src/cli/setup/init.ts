@@ -91,7 +91,7 @@ async function initOnHosts(given: string, flags: InitFlags, dependencies: Depend
     '',
     ...table(columns, rows, styles(dependencies).err),
     '',
-    ...startLines(nodes, given, shellWord),
+    ...startLines(nodes, nodes, given),
     '',
     'Then check it:',
     `  cd ${shellWord(given)} && meridian doctor`,

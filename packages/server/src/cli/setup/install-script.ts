@@ -93,6 +93,7 @@ export function installText(installed: Installed): string {
 # A second run replaces the node's files with those of this folder, and keeps the data.
 #   --restart          restarts a running node, so that it takes the new files
 #   --replace-secrets  also replaces a secret, a key or a root that differs
+#   --check            only checks whether the node can be installed
 set -eu
 cd "$(dirname "$0")"
 home=${homeOf(installed)}
@@ -100,12 +101,13 @@ unit=${unitName(installed)}
 fail() { echo "$*" >&2; exit 1; }
 meridian() { env PATH=/usr/local/bin:/usr/bin:/bin meridian "$@"; }
 
-restart= replace=
+restart= replace= check=
 for flag; do
   case $flag in
     --restart) restart=yes ;;
     --replace-secrets) replace=yes ;;
-    *) fail "There is no flag $flag, only --restart and --replace-secrets." ;;
+    --check) check=yes ;;
+    *) fail "There is no flag $flag, only --restart, --replace-secrets and --check." ;;
   esac
 done
 meridian --version >/dev/null || fail "Install Node and Meridian for all users first: npm install --global meridian-VERSION.tgz"
@@ -113,6 +115,7 @@ for file in ${secrets}; do
   [ -n "$replace" ] || [ ! -e "$home/$file" ] || cmp -s "$file" "$home/$file" ||
     fail "This machine has another $file than this folder, so nothing was changed. If the folder's is the right one, add --replace-secrets."
 done
+[ -z "$check" ] || exit 0
 
 id meridian >/dev/null 2>&1 || useradd --system --home-dir /var/lib/meridian --shell /usr/sbin/nologin meridian
 umask 022

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { Document, stringify } from 'yaml';
 import { emptyNodesWaitOfNewCluster } from '../../config/empty-nodes.ts';
@@ -9,6 +9,7 @@ import { SettingError } from '../../config/setting-error.ts';
 import { hashOfToken, newToken } from '../../config/token-file.ts';
 import { newAuthority } from './authority.ts';
 import { addNodes, textOf } from './cluster-text.ts';
+import { type HostedNode, installCommands } from './host-script.ts';
 import { addressOf, type HostFlags, type NewNode, nodesOn } from './hosts.ts';
 import { unreachableByUnit } from './install-script.ts';
 import { NAMES, type NewFile } from './new-files.ts';
@@ -105,19 +106,15 @@ function backupOf(
   return { targets: [{ name: 'main', url, endpoint, ...credentials, publicKey }] };
 }
 
-/** How to start these nodes. `folder` is that of the cluster, as the user would write it. */
+/** How to start the nodes `added` of a cluster that has `all`. `folder` is that of the cluster, as the user would write it. */
 export function startLines(
-  nodes: readonly NewNode[],
+  added: readonly HostedNode[],
+  all: readonly HostedNode[],
   folder: string,
-  quoted: (word: string) => string,
 ): readonly string[] {
-  const pathOf = ({ name }: NewNode): string => join(folder, NAMES.nodes, name);
   return [
-    'On each machine, install Meridian. Then copy each node to its machine, and start it there:',
-    ...nodes.map(
-      (node) =>
-        `  scp -rp ${quoted(pathOf(node))} ${addressOf(node.host, 0).slice(0, -1)} && ssh -t ${node.host} 'sudo ${node.name}/install.sh && rm -r ${node.name}'`,
-    ),
+    'On each machine, install Meridian. Then copy its nodes there, and start them:',
+    ...installCommands(added, all, folder).map((command) => `  ${command}`),
     'Without systemd, run "meridian serve" in the folder of each node.',
   ];
 }

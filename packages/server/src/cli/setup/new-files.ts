@@ -1,4 +1,4 @@
-import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readNamedFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -54,7 +54,13 @@ export function readerOf(folder: string): ReadInFolder {
 }
 
 export function nodeFoldersIn(folder: string): readonly string[] {
+  return entriesBesideNodes(folder)
+    .filter((entry) => entry.isDirectory())
+    .map(({ name }) => name);
+}
+
+/** What the directory of the nodes has at its top. */
+export function entriesBesideNodes(folder: string): readonly Dirent[] {
   const nodes = join(folder, NAMES.nodes);
-  const entries = existsSync(nodes) ? readdirSync(nodes, { withFileTypes: true }) : [];
-  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+  return existsSync(nodes) ? readdirSync(nodes, { withFileTypes: true }) : [];
 }

@@ -1,8 +1,11 @@
 import { resolve } from 'node:path';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';
+import { hostScripts, installCommands, removeOutdatedScripts } from './host-script.ts';
 import { NAMES, nodeFoldersIn, readerOf, replaceFiles } from './new-files.ts';
-import { render } from './render.ts';
+import { type Rendered, render } from './render.ts';
+
+const UP_TO_DATE = 'The folders of all nodes are up to date.';
 
 /** Brings the folders of all nodes up to date with the files at the top of the cluster's folder. */
 export async function renderFolders(
@@ -10,21 +13,44 @@ export async function renderFolders(
   dependencies: Dependencies,
 ): Promise<void> {
   const folder = resolve(dependencies.folder, flags.folder);
-  const { files, notes, installFlags } = await render(readerOf(folder), nodeFoldersIn(folder));
+  const rendered = await render(readerOf(folder), nodeFoldersIn(folder));
+  const { files, installFlags, nodes } = rendered;
   replaceFiles(folder, files);
+  const notes = [
+    ...rendered.notes,
+    ...removeOutdatedScripts(folder, nodes).map(
+      (path) => `Deleted ${path}, because that machine no longer has several nodes.`,
+    ),
+  ];
   const written = files.map(({ path }) => path);
   if (flags.json) return printLine(dependencies.stdout, JSON.stringify({ written, notes, installFlags }));
   const byFolder = Map.groupBy(written, (path) =>
-    path.startsWith(`${NAMES.nodes}/`) ? path.split('/', 2).join('/') : '.',
+    path.startsWith(`${NAMES.nodes}/`) && path.split('/').length > 2 ? path.split('/', 2).join('/') : '.',
   );
   const lines = [...byFolder].map(([at, paths]) =>
     at === '.'
       ? `Updated ${paths.join(' and ')}.`
       : `Wrote into ${at}: ${paths.map((path) => path.slice(at.length + 1)).join(', ')}`,
   );
-  const end =
-    files.length === 0
-      ? 'The folders of all nodes are up to date.'
-      : `No machine has these files yet. Copy each folder to its machine, and run "${['install.sh', ...installFlags].join(' ')}" there, one machine at a time. Then run "meridian doctor".`;
-  await printLine(dependencies.stderr, [...lines, ...notes, end].join('\n'));
+  await printLine(dependencies.stderr, [...lines, ...notes, ...nextSteps(rendered, flags.folder)].join('\n'));
+}
+
+/** Where a machine has several nodes, the command that installs them is too long to type, so it is always printed. */
+function nextSteps({ files, installFlags, nodes }: Rendered, folder: string): readonly string[] {
+  const isUpToDate = files.length === 0;
+  if (hostScripts(nodes).length === 0)
+    return [
+      isUpToDate
+        ? UP_TO_DATE
+        : `No machine has these files yet. Copy each folder to its machine, and run "${['install.sh', ...installFlags].join(' ')}" there, one machine at a time. Then run "meridian doctor".`,
+    ];
+  return [
+    isUpToDate
+      ? `${UP_TO_DATE} To install and restart them, as for an upgrade, run these one at a time:`
+      : 'No machine has these files yet. To install them, run these one at a time:',
+    ...installCommands(nodes, nodes, folder, isUpToDate ? ['--restart'] : installFlags).map(
+      (command) => `  ${command}`,
+    ),
+    'Then run "meridian doctor".',
+  ];
 }

@@ -3,6 +3,8 @@ import { type Document, isScalar, parseDocument, visit } from 'yaml';
 import { type ClusterFile, findNode, parseClusterFile } from '../../config/cluster-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { textOf } from './cluster-text.ts';
+import { type HostedNode, hostScripts } from './host-script.ts';
+import { splitAddress } from './hosts.ts';
 import { unreachableByUnit } from './install-script.ts';
 import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
 import { nodeFiles, secretsOfNode } from './node-folder.ts';
@@ -14,6 +16,8 @@ export interface Rendered {
   readonly notes: readonly string[];
   /** What `install.sh` needs on a machine that runs with the previous files. */
   readonly installFlags: readonly string[];
+  /** All nodes of the cluster. */
+  readonly nodes: readonly HostedNode[];
 }
 
 const NO_FOLDER =
@@ -58,7 +62,13 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
       return nodeFiles(node, copy && findNode(copy, node.name)?.node, sources);
     }),
   );
-  const files = [clusterFile, ...ownSettings(read, file, [...copies.values()]), ...ofNodes.flat()];
+  const nodes = nodesOf(file).map(({ name, http }) => ({ name, host: splitAddress(http).host }));
+  const files = [
+    clusterFile,
+    ...ownSettings(read, file, [...copies.values()]),
+    ...ofNodes.flat(),
+    ...hostScripts(nodes),
+  ];
   const notes = [
     ...folders
       .filter((name) => !findNode(file, name))
@@ -80,7 +90,7 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
     ...(replacesSecret || replaces(NAMES.cluster) ? ['--restart'] : []),
     ...(replacesSecret ? ['--replace-secrets'] : []),
   ];
-  return { files: changed, notes, installFlags };
+  return { files: changed, notes, installFlags, nodes };
 }
 
 const nodesOf = ({ regions }: ClusterFile) => regions.flatMap(({ nodes }) => nodes);

@@ -4,7 +4,7 @@ import { examples } from '../input/options.ts';
 
 const NODES_PER_HOST = [
   '--nodes-per-host <N>',
-  'for machines with many cores: about two nodes for three cores (default: 1)',
+  'for machines with many cores: about two nodes for three cores, which one script installs (default: 1)',
 ] as const;
 const FIRST_PORT = [
   '--base-port <PORT>',

@@ -1,0 +1,102 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { shellWord } from '../output/printable.ts';
+import { addressOf } from './hosts.ts';
+import { entriesBesideNodes, NAMES, type NewFile, readerOf } from './new-files.ts';
+
+export interface HostedNode {
+  readonly name: string;
+  /** Without brackets. */
+  readonly host: string;
+}
+
+const HEADING =
+  '#!/bin/sh\n# Written by `meridian render`. Installs the nodes of one machine. Run it there as root, beside their directories.\n';
+
+/** `scp` would take a name with a colon for a remote file. */
+const scriptName = (host: string): string => `install-${host.replace(/[^\w.-]/g, '_')}.sh`;
+
+function namesByHost(nodes: readonly HostedNode[]): ReadonlyMap<string, readonly string[]> {
+  const groups = Map.groupBy(nodes, ({ host }) => host.toLowerCase());
+  return new Map([...groups].map(([host, own]) => [host, own.map(({ name }) => name)]));
+}
+
+/** A script for each machine with several nodes. It lies beside their directories, so no file of a node exists twice. */
+export function hostScripts(nodes: readonly HostedNode[]): readonly NewFile[] {
+  return [...namesByHost(nodes)]
+    .filter(([, names]) => names.length > 1)
+    .map(([host, names]) => ({ path: `${NAMES.nodes}/${scriptName(host)}`, text: scriptText(names), mode: 'program' }));
+}
+
+/** Deletes the scripts of machines that no longer have several nodes, which would install nodes that have moved. Returns their paths. */
+export function removeOutdatedScripts(folder: string, nodes: readonly HostedNode[]): readonly string[] {
+  const [read, wanted] = [readerOf(folder), new Set(hostScripts(nodes).map(({ path }) => path))];
+  const outdated = entriesBesideNodes(folder)
+    .filter((entry) => entry.isFile() && /^install-.+\.sh$/.test(entry.name))
+    .map(({ name }) => `${NAMES.nodes}/${name}`)
+    .filter((path) => !wanted.has(path) && read(path)?.startsWith(HEADING));
+  for (const path of outdated) rmSync(join(folder, path));
+  return outdated;
+}
+
+function scriptText(names: readonly string[]): string {
+  return `${HEADING}# It checks all nodes before it changes any. Then it installs one after the other, and stops at one that does not come up.
+#   NODE...            installs only these nodes
+#   --restart          restarts each running node, so that it takes the new files
+#   --replace-secrets  also replaces a secret, a key or a CA certificate that differs
+#   --check            only checks whether the nodes can be installed
+set -eu
+cd "$(dirname "$0")"
+all="${names.join(' ')}"
+fail() { echo "$*" >&2; exit 1; }
+
+flags= nodes= check=
+for word; do
+  case $word in
+    --restart | --replace-secrets) flags="$flags $word" ;;
+    --check) check=yes ;;
+    ${names.join(' | ')}) nodes="$nodes $word" ;;
+    *) fail "There is no flag or node $word, only --restart, --replace-secrets, --check and $all." ;;
+  esac
+done
+set -- \${nodes:-$all}
+for node; do
+  [ -f "$node/install.sh" ] || fail "The directory $node is missing beside this script, so nothing was changed."
+  sh "$node/install.sh" --check $flags || fail "$node cannot be installed, so no node was changed."
+done
+[ -z "$check" ] || exit 0
+
+installed=$*
+while [ $# -gt 0 ]; do
+  echo "Installing $1."
+  sh "$1/install.sh" $flags || fail "Stopped at $1. Once it is fixed, continue with: $0$flags $*"
+  shift
+done
+echo "Installed $installed."
+`;
+}
+
+/**
+ * One command for each machine of `wanted`, which copies these nodes there and installs them. `all` are the nodes of the cluster, and
+ * `folder` is its directory as the user would write it.
+ */
+export function installCommands(
+  wanted: readonly HostedNode[],
+  all: readonly HostedNode[],
+  folder: string,
+  flags: readonly string[] = [],
+): readonly string[] {
+  const [present, nodes] = [namesByHost(all), join(folder, NAMES.nodes)];
+  return [...namesByHost(wanted)].map(([host, names]) => {
+    const target = addressOf(host, 0).slice(0, -1);
+    const onHost = (copied: string, ...command: string[]): string =>
+      `ssh -t ${shellWord(host)} 'sudo ${command.join(' ')} && rm -r ${copied}'`;
+    const [name = '', count = 0] = [names[0], present.get(host)?.length];
+    if (count === 1)
+      return `scp -rp ${shellWord(join(nodes, name))} ${shellWord(target)} && ${onHost(name, `${name}/install.sh`, ...flags)}`;
+    const script = scriptName(host);
+    const copied = [script, ...names].join(' ');
+    const installing = onHost(copied, `./${script}`, ...flags, ...(names.length < count ? names : []));
+    return `(cd ${shellWord(nodes)} && scp -rp ${copied} ${shellWord(target)}) && ${installing}`;
+  });
+}
