@@ -215,6 +215,14 @@ export interface MachineFigures {
   /** The node's own clock. */
   readonly clockMs: number;
   readonly syncMs: number | null;
+  readonly cpu?: {
+    /** The cores that the node may use. */
+    readonly cores: number;
+    /** How many of them were idle. */
+    readonly idleCores: number;
+    /** The share of the time in which the node's event loop worked. */
+    readonly busyShare: number;
+  } | null;
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;
   readonly certificateExpiresAtMs: number | null;

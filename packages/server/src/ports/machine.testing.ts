@@ -6,6 +6,7 @@ export const QUIET_MACHINE: Machine = {
   figures: async () => ({
     clockMs: Date.now(),
     syncMs: null,
+    cpu: null,
     openFiles: null,
     openFilesMax: null,
     certificateExpiresAtMs: null,

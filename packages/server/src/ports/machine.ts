@@ -12,12 +12,23 @@ export interface Precautions {
   readonly endingTokens: readonly TokenEnd[];
 }
 
+/** Averages of about the last minute. */
+export interface CpuFigures {
+  /** The cores that the node may use. */
+  readonly cores: number;
+  /** How many of them were idle. */
+  readonly idleCores: number;
+  /** The share of the time in which the node's event loop worked, from 0 to 1. */
+  readonly busyShare: number;
+}
+
 /** What `meridian doctor` asks of each node. A figure is `null` where it does not apply, or the system does not tell it. */
 export interface MachineFigures {
   /** The node's own clock, and not the cluster's. */
   readonly clockMs: number;
   /** The median time of a few small writes with a sync, in the folder of an embedded store. */
   readonly syncMs: number | null;
+  readonly cpu: CpuFigures | null;
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;
   /** The earliest end among the node's certificates. */

@@ -2,6 +2,7 @@ import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import { ThreadedCompressor } from '../adapters/compression/threaded-compressor.ts';
 import { replaceLookup } from '../adapters/dns/replace-lookup.ts';
+import { CpuLoad } from '../adapters/system/cpu-load.ts';
 import { deriveKey } from '../adapters/system/derive-key.ts';
 import { sealOfSecrets } from '../adapters/system/seal-of-secrets.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
@@ -112,7 +113,7 @@ interface NodeStart extends StartOptions {
 /** Assembles a node and starts it. If the start fails, everything is closed again. */
 async function startOnce(options: NodeStart): Promise<StartedNode> {
   const assembled = await assembleNode(options);
-  const { meridian, http, redis, tls, address, alerts, alertMetrics, history } = assembled;
+  const { meridian, http, redis, tls, address, alerts, alertMetrics, history, cpuLoad } = assembled;
   const running = runningNode(assembled, options);
   try {
     tuneHeap();
@@ -125,6 +126,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
     tls?.files.watch();
     alerts?.start(alertMetrics);
     history.start();
+    cpuLoad.start();
   } catch (error) {
     await running.stop().catch(() => undefined);
     throw error;
@@ -238,7 +240,16 @@ export async function assembleNode(options: NodeStart) {
     }),
   });
   const summary = (): MetricsSummary => metricsSummary({ node, region }, meridian.metrics(), history.lastMinute());
-  const machine = openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds: () => meridian.tokenEnds() });
+  const cpuLoad = new CpuLoad(systemClock);
+  const machine = openMachine({
+    clusterFile,
+    secrets,
+    place,
+    settings,
+    tls,
+    tokenEnds: () => meridian.tokenEnds(),
+    cpu: () => cpuLoad.figures(),
+  });
   if (machine.precautions().hasUnencryptedLinks)
     log.warn({}, 'data may go to other nodes unencrypted: use --peer-tls require, unless the network encrypts it');
   const http = await createHttpServer({
@@ -276,13 +287,24 @@ export async function assembleNode(options: NodeStart) {
     secretsRefused: tcp.metrics().rejected.secret,
     certificateExpiresAtMs: Math.min(...(tls?.files.current.expiries ?? []).map(({ expiresAtMs }) => expiresAtMs)),
   });
-  return { meridian, http, redis, tls, log, alerts, alertMetrics, history, address: settings.httpListen ?? place.http };
+  return {
+    meridian,
+    http,
+    redis,
+    tls,
+    log,
+    alerts,
+    alertMetrics,
+    history,
+    cpuLoad,
+    address: settings.httpListen ?? place.http,
+  };
 }
 
 type Assembled = Awaited<ReturnType<typeof assembleNode>>;
 
 function runningNode(
-  { meridian, http, redis, tls, log, alerts, history }: Assembled,
+  { meridian, http, redis, tls, log, alerts, history, cpuLoad }: Assembled,
   options: StartOptions,
 ): StartedNode {
   const { settings } = options;
@@ -291,6 +313,7 @@ function runningNode(
   const closeFrontEnds = async (): Promise<void> => {
     alerts?.stop();
     history.stop();
+    cpuLoad.stop();
     closingFrontEnds ??= Promise.all([http.stop(settings.stopTimeoutMs), redis?.stop(settings.stopTimeoutMs)]);
     await closingFrontEnds;
     tls?.files.stop();

@@ -13,7 +13,7 @@ const TLS = { files: { current: { expiries: [{ expiresAtMs: 9 }, { expiresAtMs: 
 
 function open(cluster = clusterWith(), more: Partial<Parameters<typeof openMachine>[0]> = {}) {
   const usual = { secrets: [Uint8Array.of(1)], settings: settingsWith(), tls: undefined, tokenEnds: () => [] };
-  return openMachine({ ...cluster, ...usual, ...more });
+  return openMachine({ ...cluster, ...usual, cpu: () => null, ...more });
 }
 
 describe('a node tells its operator', () => {

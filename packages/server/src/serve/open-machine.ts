@@ -9,7 +9,7 @@ import { digestOfSecrets } from '../config/file-digests.ts';
 import { isLoopback } from '../config/loopback.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { alertMessage } from '../observability/alerts/alert-message.ts';
-import type { Machine, TokenEnd } from '../ports/machine.ts';
+import type { CpuFigures, Machine, TokenEnd } from '../ports/machine.ts';
 import { EXPIRES_SOON_MS } from './adapter-problems.ts';
 import type { OpenedTls } from './open-tls.ts';
 
@@ -24,9 +24,10 @@ interface Parts {
   readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
   readonly tokenEnds: () => readonly TokenEnd[];
+  readonly cpu: () => CpuFigures | null;
 }
 
-export function openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds }: Parts): Machine {
+export function openMachine({ clusterFile, secrets, place, settings, tls, tokenEnds, cpu }: Parts): Machine {
   const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== place.name);
   const hasUnencryptedLinks =
     settings.peerTls !== 'require' &&
@@ -47,6 +48,7 @@ export function openMachine({ clusterFile, secrets, place, settings, tls, tokenE
       const ends = tls?.files.current.expiries.map(({ expiresAtMs }) => expiresAtMs);
       return {
         syncMs: (await sync?.ms) ?? null,
+        cpu: cpu(),
         ...(await openFileFigures()),
         certificateExpiresAtMs: ends ? Math.min(...ends) : null,
         hasAlertWebhook: webhook !== undefined,

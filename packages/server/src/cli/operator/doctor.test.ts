@@ -35,6 +35,15 @@ describe('meridian doctor', () => {
     expect(await node.run('doctor')).toMatchObject({ code, out: expect.stringContaining(text) });
   });
 
+  it('suggests more nodes for a machine with a saturated node and idle cores', async () => {
+    const cpu = { cores: 16, idleCores: 14.5, busyShare: 0.97 };
+    answerAt('/admin/machine', { status: 200, body: { clockMs: Date.now(), cpu } });
+    expect(await node.run('doctor')).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/cpu +us-east-1 is saturated.*add-node us-east\/\S+ --nodes-per-host 9\n/s),
+    });
+  });
+
   it('fails unless the test alert is delivered', async () => {
     expect(await node.run('doctor --test-alert')).toMatchObject({
       code: 1,

@@ -6,6 +6,7 @@ import type { FileDigests } from '../../config/file-digests.ts';
 import { adviceOn, type Latency, latencyOf, latencyText } from '../layout/latency.ts';
 import { roundTripsIn } from '../layout/round-trips.ts';
 import { survivalOf, zonelessOf } from '../layout/survival.ts';
+import { adviceOnIdleCores } from './idle-cores.ts';
 
 /** What one node has answered, or why it has not. */
 export interface Examined {
@@ -148,6 +149,15 @@ function diskFindings({ nodes }: Examination): readonly Found[] {
       ...full.map(({ name, value }) => wrong(`${name} has ${bytesText(value)} free`, 'Make room, or add a store.')),
     ],
     `a sync takes up to ${durationText(Math.max(...syncs.map(({ value }) => value)))}`,
+  );
+}
+
+function cpuFindings({ nodes, agreed }: Examination): readonly Found[] {
+  const shares = figures(nodes, ({ machine }) => machine?.cpu?.busyShare).map(({ value }) => value);
+  if (shares.length === 0 || typeof agreed === 'string') return [];
+  return orElse(
+    adviceOnIdleCores(agreed.layout.regions, nodes).map(({ text, remedy }) => advice(text, remedy)),
+    `the busiest node has worked ${Math.round(100 * Math.max(...shares))}% of the last minute`,
   );
 }
 
@@ -360,6 +370,7 @@ const CHECKS = {
   links: linkFindings,
   files: fileFindings,
   clocks: clockFindings,
+  cpu: cpuFindings,
   disks: diskFindings,
   'open files': openFileFindings,
   certificates: certificateFindings,

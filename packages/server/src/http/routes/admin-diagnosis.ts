@@ -5,10 +5,20 @@ import { jsonAnswer, responses } from './responses.ts';
 import { Figure, model, NoQuery, nullable } from './schemas.ts';
 
 const NonAtomic = model('NonAtomicCount', { namespace: Type.String(), command: Type.String(), count: Type.Integer() });
+const CpuFigures = model(
+  'CpuFigures',
+  {
+    cores: Type.Integer({ description: 'The cores that the node may use.' }),
+    idleCores: Type.Number({ description: 'How many of them were idle.' }),
+    busyShare: Type.Number({ description: "The share of the time in which the node's event loop worked." }),
+  },
+  { description: 'Averages of about the last minute.' },
+);
 const MachineFigures = model('MachineFigures', {
   node: Type.String(),
   clockMs: Type.Integer({ description: "The node's own clock." }),
   syncMs: nullable(Type.Number({ description: 'How long a sync takes in the folder of an embedded store.' })),
+  cpu: Type.Optional(nullable(CpuFigures)),
   openFiles: Figure,
   openFilesMax: Figure,
   certificateExpiresAtMs: Figure,
@@ -33,7 +43,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getMachine',
-      summary: "Measure this node's clock, disk and open files",
+      summary: "Measure this node's clock, CPU, disk and open files",
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('A figure is null if it does not apply.', MachineFigures) }),
     },

@@ -1,0 +1,69 @@
+import { availableParallelism, cpus } from 'node:os';
+import type { CancelTimer, Clock } from '../../ports/clock.ts';
+import type { CpuFigures } from '../../ports/machine.ts';
+
+/** Times in milliseconds, which only grow, and the cores that this process may use. */
+export interface CpuCounters {
+  readonly cores: number;
+  /** How long the event loop has worked. */
+  readonly loopMs: number;
+  /** Of all threads of this process. */
+  readonly processMs: number;
+  /** Of all cores of the machine. `undefined` if the system does not tell it. */
+  readonly idleMs: number | undefined;
+}
+
+const SAMPLE_EVERY_MS = 10_000;
+const SAMPLES_KEPT = 6;
+
+function readCounters(): CpuCounters {
+  const [all, { user, system }] = [cpus(), process.cpuUsage()];
+  return {
+    cores: availableParallelism(),
+    loopMs: performance.eventLoopUtilization().active,
+    processMs: (user + system) / 1_000,
+    idleMs: all.length === 0 ? undefined : all.reduce((sum, { times }) => sum + times.idle, 0),
+  };
+}
+
+/** How busy this process and its machine have been for about the last minute. */
+export class CpuLoad {
+  readonly #clock: Clock;
+  readonly #read: () => CpuCounters;
+  readonly #samples: (CpuCounters & { readonly atMs: number })[] = [];
+  #cancelTimer: CancelTimer | undefined;
+
+  constructor(clock: Clock, read = readCounters) {
+    this.#clock = clock;
+    this.#read = read;
+  }
+
+  start(): void {
+    this.#samples.push({ ...this.#read(), atMs: this.#clock.monotonicMs() });
+    if (this.#samples.length > SAMPLES_KEPT) this.#samples.shift();
+    this.#cancelTimer = this.#clock.timer(SAMPLE_EVERY_MS, () => this.start());
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+  }
+
+  /** `null` in the first ten seconds, in which any node is busy with its start. */
+  figures(): CpuFigures | null {
+    const [before] = this.#samples;
+    const now = this.#read();
+    if (this.#samples.length < 2 || before?.idleMs === undefined || now.idleMs === undefined) return null;
+    const ms = this.#clock.monotonicMs() - before.atMs;
+    // A container may use only a few of the machine's idle cores.
+    const idleCores = Math.min((now.idleMs - before.idleMs) / ms, now.cores - (now.processMs - before.processMs) / ms);
+    return {
+      cores: now.cores,
+      idleCores: rounded(Math.max(0, idleCores)),
+      busyShare: rounded(Math.min(1, (now.loopMs - before.loopMs) / ms)),
+    };
+  }
+}
+
+function rounded(figure: number): number {
+  return Math.round(100 * figure) / 100;
+}

@@ -1,0 +1,56 @@
+import { namesText, plural } from '@meridian/client/reports/figures';
+import type { LayoutInfo, MachineFigures } from '@meridian/client/types';
+import { shellWord } from '../output/printable.ts';
+import { splitAddress } from '../setup/hosts.ts';
+
+/** Requests queue up at a node whose event loop works for this share of the time. */
+const SATURATED_SHARE = 0.85;
+/** The other cores are for disk I/O, garbage collection and the kernel. */
+const NODES_PER_CORE = 2 / 3;
+const NAMES_MAX = 5;
+
+interface Measured {
+  readonly name: string;
+  readonly machine?: Pick<MachineFigures, 'cpu'>;
+}
+
+/** One suggestion for each machine on which a node is saturated while there are idle cores for a further one. */
+export function adviceOnIdleCores(
+  regions: LayoutInfo['regions'],
+  measured: readonly Measured[],
+): readonly { readonly text: string; readonly remedy: string }[] {
+  const nodes = regions.flatMap(({ name: region, stores, nodes: own }) =>
+    own.map(({ name, store, http }) => ({
+      name,
+      region,
+      zone: stores.find((one) => one.name === store)?.zone,
+      host: splitAddress(http).host,
+      cpu: measured.find((one) => one.name === name)?.machine?.cpu,
+    })),
+  );
+  return [...Map.groupBy(nodes, ({ host }) => host).values()].flatMap((onHost) => {
+    const saturated = onHost.filter(({ cpu }) => (cpu?.busyShare ?? 0) >= SATURATED_SHARE);
+    const [first] = saturated;
+    if (!first?.cpu) return [];
+    const { name, region, zone, host, cpu } = first;
+    const room = Math.floor(cpu.idleCores * NODES_PER_CORE);
+    if (room === 0) return [];
+    const names = namesText(
+      saturated.map((node) => node.name),
+      NAMES_MAX,
+    );
+    const text = `${names} ${saturated.length === 1 ? 'is' : 'are'} saturated, while ${Math.floor(cpu.idleCores)} of ${cpu.cores} cores are idle`;
+    const further = Math.min(room, Math.floor(cpu.cores * NODES_PER_CORE) - onHost.length);
+    if (further <= 0) {
+      const remedy = `The machine has ${plural(onHost.length, 'node')} already. Spread clients over all of them, and look for hot keys in the console.`;
+      return { text, remedy };
+    }
+    const place = `${region}/${zone ?? 'ZONE'}=${shellWord(host)}`;
+    // Stores of one machine in different zones could hold two replicas of a key.
+    const zoning = zone === undefined ? `Give ${name} a "zone" in cluster.yaml, and add` : 'Add';
+    return {
+      text,
+      remedy: `A node uses about one core. ${zoning} nodes to its machine:\nmeridian add-node ${place} --nodes-per-host ${further}`,
+    };
+  });
+}
