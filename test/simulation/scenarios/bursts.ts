@@ -6,6 +6,7 @@ import { AccessLog } from '@meridian/server/node/access/access-log';
 import { guardedService } from '@meridian/server/node/access/guarded-service';
 import type { Updater } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
+import type { Service } from '@meridian/server/node/service/service';
 import { GuessDeclined, type KeysUpdater } from '@meridian/server/node/service/several-keys';
 import { codeOf, type TestCluster, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
@@ -52,7 +53,7 @@ async function update(
   cluster: TestCluster,
   updater: Updater<string>,
   options: Partial<RequestOptions> = {},
-  { keyValues } = cluster.node('ap-1').service,
+  { keyValues }: Service = cluster.node('ap-1').service,
 ): Promise<unknown> {
   const updating = keyValues.update('bank', 'k', updater, optionsOf(options));
   return updating.catch(() => codeOf(updating));
