@@ -5,12 +5,12 @@
 
 export interface HealthAnswer {
   readonly status: 'ok' | 'degraded' | 'stopping';
-  /** `serving`, or what is the matter with the node, such as `catching-up`. */
+  /** `serving`, or the reason that the node is not, such as `catching-up`. */
   readonly state?: string;
   readonly node: string;
   readonly region: string;
   readonly version: string;
-  /** False if the node packs no values, because it runs on a Node without zstd. */
+  /** False if the node does not compress values, because its Node.js runtime lacks zstd. */
   readonly canPack?: boolean;
   readonly uptimeSeconds: number;
   readonly store: {
@@ -24,7 +24,7 @@ export interface HealthAnswer {
     readonly isFilled: boolean;
     readonly isWritable: boolean;
   };
-  /** The largest namespaces in the store of this node. `null` until their keys were counted after a start. */
+  /** The largest namespaces in this node's store. `null` until their keys have been counted after a start. */
   readonly namespaces: readonly {
     readonly name: string;
     readonly keys: number | null;
@@ -39,7 +39,7 @@ export interface HealthAnswer {
   /** Namespaces with `localReads`, and the regions that hold leases in them, as far as this node knows. */
   readonly localReads: readonly {
     readonly name: string;
-    /** Each region reads only the keys that it wrote last. */
+    /** Each region reads locally only the keys that it wrote last. */
     readonly isAtHome?: boolean;
     readonly regions: readonly string[];
   }[];
@@ -51,39 +51,39 @@ export interface HealthAnswer {
     readonly rttMs: number | null;
     readonly lagMs: number | null;
     readonly link?: {
-      /** What this node has sent to the peer since its start, before compression, by the kind of traffic. */
+      /** The data sent to the peer since this node started, before compression, by traffic type. */
       readonly sentBytes: Readonly<Record<string, number>>;
       /** Over the last few seconds. */
       readonly bytesPerSecond: number;
-      /** What waits in this node's memory for the link. */
+      /** The data queued for the link in this node's memory. */
       readonly queuedBytes: number;
-      /** For how long bulk data has had to wait for the link, or 0. */
+      /** How long bulk data has been waiting for the link, or 0. */
       readonly fullForMs: number;
-      /** Whether the peer is heard, but large data does not get through. */
+      /** Whether the peer responds, but large messages do not get through. */
       readonly isFailing?: boolean;
       readonly via: string | null;
     };
   }[];
   readonly upgrade: {
-    /** False while an upgrade waits to be finished: nodes can go back, and new features are off. */
+    /** False until a pending upgrade is finished: nodes can be rolled back, and new features are disabled. */
     readonly isFinished: boolean;
-    /** Nodes that cannot be reached or run the previous release. */
+    /** Nodes that are unreachable or run the previous release. */
     readonly waitingFor: readonly string[];
   };
   readonly layout: {
     readonly version: number | null;
-    /** `stable`: no change is under way. The others are the phases of a change, in order. */
+    /** `stable`: no change is in progress. The other values are the phases of a change, in order. */
     readonly phase: 'stable' | 'announced' | 'copying' | 'both' | 'rewriting' | 'switched' | 'cleaning';
     readonly isPaused: boolean;
-    /** The cluster goes back to the layout from which the change began. */
+    /** The cluster is reverting to the layout from before the change. */
     readonly isCancelled: boolean;
-    /** Why the cluster itself cancelled the last change. */
+    /** The reason, if the cluster cancelled the last change automatically. */
     readonly reason?: string;
-    /** The number of the phase. 0 if no change is under way. */
+    /** The number of the current phase. 0 if no change is in progress. */
     readonly step: number;
-    /** How many phases a change has. */
+    /** The total number of phases. */
     readonly steps: number;
-    /** What the stores have got so far that they did not hold before. */
+    /** The data that stores have received so far and did not hold before. */
     readonly copied: {
       readonly keys: number;
       readonly bytes: number;
@@ -92,17 +92,17 @@ export interface HealthAnswer {
       readonly keys: number;
       readonly bytes: number;
     } | null;
-    /** Stores that have not done their work in this phase. A change waits for stores that are down. */
+    /** Stores that have not completed this phase. A change waits for stores that are down. */
     readonly waitingFor: readonly {
       readonly store: string;
       readonly reachable: boolean;
     }[];
-    /** Nodes whose cluster files have other stores than the agreed layout. */
+    /** Nodes whose cluster files list different stores than the agreed layout. */
     readonly differingNodes: readonly string[];
-    /** Retired stores that have not come back. */
+    /** Retired stores that have not rejoined. */
     readonly retired: readonly string[];
   };
-  /** Deleted and expired keys that stay until these stores have seen that they are gone. */
+  /** Deleted and expired keys that are retained until these stores have seen the deletion. */
   readonly removal: {
     readonly waitingKeys: number;
     readonly waitingBytes: number;
@@ -114,19 +114,19 @@ export interface HealthAnswer {
       readonly sinceMs: number;
     }[];
   };
-  /** The last copy of this store in each backup. */
+  /** The latest copy of this store in each backup. */
   readonly backups: readonly {
     readonly target: string;
     readonly ageSeconds: number | null;
     readonly problem: string | null;
   }[];
-  /** The background jobs of this node, since its start. Nodes before 0.7.0 report none. */
+  /** This node's background jobs since it started. Nodes before 0.7.0 report none. */
   readonly jobs?: readonly {
     readonly name: string;
     readonly state: 'idle' | 'running' | 'waiting' | 'failing';
-    /** How many items wait. Each job has its own kind of items. */
+    /** The number of pending items. The kind of item depends on the job. */
     readonly backlog: number;
-    /** For how long it has had work that is due, without finishing it. */
+    /** How long the job has had work due without finishing it. */
     readonly lagMs: number;
     readonly isBehind: boolean;
     readonly failures: number;
@@ -134,17 +134,17 @@ export interface HealthAnswer {
     readonly lastError: string | null;
     readonly lastErrorAgeMs: number | null;
   }[];
-  /** What operators must know of the node, such as a full disk or a wrong clock. A phrase for each. */
+  /** Problems on the node that need an operator's attention, such as a full disk or a wrong clock. One phrase per problem. */
   readonly problems: readonly string[];
-  /** Whether data may go to other nodes without TLS, although they are on other machines or clients use TLS. */
+  /** Whether data may be sent to other nodes without TLS, although they are on other machines or clients use TLS. */
   readonly hasUnencryptedLinks?: boolean;
-  /** The tokens that end within two weeks, the earliest first. */
+  /** The tokens that expire within two weeks, earliest first. */
   readonly endingTokens?: readonly {
     readonly id: string;
     readonly name: string;
     readonly expiresAtMs: number;
   }[];
-  /** `open`: everybody may do everything. `log`: also, but what `enforce` would refuse is logged. */
+  /** `open`: all requests are allowed. `log`: all requests are allowed, but those that `enforce` would reject are logged. */
   readonly access: 'open' | 'log' | 'enforce';
 }
 
@@ -163,12 +163,12 @@ export interface RegionStatus {
     readonly keys: number | null;
     readonly bytes: number | null;
     readonly state?: string | null;
-    /** What operators must know of the node, such as a full disk or a wrong clock. A phrase for each. */
+    /** Problems on the node that need an operator's attention, such as a full disk or a wrong clock. One phrase per problem. */
     readonly problems: readonly string[];
     readonly unreachable: readonly string[] | null;
     readonly troubledLinks?: readonly {
       readonly to: string;
-      /** For how long bulk data has had to wait for the link, or 0. */
+      /** How long bulk data has been waiting for the link, or 0. */
       readonly fullForSeconds: number;
       readonly via: string | null;
     }[];
@@ -182,19 +182,19 @@ export interface RegionStatus {
 
 export interface SlowRequest {
   readonly requestId: string;
-  /** From the header `traceparent`, if the request had one. */
+  /** From the `traceparent` header, if the request had one. */
   readonly traceId?: string;
-  /** When it ended. */
+  /** When the operation ended. */
   readonly atMs: number;
   readonly operation: string;
   readonly namespace: string | null;
   readonly level: 'eventual' | 'session' | 'quorum' | 'strong';
-  /** `ok`, or the code of the error. */
+  /** `ok`, or the error code. */
   readonly outcome: string;
   readonly tookMs: number;
-  /** How many like operations with this id were slow. This is the slowest of them. */
+  /** The number of similar slow operations with this id. This entry is the slowest. */
   readonly count: number;
-  /** The other nodes that it waited for, as in a receipt. Empty for most errors. */
+  /** The other nodes that the operation waited for, as in a receipt. Empty for most errors. */
   readonly hops: readonly {
     readonly node: string;
     readonly region: string;
@@ -229,7 +229,7 @@ export interface MachineFigures {
   readonly hasAlertWebhook: boolean;
   /** Whether the cluster file has that setting. */
   readonly emptyNodesWait?: boolean;
-  /** Redis commands that have run in parts. */
+  /** Redis commands that ran non-atomically, in several parts. */
   readonly nonAtomic?: readonly {
     readonly namespace: string;
     readonly command: string;
@@ -245,22 +245,22 @@ export interface MachineFigures {
 
 export interface ErasureStatus {
   readonly phase: 'none' | 'removing' | 'rewriting' | 'ended';
-  /** The deleted and expired keys that the store still has. */
+  /** The number of deleted and expired keys still in the store. */
   readonly keysLeft: number;
-  /** The stores for which their removal waits. */
+  /** The stores that their removal is waiting for. */
   readonly waitingFor: readonly string[];
-  /** False for a database, whose files no node can rewrite. */
+  /** False for an external database, whose files a node cannot rewrite. */
   readonly hasOwnFiles: boolean;
   readonly answersUntilMs: number | null;
   readonly unerased?: {
-    /** How many keys may have values that no read returns. */
+    /** The number of keys that may hold values that no read returns. */
     readonly keyCount: number;
-    /** The first of them, as far as the client may read them. */
+    /** The first of these keys, limited to those that the caller may read. */
     readonly keys: readonly {
       readonly namespace: string;
       readonly key: string;
     }[];
-    /** The namespaces of which an unfinished restore has a copy. */
+    /** Namespaces that have a copy in an unfinished restore. */
     readonly restores: readonly string[];
   };
   readonly problem: string | null;
@@ -268,28 +268,28 @@ export interface ErasureStatus {
 
 export interface NodeHistory {
   readonly node: string;
-  /** The clock of the node, which all times here come from. */
+  /** The current time on the node's clock. All times in the response use this clock. */
   readonly nowMs: number;
-  /** One for each ten seconds, the oldest first. */
+  /** One entry per ten seconds, oldest first. */
   readonly periods: readonly {
     readonly endMs: number;
     readonly lengthMs: number;
-    /** Operations on keys that have ended, in whatever way. */
+    /** Completed key operations, whatever their outcome. */
     readonly operations: number;
-    /** Those that ended with a status of 500 or above. */
+    /** Operations with a status of 500 or above. */
     readonly failed: number;
-    /** Requests that a limit has refused. They are not among the operations. */
+    /** Requests rejected by a limit. Not counted as operations. */
     readonly refused: number;
     readonly meanMs: number | null;
     readonly p99Ms: number | null;
     /** The highest lag to each region whose lag is known. */
     readonly lagMs: Readonly<Record<string, number>>;
   }[];
-  /** The newest first. */
+  /** Newest first. */
   readonly events: readonly {
     readonly atMs: number;
     readonly kind: 'problem' | 'recovery' | 'change';
-    /** A sentence for people. Its wording may change. */
+    /** A human-readable message. Its wording may change. */
     readonly text: string;
   }[];
 }
@@ -309,45 +309,45 @@ export interface RingAnswer {
 }
 
 export interface AcceptedLoss {
-  /** The stores that had lost their data; none if there was no loss. */
+  /** The stores that lost their data; empty if there was no loss. */
   readonly stores: readonly string[];
-  /** The namespaces that may lack acknowledged writes. */
+  /** The namespaces that may be missing acknowledged writes. */
   readonly namespaces: readonly string[];
-  /** All strong namespaces, if their versions were raised because disks may have been put back. */
+  /** All strong namespaces, if their versions were raised because disks may have been rolled back to a snapshot. */
   readonly raised?: readonly string[];
 }
 
 export interface LoneStart {
   readonly node: string;
-  /** `false` if the node was serving already. */
+  /** `false` if the node was already serving. */
   readonly wasWaiting: boolean;
 }
 
 export interface LayoutInfo {
-  /** Rises with each change. It is also the `ETag`. */
+  /** Increases with each change. Also returned as the `ETag`. */
   readonly version: number;
-  /** `stable`: no change is under way. The others are the phases of a change, in order. */
+  /** `stable`: no change is in progress. The other values are the phases of a change, in order. */
   readonly phase: 'stable' | 'announced' | 'copying' | 'both' | 'rewriting' | 'switched' | 'cleaning';
   readonly regions: readonly {
     readonly name: string;
     readonly stores: readonly {
       readonly name: string;
-      /** Its share of the data of its region is this, divided by the sum of all. */
+      /** The store's share of its region's data is this value divided by the sum for the region. */
       readonly capacity: number;
-      /** The version of the layout that added it. */
+      /** The layout version that added the store. */
       readonly joined: number;
-      /** Its failure domain within the region. */
+      /** The store's failure domain within the region. */
       readonly zone?: string;
     }[];
     readonly formerStores: readonly {
       readonly name: string;
-      /** Its share of the data of its region is this, divided by the sum of all. */
+      /** The store's share of its region's data is this value divided by the sum for the region. */
       readonly capacity: number;
-      /** The version of the layout that added it. */
+      /** The layout version that added the store. */
       readonly joined: number;
-      /** Its failure domain within the region. */
+      /** The store's failure domain within the region. */
       readonly zone?: string;
-      /** The version of the layout that removed it. */
+      /** The layout version that removed the store. */
       readonly left: number;
     }[];
     readonly nodes: readonly {
@@ -363,24 +363,24 @@ export interface LayoutInfo {
     readonly retiredAt: string;
     readonly returnedAs: string | null;
   }[];
-  /** Nodes whose cluster files have other stores than this layout. */
+  /** Nodes whose cluster files list different stores than this layout. */
   readonly differingNodes: readonly string[];
 }
 
 export interface LayoutChange {
   readonly version: number | null;
-  /** `stable`: no change is under way. The others are the phases of a change, in order. */
+  /** `stable`: no change is in progress. The other values are the phases of a change, in order. */
   readonly phase: 'stable' | 'announced' | 'copying' | 'both' | 'rewriting' | 'switched' | 'cleaning';
   readonly isPaused: boolean;
-  /** The cluster goes back to the layout from which the change began. */
+  /** The cluster is reverting to the layout from before the change. */
   readonly isCancelled: boolean;
-  /** Why the cluster itself cancelled the last change. */
+  /** The reason, if the cluster cancelled the last change automatically. */
   readonly reason?: string;
-  /** The number of the phase. 0 if no change is under way. */
+  /** The number of the current phase. 0 if no change is in progress. */
   readonly step: number;
-  /** How many phases a change has. */
+  /** The total number of phases. */
   readonly steps: number;
-  /** What the stores have got so far that they did not hold before. */
+  /** The data that stores have received so far and did not hold before. */
   readonly copied: {
     readonly keys: number;
     readonly bytes: number;
@@ -389,7 +389,7 @@ export interface LayoutChange {
     readonly keys: number;
     readonly bytes: number;
   } | null;
-  /** Stores that have not done their work in this phase. A change waits for stores that are down. */
+  /** Stores that have not completed this phase. A change waits for stores that are down. */
   readonly waitingFor: readonly {
     readonly store: string;
     readonly reachable: boolean;
@@ -397,13 +397,13 @@ export interface LayoutChange {
 }
 
 export interface LayoutPlan {
-  /** For people: whether anything would move, and how to begin. Since 0.8.0. */
+  /** A human-readable summary: whether data would move, and how to start the change. Since 0.8.0. */
   readonly summary?: string;
-  /** The version of the layout on which the plan was made. */
+  /** The layout version that the plan is based on. */
   readonly version: number;
-  /** All keys and bytes are estimates from what this store holds. */
+  /** The store whose contents all key and byte counts are estimated from. */
   readonly measuredAt: string;
-  /** What stores must get, and from which store they can. */
+  /** The data that stores must receive, and the stores that can supply it. */
   readonly moves: readonly {
     readonly from: {
       readonly store: string;
@@ -417,23 +417,23 @@ export interface LayoutPlan {
     readonly keys: number;
     readonly bytes: number;
   }[];
-  /** What the nodes send each other until all stores have what they must hold. */
+  /** The traffic between nodes until every store holds its assigned data. */
   readonly refill: {
     readonly keys: number;
     readonly bytes: number;
-    /** Until the last store is filled, at the two rates for each store. */
+    /** The time until the last store is filled, at each of the two per-store rates. */
     readonly seconds: number;
     readonly keysPerSecond: number;
     readonly bytesPerSecond: number;
   };
-  /** Partitions with fewer replicas afterwards. */
+  /** Partitions that will have fewer replicas. */
   readonly thinner: readonly {
     readonly namespaces: readonly string[];
     readonly partitions: number;
     readonly replicasBefore: number;
     readonly replicasAfter: number;
   }[];
-  /** How the data of each region is spread over its stores. `null`: there is no such region. */
+  /** How each region's data is distributed over its stores. `null`: the region does not exist. */
   readonly regions: readonly {
     readonly name: string;
     readonly before: {
@@ -442,7 +442,7 @@ export interface LayoutPlan {
         readonly keys: number;
         readonly bytes: number;
       }[];
-      /** How far the fullest store is above its share by capacity: 0.05 is 5%. */
+      /** How far the fullest store exceeds its capacity-weighted share: 0.05 is 5%. */
       readonly aboveShare: number;
     } | null;
     readonly after: {
@@ -451,37 +451,37 @@ export interface LayoutPlan {
         readonly keys: number;
         readonly bytes: number;
       }[];
-      /** How far the fullest store is above its share by capacity: 0.05 is 5%. */
+      /** How far the fullest store exceeds its capacity-weighted share: 0.05 is 5%. */
       readonly aboveShare: number;
     } | null;
   }[];
-  /** For each zone, the namespaces in which some keys suffer while it is down. */
+  /** For each zone, the namespaces in which some keys are affected by an outage of that zone. */
   readonly zones?: readonly {
     readonly region: string;
     readonly zone: string;
-    /** Requests in this region wait for another one. */
+    /** Requests in this region must wait for another region. */
     readonly slower: readonly string[];
     /** Requests at levels quorum and strong fail. */
     readonly withoutMajority: readonly string[];
     /** All requests fail. */
     readonly withoutReplica: readonly string[];
   }[];
-  /** Eventual namespaces in which an atomic step will need keys with a common hash tag. */
+  /** Eventual namespaces in which atomic multi-key operations will require a common hash tag. */
   readonly spread?: readonly string[];
-  /** Namespaces whose size that store does not know. They are left out of all keys and bytes. */
+  /** Namespaces whose size is unknown to the estimating store. They are excluded from all key and byte counts. */
   readonly uncounted: readonly string[];
 }
 
 export interface UpgradeStatus {
   readonly version: string;
-  /** False while an upgrade waits to be finished: nodes can go back, and new features are off. */
+  /** False until a pending upgrade is finished: nodes can be rolled back, and new features are disabled. */
   readonly isFinished: boolean;
-  /** Nodes that cannot be reached or run the previous release. */
+  /** Nodes that are unreachable or run the previous release. */
   readonly waitingFor: readonly string[];
 }
 
 export interface TokenInfo {
-  /** To be used for revoking it. */
+  /** Identifies the token for revocation. */
   readonly id: string;
   readonly name: string;
   readonly roles: readonly string[];
@@ -489,12 +489,12 @@ export interface TokenInfo {
 }
 
 export interface NewToken {
-  /** To be used for revoking it. */
+  /** Identifies the token for revocation. */
   readonly id: string;
   readonly name: string;
   readonly roles: readonly string[];
   readonly expiresAt: string | null;
-  /** To be sent as `Authorization: Bearer TOKEN`. It cannot be shown again. */
+  /** Send it as `Authorization: Bearer TOKEN`. It cannot be retrieved later. */
   readonly token: string;
 }
 
@@ -502,19 +502,19 @@ export interface RoleInfo {
   readonly name: string;
   readonly grants: readonly {
     readonly verbs: readonly ('read' | 'write' | 'delete' | 'list' | 'monitor' | 'admin')[];
-    /** A name, or the beginning of names with `*` at its end. `*` also covers the cluster as a whole. */
+    /** A namespace name, or a name prefix followed by `*`. `*` alone also covers the cluster as a whole. */
     readonly namespace: string;
-    /** Only keys that begin with this. Default: all keys. */
+    /** Restricts the permission to keys with this prefix. Default: all keys. */
     readonly prefix?: string;
   }[];
 }
 
 export interface ReplicateAnswer {
-  /** Records that changed something here. */
+  /** Records that changed this store. */
   readonly applied: number;
-  /** Records that this store had already. */
+  /** Records that this store already had. */
   readonly ignored: number;
-  /** Applied records whose key has several concurrent values now. */
+  /** Applied records whose key now has several concurrent values. */
   readonly concurrent: number;
 }
 
@@ -531,43 +531,43 @@ export interface ChangePage {
       readonly siblings: readonly {
         readonly store: string;
         readonly sequence: number;
-        /** Milliseconds since 1970. */
+        /** Milliseconds since the Unix epoch. */
         readonly timeMs: number;
         readonly body: string | null;
         readonly contentType: string;
-        /** Belongs to a counter, or is a new TTL for other siblings. `body` has a form of its own then. */
+        /** The sibling belongs to a counter, or sets a new TTL for other siblings. `body` then has a special format. */
         readonly kind?: 'part' | 'overwrite' | 'lifetime';
         readonly expiresAtMs: number | null;
-        /** What the session of the writer had seen. */
+        /** The writes that the writer's session had seen. */
         readonly session?: Readonly<Record<string, number>>;
-        /** What the write has noted for later merges. Import it as it was exported. */
+        /** Metadata that the write recorded for later merges. Import it unchanged. */
         readonly notes?: string;
       }[];
-      /** Values that a later concurrent write has hidden. */
+      /** Values hidden by a later concurrent write. */
       readonly ledger?: readonly {
         readonly store: string;
         readonly sequence: number;
-        /** Milliseconds since 1970. */
+        /** Milliseconds since the Unix epoch. */
         readonly timeMs: number;
         readonly body: string | null;
         readonly contentType: string;
-        /** Belongs to a counter, or is a new TTL for other siblings. `body` has a form of its own then. */
+        /** The sibling belongs to a counter, or sets a new TTL for other siblings. `body` then has a special format. */
         readonly kind?: 'part' | 'overwrite' | 'lifetime';
         readonly expiresAtMs: number | null;
-        /** What the session of the writer had seen. */
+        /** The writes that the writer's session had seen. */
         readonly session?: Readonly<Record<string, number>>;
-        /** Milliseconds since 1970. */
+        /** Milliseconds since the Unix epoch. */
         readonly hiddenAtMs: number;
-        /** Milliseconds since 1970. */
+        /** Milliseconds since the Unix epoch. */
         readonly keepUntilMs: number;
       }[];
-      /** Set if the key was changed in place: the record in a form of its own, as base64. An import takes this, and ignores `siblings`, which have the changes applied. */
+      /** Set if the key has partial updates: the record in an internal format, as base64. An import uses this field and ignores `siblings`, in which the updates are already applied. */
       readonly stored?: string;
     };
   }[];
-  /** To be sent as the next `since`. */
+  /** Pass this as `since` in the next request. */
   readonly upTo: number;
-  /** Whether these were the last changes. */
+  /** Whether there are no further changes. */
   readonly isComplete: boolean;
 }
 
@@ -588,18 +588,18 @@ export interface BackupStatus {
     readonly target: string | null;
     readonly startedAtMs: number | null;
     readonly completeAtMs: number | null;
-    /** What had changed since the backup before. */
+    /** The changes since the previous backup. */
     readonly records: number;
     readonly bytes: number;
-    /** How far the copy is, from 0 to 1. */
+    /** Progress of the copy, from 0 to 1. */
     readonly share: number;
     readonly problem: string | null;
   }[];
-  /** Stores that cannot be reached. */
+  /** Unreachable stores. */
   readonly missing: readonly string[];
-  /** Namespaces that no target of the cluster file gets. */
+  /** Namespaces not covered by any target in the cluster file. */
   readonly uncovered: readonly string[];
-  /** Nodes of 0.7.0 and earlier leave it out. */
+  /** Omitted by nodes of 0.7.0 and earlier. */
   readonly targets?: readonly {
     readonly target: string;
     readonly restorableAtMs: number | null;
@@ -610,11 +610,11 @@ export interface BackupStatus {
 
 export interface RestoreCounts {
   readonly written: number;
-  /** Keys that have a value, and keep it. */
+  /** Keys that already had a value and were left unchanged. */
   readonly kept: number;
-  /** Keys whose values have expired since. */
+  /** Keys whose values have expired since the backup. */
   readonly expired: number;
-  /** Keys that were left out, because they include changes that have not arrived from another store and would count twice. */
+  /** Keys skipped because they include updates that have not yet arrived from another store and would be counted twice. */
   readonly postponed?: number;
 }
 

@@ -16,14 +16,14 @@ const GRANTS_MAX = 100;
 
 const Name = Type.String({ pattern: NAME_PATTERN, description: '1 to 63 of a-z, 0-9 and "-".' });
 const Token = model('Token', {
-  id: Type.String({ description: 'To be used for revoking it.' }),
+  id: Type.String({ description: 'Identifies the token for revocation.' }),
   name: Type.String(),
   roles: Type.Array(Type.String()),
   expiresAt: nullable(Time),
 });
 const NewToken = model('CreatedToken', {
   ...Token.properties,
-  token: Type.String({ description: 'To be sent as `Authorization: Bearer TOKEN`. It cannot be shown again.' }),
+  token: Type.String({ description: 'Send it as `Authorization: Bearer TOKEN`. It cannot be retrieved later.' }),
 });
 const TokenBody = strictModel('TokenSettings', {
   name: Name,
@@ -34,9 +34,11 @@ const GrantJson = strictModel('Grant', {
   verbs: Type.Array(oneOf(VERBS), { minItems: 1, maxItems: VERBS.length }),
   namespace: Type.String({
     pattern: NAMESPACE_PATTERN,
-    description: 'A name, or the beginning of names with `*` at its end. `*` also covers the cluster as a whole.',
+    description: 'A namespace name, or a name prefix followed by `*`. `*` alone also covers the cluster as a whole.',
   }),
-  prefix: Type.Optional(Type.String({ description: 'Only keys that begin with this. Default: all keys.' })),
+  prefix: Type.Optional(
+    Type.String({ description: 'Restricts the permission to keys with this prefix. Default: all keys.' }),
+  ),
 });
 const Role = model('Role', { name: Type.String(), grants: Type.Array(GrantJson) });
 const RoleParams = strictObject({ name: Name });
@@ -65,10 +67,13 @@ export function accessRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getGrants',
-      summary: 'Read what the client itself may do',
+      summary: "Read the caller's permissions",
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer('What its roles allow, together.', model('GrantList', { grants: Type.Array(GrantJson) })),
+        200: jsonAnswer(
+          "The combined permissions of the caller's roles.",
+          model('GrantList', { grants: Type.Array(GrantJson) }),
+        ),
       }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: { grants: service.access.grants(options) } })),
@@ -86,15 +91,15 @@ function restoreRoute(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'restoreAccess',
-      summary: 'Add the roles and tokens of a backup',
-      description: 'All of them are added, or none. A role that exists keeps its rights.',
+      summary: 'Import roles and tokens from a backup',
+      description: 'The import is atomic. An existing role keeps its permissions.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: RestoredAccess,
       response: responses(
         {
           200: jsonAnswer(
-            'How many were new.',
+            'The number of roles and tokens added.',
             model('RestoredAccessCounts', { roles: Type.Integer(), tokens: Type.Integer() }),
           ),
         },
@@ -162,7 +167,7 @@ function tokenRoutes(app: App, http: HttpContext): void {
       tags,
       operationId: 'revokeToken',
       summary: 'Revoke a token',
-      description: 'It stops working in all regions that can be reached, and in the others once they can be.',
+      description: 'The token stops working in all reachable regions, and in the others once they reconnect.',
       params: strictObject({ id: Type.String() }),
       querystring: NoQuery,
       headers: OptionsHeaders,
@@ -216,7 +221,7 @@ function roleRoutes(app: App, http: HttpContext): void {
       tags,
       operationId: 'putRole',
       summary: 'Create or replace a role',
-      description: 'Tokens with this role have the new rights at once.',
+      description: 'The new permissions apply immediately to tokens with this role.',
       params: RoleParams,
       querystring: NoQuery,
       headers: OptionsHeaders,
@@ -237,7 +242,7 @@ function roleRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'deleteRole',
-      summary: 'Delete a role that no token has',
+      summary: 'Delete a role that no token uses',
       params: RoleParams,
       querystring: NoQuery,
       headers: OptionsHeaders,

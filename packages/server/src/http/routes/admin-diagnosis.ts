@@ -17,14 +17,16 @@ const CpuFigures = model(
 const MachineFigures = model('MachineFigures', {
   node: Type.String(),
   clockMs: Type.Integer({ description: "The node's own clock." }),
-  syncMs: nullable(Type.Number({ description: 'How long a sync takes in the folder of an embedded store.' })),
+  syncMs: nullable(Type.Number({ description: 'The duration of a disk sync in the directory of an embedded store.' })),
   cpu: Type.Optional(nullable(CpuFigures)),
   openFiles: Figure,
   openFilesMax: Figure,
   certificateExpiresAtMs: Figure,
   hasAlertWebhook: Type.Boolean(),
   emptyNodesWait: Type.Optional(Type.Boolean({ description: 'Whether the cluster file has that setting.' })),
-  nonAtomic: Type.Optional(Type.Array(NonAtomic, { description: 'Redis commands that have run in parts.' })),
+  nonAtomic: Type.Optional(
+    Type.Array(NonAtomic, { description: 'Redis commands that ran non-atomically, in several parts.' }),
+  ),
   files: model(
     'FileDigests',
     { settings: Type.String(), secret: Type.String(), layout: Type.String() },
@@ -32,7 +34,9 @@ const MachineFigures = model('MachineFigures', {
   ),
 });
 const BusyKey = model('BusyKey', { namespace: Type.String(), key: Type.String(), perSecond: Type.Number() });
-const TestAlert = model('TestAlert', { problem: nullable(Type.String({ description: 'Why it was not delivered.' })) });
+const TestAlert = model('TestAlert', {
+  problem: nullable(Type.String({ description: 'The reason that delivery failed.' })),
+});
 
 const tags = ['Administration'];
 
@@ -45,7 +49,7 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       operationId: 'getMachine',
       summary: "Measure this node's clock, CPU, disk and open files",
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('A figure is null if it does not apply.', MachineFigures) }),
+      response: responses({ 200: jsonAnswer('Measurements that do not apply are null.', MachineFigures) }),
     },
     handler: jsonHandler(http, async (service, options) => {
       service.permit('monitor', options);
@@ -59,11 +63,11 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getBusiestKeys',
-      summary: 'List the keys that clients of this node use most',
-      description: 'Estimated from samples of the last minute. It has only keys that the client may list.',
+      summary: 'List the hottest keys on this node',
+      description: 'Estimated from samples of the last minute. Includes only keys that the caller may list.',
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer('The busiest first.', model('BusyKeyList', { keys: Type.Array(BusyKey) })),
+        200: jsonAnswer('Sorted by request rate, highest first.', model('BusyKeyList', { keys: Type.Array(BusyKey) })),
       }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: { keys: service.demand.busiestKeys(options) } })),
@@ -75,9 +79,9 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'sendTestAlert',
-      summary: 'Send an alert and its end to the webhook of the cluster file',
+      summary: 'Send a test alert and its resolution to the configured webhook',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('Whether the webhook has taken them.', TestAlert) }),
+      response: responses({ 200: jsonAnswer('Whether the webhook accepted both notifications.', TestAlert) }),
     },
     handler: jsonHandler(http, async (service, options) => {
       service.permit('admin', options, 'send test alert');

@@ -5,21 +5,23 @@ import { jsonAnswer, responses } from './responses.ts';
 import { model, NoQuery, nullable, oneOf, strictModel } from './schemas.ts';
 
 const Unerased = model('Unerased', {
-  keyCount: Type.Integer({ description: 'How many keys may have values that no read returns.' }),
+  keyCount: Type.Integer({ description: 'The number of keys that may hold values that no read returns.' }),
   keys: Type.Array(model('UnerasedKey', { namespace: Type.String(), key: Type.String() }), {
-    description: 'The first of them, as far as the client may read them.',
+    description: 'The first of these keys, limited to those that the caller may read.',
   }),
-  restores: Type.Array(Type.String(), { description: 'The namespaces of which an unfinished restore has a copy.' }),
+  restores: Type.Array(Type.String(), { description: 'Namespaces that have a copy in an unfinished restore.' }),
 });
 
 const ErasureStatus = model('ErasureStatus', {
   phase: oneOf(['none', 'removing', 'rewriting', 'ended']),
-  keysLeft: Type.Integer({ description: 'The deleted and expired keys that the store still has.' }),
-  waitingFor: Type.Array(Type.String(), { description: 'The stores for which their removal waits.' }),
-  hasOwnFiles: Type.Boolean({ description: 'False for a database, whose files no node can rewrite.' }),
-  answersUntilMs: nullable(Type.Number({ description: 'Until when answers to requests with idempotency keys stay.' })),
+  keysLeft: Type.Integer({ description: 'The number of deleted and expired keys still in the store.' }),
+  waitingFor: Type.Array(Type.String(), { description: 'The stores that their removal is waiting for.' }),
+  hasOwnFiles: Type.Boolean({ description: 'False for an external database, whose files a node cannot rewrite.' }),
+  answersUntilMs: nullable(
+    Type.Number({ description: 'The time until which responses to requests with idempotency keys are retained.' }),
+  ),
   unerased: Type.Optional(Unerased),
-  problem: nullable(Type.String({ description: 'Why it has failed.' })),
+  problem: nullable(Type.String({ description: 'The reason for the failure.' })),
 });
 
 const tags = ['Administration'];
@@ -31,9 +33,9 @@ export function erasureRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getErasure',
-      summary: 'Say how far this node is with erasing deleted keys',
+      summary: 'Read the progress of erasure on this node',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The last erasure since the start of the node.', ErasureStatus) }),
+      response: responses({ 200: jsonAnswer('The latest erasure since the node started.', ErasureStatus) }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: service.erasure.status(options) })),
   });
@@ -44,11 +46,11 @@ export function erasureRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'beginErasure',
-      summary: 'Begin to drop the bytes of deleted and expired keys at this node',
-      description: 'Ask every node for `remove`. When that has ended everywhere, ask every node for `erase`.',
+      summary: 'Start erasing the data of deleted and expired keys on this node',
+      description: 'Request `remove` on every node. When all nodes have finished, request `erase` on every node.',
       querystring: NoQuery,
       body: strictModel('ErasureRequest', { step: oneOf(['remove', 'erase']) }),
-      response: responses({ 200: jsonAnswer('It has begun.', ErasureStatus) }),
+      response: responses({ 200: jsonAnswer('The erasure has started.', ErasureStatus) }),
     },
     handler: jsonHandler(http, async (service, options, request) => ({
       status: 200,

@@ -7,13 +7,11 @@ import { mapOf, model, NoQuery, nullable, oneOf } from './schemas.ts';
 const HistoryPeriod = model('HistoryPeriod', {
   endMs: Type.Integer(),
   lengthMs: Type.Integer(),
-  operations: Type.Integer({ description: 'Operations on keys that have ended, in whatever way.' }),
-  failed: Type.Integer({ description: 'Those that ended with a status of 500 or above.' }),
-  refused: Type.Integer({ description: 'Requests that a limit has refused. They are not among the operations.' }),
-  meanMs: nullable(Type.Number({ description: 'Null without operations.' })),
-  p99Ms: nullable(
-    Type.Number({ description: '99% of the operations took at most this long. 10000 also stands for longer.' }),
-  ),
+  operations: Type.Integer({ description: 'Completed key operations, whatever their outcome.' }),
+  failed: Type.Integer({ description: 'Operations with a status of 500 or above.' }),
+  refused: Type.Integer({ description: 'Requests rejected by a limit. Not counted as operations.' }),
+  meanMs: nullable(Type.Number({ description: 'Null if there were no operations.' })),
+  p99Ms: nullable(Type.Number({ description: 'The 99th percentile of latency. Capped at 10000.' })),
   lagMs: mapOf(Type.Number(), {
     title: 'LagByRegion',
     description: 'The highest lag to each region whose lag is known.',
@@ -22,13 +20,15 @@ const HistoryPeriod = model('HistoryPeriod', {
 const HistoryEvent = model('HistoryEvent', {
   atMs: Type.Integer(),
   kind: oneOf(['problem', 'recovery', 'change']),
-  text: Type.String({ description: 'A sentence for people. Its wording may change.' }),
+  text: Type.String({ description: 'A human-readable message. Its wording may change.' }),
 });
 const NodeHistory = model('NodeHistory', {
   node: Type.String(),
-  nowMs: Type.Integer({ description: 'The clock of the node, which all times here come from.' }),
-  periods: Type.Array(HistoryPeriod, { description: 'One for each ten seconds, the oldest first.' }),
-  events: Type.Array(HistoryEvent, { description: 'The newest first.' }),
+  nowMs: Type.Integer({
+    description: "The current time on the node's clock. All times in the response use this clock.",
+  }),
+  periods: Type.Array(HistoryPeriod, { description: 'One entry per ten seconds, oldest first.' }),
+  events: Type.Array(HistoryEvent, { description: 'Newest first.' }),
 });
 
 export function historyRoute(app: App, http: HttpContext): void {
@@ -38,9 +38,9 @@ export function historyRoute(app: App, http: HttpContext): void {
     schema: {
       tags: ['Administration'],
       operationId: 'getHistory',
-      summary: 'Read the figures of the last hour at this node, and its recent events',
+      summary: "Read this node's statistics for the last hour and its recent events",
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('What the node remembers since its start.', NodeHistory) }),
+      response: responses({ 200: jsonAnswer('The history retained since the node started.', NodeHistory) }),
     },
     handler: jsonHandler(http, (service, options) => {
       service.permit('monitor', options);

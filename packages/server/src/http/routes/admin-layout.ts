@@ -12,12 +12,14 @@ import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, Time } fr
 
 const Store = model('LayoutStore', {
   name: Type.String(),
-  capacity: Type.Number({ description: 'Its share of the data of its region is this, divided by the sum of all.' }),
-  joined: Type.Integer({ description: 'The version of the layout that added it.' }),
-  zone: Type.Optional(Type.String({ description: 'Its failure domain within the region.' })),
+  capacity: Type.Number({
+    description: "The store's share of its region's data is this value divided by the sum for the region.",
+  }),
+  joined: Type.Integer({ description: 'The layout version that added the store.' }),
+  zone: Type.Optional(Type.String({ description: "The store's failure domain within the region." })),
 });
 const Layout = model('Layout', {
-  version: Type.Integer({ description: 'Rises with each change. It is also the `ETag`.' }),
+  version: Type.Integer({ description: 'Increases with each change. Also returned as the `ETag`.' }),
   phase: Phase,
   regions: Type.Array(
     model('LayoutRegion', {
@@ -26,7 +28,7 @@ const Layout = model('Layout', {
       formerStores: Type.Array(
         model('FormerStore', {
           ...Store.properties,
-          left: Type.Integer({ description: 'The version of the layout that removed it.' }),
+          left: Type.Integer({ description: 'The layout version that removed the store.' }),
         }),
       ),
       nodes: Type.Array(
@@ -38,24 +40,26 @@ const Layout = model('Layout', {
     model('RetiredStore', {
       store: Type.String(),
       retiredAt: Time,
-      returnedAs: nullable(Type.String({ description: 'The id with which it came back; `null` while it is away.' })),
+      returnedAs: nullable(Type.String({ description: 'The id with which the store rejoined; `null` until it does.' })),
     }),
   ),
   differingNodes: Type.Array(Type.String(), {
-    description: 'Nodes whose cluster files have other stores than this layout.',
+    description: 'Nodes whose cluster files list different stores than this layout.',
   }),
 });
 
 const LoneStart = model('LoneStart', {
   node: Type.String(),
-  wasWaiting: Type.Boolean({ description: '`false` if the node was serving already.' }),
+  wasWaiting: Type.Boolean({ description: '`false` if the node was already serving.' }),
 });
 const AcceptedLoss = model('AcceptedLoss', {
-  stores: Type.Array(Type.String(), { description: 'The stores that had lost their data; none if there was no loss.' }),
-  namespaces: Type.Array(Type.String(), { description: 'The namespaces that may lack acknowledged writes.' }),
+  stores: Type.Array(Type.String(), { description: 'The stores that lost their data; empty if there was no loss.' }),
+  namespaces: Type.Array(Type.String(), { description: 'The namespaces that may be missing acknowledged writes.' }),
   raised: Type.Optional(
     Type.Array(Type.String(), {
-      description: 'All strong namespaces, if their versions were raised because disks may have been put back.',
+      description:
+        'All strong namespaces, if their versions were raised because disks may have been rolled back to a ' +
+        'snapshot.',
     }),
   ),
 });
@@ -74,7 +78,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getLayout',
-      summary: 'Read the layout that the nodes agreed on',
+      summary: 'Read the agreed cluster layout',
       querystring: NoQuery,
       headers: OptionsHeaders,
       response: responses({ 200: jsonAnswer('The layout.', Layout, HEADERS) }, LayoutErrors),
@@ -88,9 +92,10 @@ export function layoutRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'retireStore',
-      summary: 'Retire a store that is lost',
+      summary: 'Retire a lost store',
       description:
-        'The other stores then remove deleted data without waiting for it. If it comes back, it is filled again, and the others get the writes that only it has.',
+        'The other stores then purge deleted data without waiting for the retired store. If it returns, it ' +
+        'is refilled, and the other stores receive the writes that only it holds.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('Retirement', { action: oneOf(['retire']), store: Type.String() }),
@@ -114,12 +119,13 @@ function loneStartRoute(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'startAlone',
-      summary: 'Let this node serve before it has met a peer',
-      description: 'For the first node of a new or renamed cluster. It does not apply to a later disk of this node.',
+      summary: 'Let this node serve before it has contacted a peer',
+      description:
+        'For the first node of a new or renamed cluster. Does not carry over to a replacement disk of this node.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('LoneStartRequest', { action: oneOf(['alone']) }),
-      response: responses({ 200: jsonAnswer('The node serves.', LoneStart) }, ['LAYOUT_CONFLICT', ...WRITE_ERRORS]),
+      response: responses({ 200: jsonAnswer('The node is serving.', LoneStart) }, ['LAYOUT_CONFLICT', ...WRITE_ERRORS]),
     },
     handler: jsonHandler(http, async (service, options) => ({
       status: 200,
@@ -136,13 +142,15 @@ function lossRoute(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'acceptLoss',
-      summary: 'Go on after a majority of replicas has lost its data',
+      summary: 'Accept data loss on a majority of replicas',
       description:
-        'The refused strong keys are served again as they have survived, and get versions above the lost ones. If no loss is known, as after all disks were put back, the versions of all strong namespaces are raised.',
+        'Strong keys that were being rejected are served again in their surviving state, with versions above ' +
+        'the lost ones. If no loss is known, for example after all disks were rolled back to a snapshot, the ' +
+        'versions of all strong namespaces are raised.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('LossAcceptance', { action: oneOf(['accept']) }),
-      response: responses({ 200: jsonAnswer('What was accepted.', AcceptedLoss) }, [...LayoutErrors, ...WRITE_ERRORS]),
+      response: responses({ 200: jsonAnswer('The accepted loss.', AcceptedLoss) }, [...LayoutErrors, ...WRITE_ERRORS]),
     },
     handler: jsonHandler(http, async (service, options) => ({
       status: 200,
@@ -160,8 +168,8 @@ function changeRoute(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'putLayout',
-      summary: 'Change the layout while the cluster runs',
-      description: '`GET /admin/rebalance` says how far the change is.',
+      summary: 'Change the layout online',
+      description: '`GET /admin/rebalance` reports progress.',
       querystring: NoQuery,
       headers: Type.Object({
         ...OptionsHeaders.properties,
@@ -170,7 +178,7 @@ function changeRoute(app: App, http: HttpContext): void {
         ),
       }),
       body: WantedLayout,
-      response: responses({ 202: jsonAnswer('The change has begun.', Layout, HEADERS) }, [
+      response: responses({ 202: jsonAnswer('The layout change has started.', Layout, HEADERS) }, [
         ...LayoutErrors,
         'CONDITION_FAILED',
         ...WRITE_ERRORS,

@@ -13,29 +13,33 @@ const Balance = nullable(
   model('RegionBalance', {
     stores: Type.Array(model('StoreSize', { name: Type.String(), ...Size })),
     aboveShare: Type.Number({
-      description: 'How far the fullest store is above its share by capacity: 0.05 is 5%.',
+      description: 'How far the fullest store exceeds its capacity-weighted share: 0.05 is 5%.',
     }),
   }),
 );
 const Plan = model('LayoutPlan', {
   summary: Type.Optional(
-    Type.String({ description: 'For people: whether anything would move, and how to begin. Since 0.8.0.' }),
+    Type.String({
+      description: 'A human-readable summary: whether data would move, and how to start the change. Since 0.8.0.',
+    }),
   ),
-  version: Type.Integer({ description: 'The version of the layout on which the plan was made.' }),
-  measuredAt: Type.String({ description: 'All keys and bytes are estimates from what this store holds.' }),
+  version: Type.Integer({ description: 'The layout version that the plan is based on.' }),
+  measuredAt: Type.String({ description: 'The store whose contents all key and byte counts are estimated from.' }),
   moves: Type.Array(model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...Size }), {
-    description: 'What stores must get, and from which store they can.',
+    description: 'The data that stores must receive, and the stores that can supply it.',
   }),
   refill: model(
     'PlannedRefill',
     {
       ...Size,
-      seconds: Type.Integer({ description: 'Until the last store is filled, at the two rates for each store.' }),
+      seconds: Type.Integer({
+        description: 'The time until the last store is filled, at `keysPerSecond` and `bytesPerSecond` per store.',
+      }),
       keysPerSecond: Type.Integer(),
       bytesPerSecond: Type.Integer(),
     },
     {
-      description: 'What the nodes send each other until all stores have what they must hold.',
+      description: 'The traffic between nodes until every store holds its assigned data.',
     },
   ),
   thinner: Type.Array(
@@ -45,30 +49,31 @@ const Plan = model('LayoutPlan', {
       replicasBefore: Type.Integer(),
       replicasAfter: Type.Integer(),
     }),
-    { description: 'Partitions with fewer replicas afterwards.' },
+    { description: 'Partitions that will have fewer replicas.' },
   ),
   regions: Type.Array(model('PlannedRegion', { name: Type.String(), before: Balance, after: Balance }), {
-    description: 'How the data of each region is spread over its stores. `null`: there is no such region.',
+    description: "How each region's data is distributed over its stores. `null`: the region does not exist.",
   }),
   zones: Type.Optional(
     Type.Array(
       model('ZoneLoss', {
         region: Type.String(),
         zone: Type.String(),
-        slower: Type.Array(Type.String(), { description: 'Requests in this region wait for another one.' }),
+        slower: Type.Array(Type.String(), { description: 'Requests in this region must wait for another region.' }),
         withoutMajority: Type.Array(Type.String(), { description: 'Requests at levels quorum and strong fail.' }),
         withoutReplica: Type.Array(Type.String(), { description: 'All requests fail.' }),
       }),
-      { description: 'For each zone, the namespaces in which some keys suffer while it is down.' },
+      { description: 'For each zone, the namespaces in which some keys are affected by an outage of that zone.' },
     ),
   ),
   spread: Type.Optional(
     Type.Array(Type.String(), {
-      description: 'Eventual namespaces in which an atomic step will need keys with a common hash tag.',
+      description: 'Eventual namespaces in which atomic multi-key operations will require a common hash tag.',
     }),
   ),
   uncounted: Type.Array(Type.String(), {
-    description: 'Namespaces whose size that store does not know. They are left out of all keys and bytes.',
+    description:
+      'Namespaces whose size is unknown to the estimating store. They are excluded from all key and byte ' + 'counts.',
   }),
 });
 
@@ -92,19 +97,21 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'rebalance',
-      summary: 'Plan another layout, or change to it',
+      summary: 'Plan or start a layout change',
       description:
-        'Says what the layout would move, and changes nothing; without `layout`, what would even out the stores of each region. With `"dryRun": false` and the `version` of the plan, begins to change to it while the cluster runs. `action` pauses, resumes or cancels the change that is under way.',
+        'By default, reports the data that the layout would move and changes nothing. Without `layout`, ' +
+        'plans a rebalance of the stores in each region. With `"dryRun": false` and the plan\'s `version`, ' +
+        'starts the change online. `action` pauses, resumes or cancels the change in progress.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: RebalanceBody,
       response: responses(
         {
           200: jsonAnswer(
-            'The plan, or how far the change is.',
+            'The plan, or the progress of the change.',
             Type.Union([Plan, Change], { title: 'RebalanceResult' }),
           ),
-          202: jsonAnswer('The change has begun.', Change),
+          202: jsonAnswer('The layout change has started.', Change),
         },
         ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS],
       ),
@@ -134,9 +141,9 @@ function progressRoute(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getRebalance',
-      summary: 'Read how far the change of the layout is, and what it waits for',
+      summary: 'Read the progress of a layout change and what it is waiting for',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The change that is under way.', Change) }),
+      response: responses({ 200: jsonAnswer('The layout change in progress.', Change) }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: service.layout.status(options) })),
   });

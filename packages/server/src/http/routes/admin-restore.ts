@@ -38,15 +38,19 @@ const RestoreBody = strictModel('BackedUpRecords', {
   into: Type.String({
     minLength: 1,
     maxLength: 100,
-    description: 'The name of a namespace, or the id of one that was prepared.',
+    description: 'The name of a namespace, or the id of a prepared namespace.',
   }),
   replace: Type.Optional(
-    Type.Boolean({ default: false, description: 'Also writes keys that have a value. Otherwise they keep it.' }),
+    Type.Boolean({
+      default: false,
+      description: 'Overwrites keys that have a value. Otherwise they are left unchanged.',
+    }),
   ),
   repeated: Type.Optional(
     Type.Boolean({
       description:
-        'An earlier try got no answer. Keys that have only the first of their concurrent values get the others.',
+        'An earlier attempt got no response. Keys that hold only the first of their concurrent values ' +
+        'receive the rest.',
     }),
   ),
   records: Type.Array(
@@ -55,23 +59,23 @@ const RestoreBody = strictModel('BackedUpRecords', {
       values: Type.Array(Value, { maxItems: SIBLINGS_MAX, description: 'Concurrent values, the winner first.' }),
       past: Type.Optional(
         Type.String({
-          description:
-            'Of a strong key: its version and its idempotency keys, as `meridian backup` encodes them. Base64.',
+          description: 'For a strong key: its version and idempotency keys, as encoded by `meridian backup`. Base64.',
         }),
       ),
-      includes: Type.Optional(Vector('Of a key that was changed in place: the writes that its values include.')),
+      includes: Type.Optional(Vector('For a key with partial updates: the writes that its values include.')),
     }),
     { maxItems: RECORDS_MAX },
   ),
 });
 const Counts = model('RestoredRecordCounts', {
   written: Type.Integer(),
-  kept: Type.Integer({ description: 'Keys that have a value, and keep it.' }),
-  expired: Type.Integer({ description: 'Keys whose values have expired since.' }),
+  kept: Type.Integer({ description: 'Keys that already had a value and were left unchanged.' }),
+  expired: Type.Integer({ description: 'Keys whose values have expired since the backup.' }),
   postponed: Type.Optional(
     Type.Integer({
       description:
-        'Keys that were left out, because they include changes that have not arrived from another store and would count twice.',
+        'Keys skipped because they include updates that have not yet arrived from another store and would be ' +
+        'counted twice.',
     }),
   ),
 });
@@ -83,20 +87,22 @@ const PrepareBody = strictModel('BackedUpNamespace', {
     Type.Integer({
       minimum: 0,
       maximum: GENERATION_MAX,
-      description: 'That of the namespace in the backup. The new one is later, so that no `If-Match` of then fits.',
+      description:
+        'The generation of the backed-up namespace. The new namespace gets a later one, so that no old ' +
+        '`If-Match` matches.',
     }),
   ),
   formerVersionBase: Type.Optional(
     Type.Integer({
       minimum: 0,
       maximum: VERSION_BASE_MAX,
-      description: 'Where the versions of the namespace in the backup began. The new ones begin far above it.',
+      description: 'The starting version of the namespace in the backup. New versions start far above it.',
     }),
   ),
   formerIds: Type.Optional(
     Type.Array(Type.String({ maxLength: 100, pattern: '^[!-~]+$' }), {
       maxItems: FORMER_IDS_MAX,
-      description: 'The id of the namespace in the backup, after those of the ones that it was restored from.',
+      description: 'The ids of the namespaces that the backed-up namespace was restored from, followed by its own id.',
     }),
   ),
 });
@@ -112,9 +118,10 @@ export function restoreRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'prepareRestore',
-      summary: 'Prepare a namespace that is filled from a backup',
+      summary: 'Prepare a namespace to be filled from a backup',
       description:
-        'Nobody sees it until `POST /namespaces/{ns}/restore` with its `id` and `"replace": true` puts it in the place of the live one.',
+        'The namespace is invisible until `POST /namespaces/{ns}/restore` with its `id` and `"replace": ' +
+        'true` swaps it in for the live one.',
       params: NamespaceParams,
       querystring: NoQuery,
       headers: OptionsHeaders,
@@ -148,11 +155,11 @@ export function restoreRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'restoreRecords',
-      summary: 'Write values of a backup',
+      summary: 'Write values from a backup',
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: RestoreBody,
-      response: operationResponses({ 200: jsonAnswer('What was done, in keys.', Counts) }, [
+      response: operationResponses({ 200: jsonAnswer('The number of keys for each outcome.', Counts) }, [
         'INVALID_KEY',
         ...WRITE_ERRORS,
       ]),

@@ -6,10 +6,10 @@ import { model, NoQuery, OptionsHeaders, oneOf, strictModel } from './schemas.ts
 
 export const UpgradeFields = {
   isFinished: Type.Boolean({
-    description: 'False while an upgrade waits to be finished: nodes can go back, and new features are off.',
+    description: 'False until a pending upgrade is finished: nodes can be rolled back, and new features are disabled.',
   }),
   waitingFor: Type.Array(Type.String(), {
-    description: 'Nodes that cannot be reached or run the previous release.',
+    description: 'Nodes that are unreachable or run the previous release.',
   }),
 };
 const Upgrade = model('UpgradeStatus', { version: Type.String(), ...UpgradeFields });
@@ -23,9 +23,9 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getUpgrade',
-      summary: 'Whether an upgrade waits to be finished, and for which nodes',
+      summary: 'Read whether an upgrade is pending, and which nodes it is waiting for',
       querystring: NoQuery,
-      response: responses({ 200: jsonAnswer('The upgrade, as this node sees it.', Upgrade) }),
+      response: responses({ 200: jsonAnswer('The upgrade status, as seen by this node.', Upgrade) }),
     },
     handler: jsonHandler(http, (service, options) => ({ body: service.upgrade.status(options) })),
   });
@@ -38,11 +38,12 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
       operationId: 'finishUpgrade',
       summary: 'Finish an upgrade',
       description:
-        'Turns on the features that the previous release does not know. After that, no node can go back to that release.',
+        'Enables the features that the previous release does not support. Afterwards, no node can be rolled ' +
+        'back to that release.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('UpgradeCommand', { action: oneOf(['finish']) }),
-      response: responses({ 200: jsonAnswer('All nodes have confirmed it.', Upgrade) }, [
+      response: responses({ 200: jsonAnswer('All nodes have confirmed the upgrade.', Upgrade) }, [
         'INVALID_BODY',
         'UPGRADE_NOT_READY',
         'OUTCOME_UNKNOWN',

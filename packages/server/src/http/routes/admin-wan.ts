@@ -12,13 +12,14 @@ const WanBody = strictModel('LinkChange', {
   split: Type.Optional(
     Type.Array(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }), {
       maxItems: 1000,
-      description: 'Pairs of regions between which nothing is to pass, by any way.',
+      description:
+        'Pairs of regions to partition from each other. No traffic passes between them, even through a relay.',
     }),
   ),
   cut: Type.Optional(
     Type.Array(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }), {
       maxItems: 1000,
-      description: 'Pairs of regions whose direct link is to go down. A third region may carry their traffic.',
+      description: 'Pairs of regions whose direct link to cut. A third region may relay their traffic.',
     }),
   ),
   oneWay: Type.Optional(
@@ -28,7 +29,7 @@ const WanBody = strictModel('LinkChange', {
   ),
   heal: Type.Optional(
     Type.Literal(true, {
-      description: 'Ends all splits and cuts. Loss, bandwidth and round-trip times stay as they are.',
+      description: 'Heals all network partitions and cut links. Loss, bandwidth and round-trip times are unchanged.',
     }),
   ),
   rtt: Type.Optional(
@@ -40,18 +41,19 @@ const WanBody = strictModel('LinkChange', {
   mbit: Type.Optional(
     mapOf(Type.Number({ minimum: 0, maximum: 1_000_000 }), {
       title: 'Bandwidths',
-      description: 'Bandwidth in Mbit/s, by `region|region`. 0 ends the limit.',
+      description: 'Bandwidth in Mbit/s, by `region|region`. 0 removes the limit.',
     }),
   ),
-  loss: Type.Optional(Type.Number({ minimum: 0, maximum: 0.9, description: 'Share of messages to lose.' })),
-  everywhere: Type.Optional(Type.Boolean({ description: 'Changes the links of all other nodes too.' })),
+  loss: Type.Optional(Type.Number({ minimum: 0, maximum: 0.9, description: 'The fraction of messages to drop.' })),
+  everywhere: Type.Optional(Type.Boolean({ description: 'Also applies the change to the links of all other nodes.' })),
 });
 
 const tags = ['Administration'];
 
 export function wanRoutes(app: App, http: HttpContext): void {
   const description =
-    'Only on a node that was started with `--wan-lab`. Affects the links of this node alone, unless the change has `everywhere`.';
+    "Available only on a node started with `--wan-lab`. Affects only this node's links, unless " +
+    '`everywhere` is set.';
   app.route({
     method: 'GET',
     url: '/admin/wan',
@@ -72,7 +74,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'changeLinks',
-      summary: 'Split, heal or slow down links',
+      summary: 'Partition, heal or slow down links',
       description,
       querystring: NoQuery,
       body: WanBody,

@@ -16,18 +16,14 @@ const RegionNode = model('NodeStatus', {
   lagMs: Figure,
   keys: Figure,
   bytes: Figure,
-  state: Type.Optional(
-    nullable(Type.String({ description: 'As in the health of the node. Null if it is not known.' })),
-  ),
+  state: Type.Optional(nullable(Type.String({ description: "As in the node's health report. Null if unknown." }))),
   problems: Problems,
-  unreachable: nullable(Type.Array(Type.String(), { description: 'The stores that this node cannot reach itself.' })),
+  unreachable: nullable(Type.Array(Type.String(), { description: 'The stores that this node cannot reach directly.' })),
   troubledLinks: Type.Array(
     model('TroubledLink', {
       to: Type.String(),
-      fullForSeconds: Type.Integer({ description: 'For how long bulk data has had to wait for the link, or 0.' }),
-      via: nullable(
-        Type.String({ description: 'The node that carries the connection while the direct link is down.' }),
-      ),
+      fullForSeconds: Type.Integer({ description: 'How long bulk data has been waiting for the link, or 0.' }),
+      via: nullable(Type.String({ description: 'The node that relays the connection while the direct link is down.' })),
     }),
   ),
 });
@@ -60,14 +56,16 @@ const Ring = model('KeyPlacement', {
 
 const SlowRequest = model('SlowRequest', {
   requestId: Type.String(),
-  traceId: Type.Optional(Type.String({ description: 'From the header `traceparent`, if the request had one.' })),
-  atMs: Type.Integer({ description: 'When it ended.' }),
+  traceId: Type.Optional(Type.String({ description: 'From the `traceparent` header, if the request had one.' })),
+  atMs: Type.Integer({ description: 'When the operation ended.' }),
   operation: Type.String(),
   namespace: nullable(Type.String()),
   level: Consistency,
-  outcome: Type.String({ description: '`ok`, or the code of the error.' }),
+  outcome: Type.String({ description: '`ok`, or the error code.' }),
   tookMs: Type.Number(),
-  count: Type.Integer({ description: 'How many like operations with this id were slow. This is the slowest of them.' }),
+  count: Type.Integer({
+    description: 'The number of similar slow operations with this id. This entry is the slowest.',
+  }),
   hops: Type.Array(
     model('Hop', {
       node: Type.String(),
@@ -76,7 +74,7 @@ const SlowRequest = model('SlowRequest', {
       atMs: Type.Number(),
       ms: Type.Number(),
     }),
-    { description: 'The other nodes that it waited for, as in a receipt. Empty for most errors.' },
+    { description: 'The other nodes that the operation waited for, as in a receipt. Empty for most errors.' },
   ),
 });
 
@@ -92,7 +90,7 @@ export function adminRoutes(app: App, http: HttpContext): void {
       summary: 'List regions with their nodes, latency, lag and size',
       querystring: NoQuery,
       response: responses({
-        200: jsonAnswer('All regions, as this node sees them.', model('RegionList', { regions: Type.Array(Region) })),
+        200: jsonAnswer('All regions, as seen by this node.', model('RegionList', { regions: Type.Array(Region) })),
       }),
     },
     handler: jsonHandler(http, async (service, options) => ({
@@ -105,11 +103,11 @@ export function adminRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getSlowRequests',
-      summary: 'List the slowest operations on keys at this node',
+      summary: 'List the slowest key operations on this node',
       querystring: NoQuery,
       response: responses({
         200: jsonAnswer(
-          'Of the last quarter of an hour, the slowest first.',
+          'Operations of the last 15 minutes, slowest first.',
           model('SlowRequestList', { requests: Type.Array(SlowRequest) }),
         ),
       }),
@@ -127,10 +125,10 @@ export function adminRoutes(app: App, http: HttpContext): void {
         key: Type.String(),
         namespace: Type.Optional(Type.String({ default: DEFAULT_NAMESPACE })),
       }),
-      response: responses(
-        { 200: jsonAnswer('The partition of the key, and its replicas with the nearest first.', Ring) },
-        ['INVALID_KEY', 'NAMESPACE_NOT_FOUND'],
-      ),
+      response: responses({ 200: jsonAnswer("The key's partition and its replicas, nearest first.", Ring) }, [
+        'INVALID_KEY',
+        'NAMESPACE_NOT_FOUND',
+      ]),
     },
     handler: jsonHandler(http, async (service, options, request) => {
       const { key, namespace } = request.query as { key: string; namespace?: string };

@@ -27,7 +27,7 @@ const GRANTS = [{ verbs: ['read', 'list'], namespace: 'default', prefix: 'exampl
 const DEMO_REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
 
 const WRITE_KEY = 'Create the key with `POST` or `PUT` first.';
-const SECURE_DEMO = 'Start the demo with `--secure`, and give the token of its administrator to "Authorize".';
+const SECURE_DEMO = 'Start the demo with `--secure`, and enter its administrator token under "Authorize".';
 
 /** The calls that exist with and without a namespace. Each of the two has one key of its own to create, get, update and delete. */
 function keyExamples(suffix: string, user: string, namespace: { ns?: string }): Record<string, Example> {
@@ -59,7 +59,7 @@ function keyExamples(suffix: string, user: string, namespace: { ns?: string }): 
         ],
       },
     },
-    watch: { parameters: namespace, first: 'Use `curl -N`, because this page waits for the end of an answer.' },
+    watch: { parameters: namespace, first: 'Use `curl -N`, because this page waits for the response to end.' },
   };
   return Object.fromEntries(Object.entries(examples).map(([id, example]) => [id + suffix, example]));
 }
@@ -101,7 +101,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   // With an `If-Match` here, one click would remove the other stores of a larger demo.
   putLayout: {
     body: { regions: DEMO_REGIONS.map((name) => ({ name, stores: [{ name: `${name}-1` }] })) },
-    first: 'Compare it with `GET /admin/layout`, and fill in `If-Match` with the `ETag` of that answer.',
+    first: 'Compare it with `GET /admin/layout`, and set `If-Match` to the `ETag` of that response.',
   },
   retireStore: {
     body: { action: 'retire', store: 'name-of-the-lost-store' },
@@ -125,7 +125,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
 
   startBackup: {
     body: { target: 'file:///tmp/example-meridian-backup' },
-    first: 'Choose another folder if an earlier demo has used this one.',
+    first: 'Choose another directory if an earlier demo has used this one.',
   },
   prepareRestore: { parameters: { ns: 'example-restored' }, body: { mode: 'eventual' } },
   restoreRecords: {

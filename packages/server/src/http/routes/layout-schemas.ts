@@ -6,28 +6,36 @@ import type { WantedRegion } from '../../node/service/layout.ts';
 import { model, nullable, oneOf, strictModel } from './schemas.ts';
 
 export const Phase = oneOf(['stable', ...CHANGE_PHASES], {
-  description: '`stable`: no change is under way. The others are the phases of a change, in order.',
+  description: '`stable`: no change is in progress. The other values are the phases of a change, in order.',
 });
 
 export const Size = { keys: Type.Integer(), bytes: Type.Integer() };
 
 /** How far a change of the layout is. */
 export const ChangeFields = {
-  version: nullable(Type.Integer({ description: 'Of `/admin/layout`; `null` until the nodes have agreed on one.' })),
+  version: nullable(
+    Type.Integer({ description: 'The version of `/admin/layout`; `null` until the nodes have agreed on a layout.' }),
+  ),
   phase: Phase,
   isPaused: Type.Boolean(),
-  isCancelled: Type.Boolean({ description: 'The cluster goes back to the layout from which the change began.' }),
-  reason: Type.Optional(Type.String({ description: 'Why the cluster itself cancelled the last change.' })),
-  step: Type.Integer({ description: 'The number of the phase. 0 if no change is under way.' }),
-  steps: Type.Integer({ description: 'How many phases a change has.' }),
-  copied: model('DataSize', Size, { description: 'What the stores have got so far that they did not hold before.' }),
+  isCancelled: Type.Boolean({ description: 'The cluster is reverting to the layout from before the change.' }),
+  reason: Type.Optional(
+    Type.String({ description: 'The reason, if the cluster cancelled the last change automatically.' }),
+  ),
+  step: Type.Integer({ description: 'The number of the current phase. 0 if no change is in progress.' }),
+  steps: Type.Integer({ description: 'The total number of phases.' }),
+  copied: model('DataSize', Size, {
+    description: 'The data that stores have received so far and did not hold before.',
+  }),
   planned: nullable(
     model('DataSize', Size, {
-      description: 'What the plan said that they must get. `null` if there was no plan, or the cluster goes back.',
+      description:
+        'The data that stores must receive according to the plan. `null` if there was no plan, or the change ' +
+        'is being reverted.',
     }),
   ),
   waitingFor: Type.Array(model('AwaitedStore', { store: Type.String(), reachable: Type.Boolean() }), {
-    description: 'Stores that have not done their work in this phase. A change waits for stores that are down.',
+    description: 'Stores that have not completed this phase. A change waits for stores that are down.',
   }),
 };
 
@@ -54,7 +62,7 @@ export const WantedLayout = model(
         ),
         nodes: Type.Optional(
           Type.Array(strictModel('WantedNode', { name: Name, store: Name, http: Address, peer: Address }), {
-            description: 'Needed for new stores. Without it, the region keeps the nodes of the stores that stay.',
+            description: 'Required for new stores. If omitted, the region keeps the nodes of its remaining stores.',
           }),
         ),
       }),
@@ -62,7 +70,7 @@ export const WantedLayout = model(
     ),
   },
   {
-    description: 'The new layout, in the form of `GET /admin/layout`; fields beside `regions` are ignored.',
+    description: 'The new layout, in the format of `GET /admin/layout`. Fields other than `regions` are ignored.',
   },
 );
 

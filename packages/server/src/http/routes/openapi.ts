@@ -23,7 +23,8 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
         title: 'Meridian',
         version,
         description:
-          'A geo-distributed key-value store. Paths work with and without a trailing slash, except those of a key and those that change a namespace. Errors are `application/problem+json`.',
+          'A geo-distributed key-value store. A trailing slash is optional, except in key paths and in paths ' +
+          'that change a namespace. Errors are `application/problem+json`.',
         license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
       },
       components: {
@@ -37,7 +38,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
           token: {
             type: 'http',
             scheme: 'bearer',
-            description: 'An API token or a JWT. Only if the cluster is not open.',
+            description: 'An API token or a JWT. Required only if the cluster is not open.',
           },
         },
       },

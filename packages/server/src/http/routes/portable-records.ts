@@ -11,7 +11,7 @@ import { type CompiledPart, compileValidator } from '../request/validators.ts';
 import { mapOf, nullable, oneOf, strictModel, strictObject } from './schemas.ts';
 
 const Sequence = Type.Integer({ minimum: 1, maximum: Number.MAX_SAFE_INTEGER });
-const Instant = Type.Integer({ minimum: 0, maximum: TIME_MS_MAX, description: 'Milliseconds since 1970.' });
+const Instant = Type.Integer({ minimum: 0, maximum: TIME_MS_MAX, description: 'Milliseconds since the Unix epoch.' });
 const STORE_PATTERN = '^[A-Za-z0-9._-]{3,200}$';
 
 export const Vector = (description: string) =>
@@ -29,18 +29,20 @@ const SIBLING = {
   contentType: Type.String({ maxLength: CONTENT_TYPE_LENGTH_MAX, pattern: '^[ -~]*$' }),
   kind: Type.Optional(
     oneOf(['part', 'overwrite', 'lifetime'], {
-      description: 'Belongs to a counter, or is a new TTL for other siblings. `body` has a form of its own then.',
+      description:
+        'The sibling belongs to a counter, or sets a new TTL for other siblings. `body` then has a special ' +
+        'format.',
     }),
   ),
   expiresAtMs: nullable(Instant),
-  session: Type.Optional(Vector('What the session of the writer had seen.')),
+  session: Type.Optional(Vector("The writes that the writer's session had seen.")),
 };
 const PortableSibling = strictModel('PortableSibling', {
   ...SIBLING,
   notes: Type.Optional(
     Type.String({
       maxLength: 65_536,
-      description: 'What the write has noted for later merges. Import it as it was exported.',
+      description: 'Metadata that the write recorded for later merges. Import it unchanged.',
     }),
   ),
 });
@@ -55,13 +57,14 @@ export const Portable = strictModel(
     ledger: Type.Optional(
       Type.Array(PortableHidden, {
         maxItems: LEDGER_ENTRIES_MAX,
-        description: 'Values that a later concurrent write has hidden.',
+        description: 'Values hidden by a later concurrent write.',
       }),
     ),
     stored: Type.Optional(
       Type.String({
         description:
-          'Set if the key was changed in place: the record in a form of its own, as base64. An import takes this, and ignores `siblings`, which have the changes applied.',
+          'Set if the key has partial updates: the record in an internal format, as base64. An import uses ' +
+          'this field and ignores `siblings`, in which the updates are already applied.',
       }),
     ),
   },

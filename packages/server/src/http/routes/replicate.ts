@@ -16,9 +16,9 @@ const CHANGES_LIMIT_MAX = 1000;
 
 const Whole = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 const Merged = model('MergedRecordCounts', {
-  applied: Type.Integer({ description: 'Records that changed something here.' }),
-  ignored: Type.Integer({ description: 'Records that this store had already.' }),
-  concurrent: Type.Integer({ description: 'Applied records whose key has several concurrent values now.' }),
+  applied: Type.Integer({ description: 'Records that changed this store.' }),
+  ignored: Type.Integer({ description: 'Records that this store already had.' }),
+  concurrent: Type.Integer({ description: 'Applied records whose key now has several concurrent values.' }),
 });
 const Synced = model('SyncResult', {
   partitionsCompared: Type.Integer(),
@@ -30,8 +30,8 @@ const Synced = model('SyncResult', {
 const Changes = model('ChangePage', {
   store: Type.String(),
   changes: Type.Array(model('ChangedRecord', { sequence: Type.Integer(), record: Portable })),
-  upTo: Type.Integer({ description: 'To be sent as the next `since`.' }),
-  isComplete: Type.Boolean({ description: 'Whether these were the last changes.' }),
+  upTo: Type.Integer({ description: 'Pass this as `since` in the next request.' }),
+  isComplete: Type.Boolean({ description: 'Whether there are no further changes.' }),
 });
 
 const tags = ['Between regions'];
@@ -53,11 +53,12 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       operationId: 'replicate',
       summary: 'Merge versioned records',
       description:
-        'Does the same as the replication between regions. For bulk loads, offline transfer and other tools. Idempotent. `records` takes the `record` of each change from `GET /replicate/changes`.',
+        'Merges records as replication between regions does. For bulk loads, offline transfer and other ' +
+        'tools. Idempotent. `records` takes the `record` of each change from `GET /replicate/changes`.',
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: PortableRecords,
-      response: operationResponses({ 200: jsonAnswer('What the records changed.', Merged) }, [
+      response: operationResponses({ 200: jsonAnswer('The result of the merge.', Merged) }, [
         'INVALID_KEY',
         'NAMESPACE_CONFLICT',
         'UPGRADE_NOT_READY',
@@ -79,7 +80,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'syncRegions',
-      summary: 'Compare the data with one region or all, and repair differences on both sides',
+      summary: 'Compare data with one or all regions, and repair differences on both sides',
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: strictModel('SyncScope', { region: Type.Optional(Type.String()), namespace: Type.Optional(Type.String()) }),

@@ -34,7 +34,7 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
       querystring: OptionsQuery,
       headers: WriteHeaders,
       body: CreateEnvelope,
-      response: operationResponses({ 201: headedAnswer('Created. `Location` has its path.', Written) }, [
+      response: operationResponses({ 201: headedAnswer("Created. `Location` contains the key's path.", Written) }, [
         'INVALID_KEY',
         'INVALID_CONTEXT',
         'KEY_EXISTS',

@@ -23,14 +23,14 @@ import {
 
 const DeleteQuery = strictObject({
   ...OptionsQuery.properties,
-  prefix: Type.String({ description: 'Keys that begin with this. Not empty.' }),
+  prefix: Type.String({ description: 'The prefix of the keys to delete. Must not be empty.' }),
   limit: Type.Optional(Type.Integer({ minimum: 1, description: 'Delete at most this many keys. Default: all.' })),
   dryRun: Type.Optional(Type.Boolean({ default: false, description: '`true` only counts the keys.' })),
 });
 
 const Deleted = model('DeletedKeys', {
-  deleted: Type.Integer({ description: 'How many keys were deleted. With `dryRun`, how many there are.' }),
-  more: Type.Boolean({ description: 'Whether the limit has left some.' }),
+  deleted: Type.Integer({ description: 'The number of keys deleted. With `dryRun`, the number of matching keys.' }),
+  more: Type.Boolean({ description: 'Whether keys remain because the limit was reached.' }),
 });
 
 export function deletePrefixRoute(app: App, http: HttpContext, base: KeyPathBase): void {
@@ -43,7 +43,9 @@ export function deletePrefixRoute(app: App, http: HttpContext, base: KeyPathBase
       operationId: 'deletePrefix',
       summary: 'Delete all keys with a prefix',
       description:
-        'As the keys are listed. What is written meanwhile stays. An error tells how many keys were deleted before it: send the request again to delete the rest. If the client closes the connection, the rest stays.',
+        'Deletes keys as it lists them, so concurrent writes are kept. An error reports how many keys were ' +
+        'deleted before it: repeat the request to delete the rest. If the client closes the connection, the ' +
+        'remaining keys are kept.',
       params: base === '' ? NoParams : NamespaceParams,
       querystring: DeleteQuery,
       headers: OptionsHeaders,

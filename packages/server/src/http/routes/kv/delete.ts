@@ -19,7 +19,8 @@ export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase)
       operationId: 'deleteValue',
       summary: 'Delete a value',
       description:
-        'A JSON body may have a `context` or `valueContext`, as that of a `PUT`. The header wins if both are sent.',
+        'A JSON body may contain `context` or `valueContext`, as for `PUT`. The header takes precedence if ' +
+        'both are sent.',
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: OptionsQuery,
       headers: OverwriteHeaders,

@@ -13,7 +13,8 @@ export const Increment = Type.Union(
   [
     Type.Number({
       description:
-        'Is added to the number. It may have up to 30 digits before the point, and is rounded to 17 after it. A key without a value counts as 0.',
+        'The amount to add. It may have up to 30 digits before the decimal point, and is rounded to 17 after ' +
+        'it. A key without a value counts as 0.',
     }),
     model(
       'FieldIncrements',
@@ -21,7 +22,9 @@ export const Increment = Type.Union(
       {
         additionalProperties: true,
         description:
-          'Counts in fields of a JSON object or a hash, as in `{"items":{"tea":2}}`. Each member is such a number, or an object of the same form, and no object is empty. A missing field counts as 0, and a key without a value is created.',
+          'Increments fields of a JSON object or a hash, as in `{"items":{"tea":2}}`. Each member is an amount ' +
+          'or a nested object of the same form. No object may be empty. A missing field counts as 0, and a key ' +
+          'without a value is created.',
       },
     ),
   ],
@@ -29,7 +32,8 @@ export const Increment = Type.Union(
 );
 export const Create = Type.Boolean({
   description:
-    'Lets a merge create a key that has no value. Such a merge also outlives a concurrent delete. An increment always does both.',
+    'Lets a merge create a key that has no value. Such a merge also survives a concurrent delete. An ' +
+    'increment always does both.',
 });
 export const RemoveWith = Type.String({
   pattern: '^[!-~]{1,32}$',
@@ -40,10 +44,11 @@ export const NullableTtl = nullable(Ttl);
 export const BOUNDS = {
   min: Type.Optional(
     SafeInteger(
-      'The number must not fall below this, or nothing changes. Only in strong namespaces, and not for fields.',
+      'The lower bound: if the result would be below it, nothing changes. Only in strong namespaces, and ' +
+        'not for fields.',
     ),
   ),
-  max: Type.Optional(SafeInteger('Likewise, the number must not rise above this.')),
+  max: Type.Optional(SafeInteger('The upper bound, with the same rules as the lower bound.')),
 };
 export const Merge = model(
   'MergePatch',
@@ -51,6 +56,7 @@ export const Merge = model(
   {
     additionalProperties: true,
     description:
-      'Fields of a JSON object to change, as in RFC 7396: `null` removes a field. All others stay as they are. The fields of a hash take strings, and those of a set `true`.',
+      'Fields of a JSON object to change, as in RFC 7396: `null` removes a field. Other fields are ' +
+      'unchanged. Hash fields take strings, and set members take `true`.',
   },
 );

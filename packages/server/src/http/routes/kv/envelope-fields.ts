@@ -3,7 +3,7 @@ import type { EnvelopeField } from '../../request/envelope.ts';
 import { AnyValue, COLLECTION_TYPES, nullable, oneOf, Ttl } from '../schemas.ts';
 
 export const IGNORED = Type.Optional(
-  Type.Unknown({ description: 'Ignored. Accepted so that an answer can be sent back.' }),
+  Type.Unknown({ description: 'Ignored. Accepted so that a response can be sent back as a request.' }),
 );
 
 /** Schema of an envelope in a request. It accepts all fields of an answer, so that a client can send back what it has read. */
@@ -12,13 +12,17 @@ export const ENVELOPE_FIELDS = {
   ttl: Type.Optional(
     Type.Union([Ttl, Type.Null({ description: 'The value never expires, even if the namespace has a default.' })]),
   ),
-  encoding: Type.Optional(oneOf(['base64'], { description: '`value` is base64 of the bytes to store.' })),
+  encoding: Type.Optional(
+    oneOf(['base64'], { description: '`value` contains the bytes to store, encoded as base64.' }),
+  ),
   contentType: Type.Optional(
     Type.String({
       minLength: 1,
       maxLength: 200,
       pattern: '^[ -~]+$',
-      description: `The type of the value. Without \`encoding\`, \`value\` is a string with text of this type. ${COLLECTION_TYPES}`,
+      description:
+        "The value's media type. Without `encoding`, `value` is a string containing text of this type. " +
+        `${COLLECTION_TYPES}`,
     }),
   ),
   expiresAt: Type.Optional(
@@ -26,7 +30,8 @@ export const ENVELOPE_FIELDS = {
   ),
   valueContext: Type.Optional(
     Type.String({
-      description: 'Of one of the siblings of an answer. Without a `context`, the write replaces only it.',
+      description:
+        'The context of one sibling from a response. Without `context`, the write replaces only that sibling.',
     }),
   ),
   time: IGNORED,

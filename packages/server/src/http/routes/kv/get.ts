@@ -48,11 +48,15 @@ import {
 
 const ReadQuery = strictObject({
   ...ReadingQuery.properties,
-  raw: Type.Optional(oneOf(['true', 'false', '1', ''], { description: 'Returns only the value, with its own type.' })),
+  raw: Type.Optional(
+    oneOf(['true', 'false', '1', ''], { description: 'Returns only the value, with its own media type.' }),
+  ),
   wait: Type.Optional(
     Type.String({
       description:
-        'Waits this long for a change, such as `30s`: while `If-None-Match` fits, or without that header while the key has no value. It never answers with an older version than that of `If-None-Match`. If nothing changes, the answer is `304` or `404`.',
+        'How long to wait for a change, such as `30s`. The request waits while `If-None-Match` matches or, ' +
+        'without that header, while the key has no value. It never returns a version older than that of ' +
+        '`If-None-Match`. If nothing changes, the response is `304` or `404`.',
     }),
   ),
 });
@@ -73,14 +77,15 @@ export function getValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
       operationId: 'getValue',
       summary: 'Read a value',
       description:
-        'Returns the envelope. With `?raw`, with `Accept: application/octet-stream`, or with an `Accept` that prefers the type of the value, returns only the value, with its own type.',
+        'Returns the envelope. With `?raw`, with `Accept: application/octet-stream`, or with an `Accept` ' +
+        "that prefers the value's media type, returns only the value, with its own media type.",
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: ReadQuery,
       headers: Type.Object({ ...ConditionHeaders.properties, ...StalenessHeader, ...GuessHeader }),
       response: operationResponses(
         {
           200: valueAnswer('The value.', Envelope),
-          304: emptyAnswer('The value still has the tag of `If-None-Match`.', true),
+          304: emptyAnswer("The value's ETag still matches `If-None-Match`.", true),
         },
         ['INVALID_KEY', 'KEY_NOT_FOUND', 'NOT_ACCEPTABLE', 'CONDITION_FAILED', 'RATE_LIMITED', 'TOO_STALE'],
       ),

@@ -24,14 +24,14 @@ import {
 
 const ListQuery = strictObject({
   ...ReadingQuery.properties,
-  prefix: Type.Optional(Type.String({ description: 'Only keys that begin with this.' })),
-  start: Type.Optional(Type.String({ description: 'Only keys from this one on.' })),
-  end: Type.Optional(Type.String({ description: 'Only keys before this one. Empty: no limit.' })),
+  prefix: Type.Optional(Type.String({ description: 'Lists only keys with this prefix.' })),
+  start: Type.Optional(Type.String({ description: 'The start of the key range, inclusive.' })),
+  end: Type.Optional(Type.String({ description: 'The end of the key range, exclusive. Empty: unbounded.' })),
   limit: Type.Optional(Type.Integer({ minimum: 1, maximum: LIST_LIMIT_MAX, default: LIST_LIMIT_DEFAULT })),
-  reverse: Type.Optional(Type.Boolean({ default: false, description: '`true` lists the last keys first.' })),
+  reverse: Type.Optional(Type.Boolean({ default: false, description: '`true` lists keys in descending order.' })),
   cursor: Type.Optional(
     Type.String({
-      description: 'The cursor of the previous page. `prefix`, `start`, `end` and `reverse` must be the same.',
+      description: 'The cursor from the previous page. `prefix`, `start`, `end` and `reverse` must be unchanged.',
     }),
   ),
   values: Type.Optional(Type.Boolean({ default: true, description: '`false` returns the keys without their values.' })),
@@ -45,7 +45,7 @@ const ListQuery = strictObject({
 
 const BareItem = model('ListedKey', {
   key: Type.String(),
-  contentType: Type.Optional(Type.String({ description: 'Missing if the value is JSON.' })),
+  contentType: Type.Optional(Type.String({ description: 'Omitted if the value is JSON.' })),
   context: Type.String(),
   time: Time,
   region: nullable(Type.String()),
@@ -56,7 +56,7 @@ const BareItem = model('ListedKey', {
 
 const Page = model('KeyPage', {
   items: Type.Array(Type.Union([Envelope, BareItem], { title: 'ListItem' })),
-  cursor: Type.Optional(Type.String({ description: 'For the next page. Missing on the last one.' })),
+  cursor: Type.Optional(Type.String({ description: 'The cursor for the next page. Omitted on the last page.' })),
 });
 
 export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): void {
@@ -67,7 +67,7 @@ export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): v
       tags: ['Keys and values'],
       operationId: 'listKeys',
       summary: 'List keys in order',
-      description: 'Sorted by their UTF-8 bytes, in pages. With `reverse=true` the last ones come first.',
+      description: 'Returns pages of keys sorted by their UTF-8 bytes. With `reverse=true`, the order is descending.',
       params: base === '' ? NoParams : NamespaceParams,
       querystring: ListQuery,
       headers: Type.Object({ ...OptionsHeaders.properties, ...StalenessHeader }),

@@ -24,7 +24,7 @@ const Result = model(
   {
     status: Type.Integer(),
     ...Type.Partial(Envelope).properties,
-    etag: Type.Optional(Type.String({ description: 'For `ifMatch`. Only in a transaction.' })),
+    etag: Type.Optional(Type.String({ description: 'The value to use in `ifMatch`. Only in a transaction.' })),
     ...Type.Partial(Type.Pick(Problem, ['code', 'detail'])).properties,
   },
   { additionalProperties: true },
@@ -32,7 +32,8 @@ const Result = model(
 
 export const Results = Type.Array(Result, {
   description:
-    'In the order of the operations. Each has the status and the body that the operation would have on its own.',
+    'In the order of the operations. Each result has the status and body that the operation would return ' +
+    'on its own.',
 });
 
 /** The amount that an increment adds if it does not give one. */

@@ -39,7 +39,8 @@ const EditBody = strictModel(
   },
   {
     description:
-      'One change: an `increment`, a `ttl` or a `merge`. A `ttl` beside a `merge` sets the TTL of the key. Beside an `increment` it is the TTL of a key that this creates, and one that exists keeps its own.',
+      "One update: an `increment`, a `ttl` or a `merge`. With a `merge`, `ttl` sets the key's TTL. With an " +
+      '`increment`, `ttl` applies only if the increment creates the key: an existing key keeps its TTL.',
   },
 );
 const Edited = model('Edited', {
@@ -47,14 +48,15 @@ const Edited = model('Edited', {
   value: Type.Optional(
     Type.Union(
       [
-        Type.Number({ description: 'The number after an increment. It can have more digits than a double holds.' }),
+        Type.Number({ description: 'The number after an increment. It can exceed the precision of a double.' }),
         model(
           'FieldSums',
           {},
           {
             additionalProperties: true,
             description:
-              'After an increment of fields: the new sums of just those fields. A request that is repeated with its `Idempotency-Key` lacks them if there were too many to remember.',
+              'After an increment of fields: the new totals of only those fields. A retry with the same ' +
+              '`Idempotency-Key` omits them if there were too many to retain.',
           },
         ),
       ],
@@ -76,8 +78,11 @@ export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase):
     schema: {
       tags: ['Keys and values'],
       operationId: 'patchValue',
-      summary: 'Change a value in place',
-      description: `Adds to a number or to fields, or changes the TTL or some fields of a value, without reading it first. With \`Content-Type: ${MERGE_PATCH_MEDIA}\` the whole body is the merge, and the query takes \`create\` and \`ttl\`.`,
+      summary: 'Apply a partial update',
+      description:
+        'Increments a number or fields, or changes the TTL or some fields of a value, without reading it ' +
+        `first. With \`Content-Type: ${MERGE_PATCH_MEDIA}\`, the whole body is the merge, and \`create\` and ` +
+        '`ttl` are query parameters.',
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: EditQuery,
       headers: OverwriteHeaders,

@@ -25,9 +25,11 @@ import { ENVELOPE_FIELDS } from './envelope-fields.ts';
 import { warnOfIgnoredVersion } from './ignored-version.ts';
 
 const PutEnvelope = strictModel('PutEnvelope', {
-  key: Type.Optional(Type.String({ description: 'Must be the key in the path.' })),
+  key: Type.Optional(Type.String({ description: 'Must match the key in the path.' })),
   context: Type.Optional(
-    Type.String({ description: 'Same as the header `Meridian-Context`. The header wins if both are sent.' }),
+    Type.String({
+      description: 'Same as the `Meridian-Context` header. The header takes precedence if both are sent.',
+    }),
   ),
   ...ENVELOPE_FIELDS,
 });
@@ -42,7 +44,9 @@ export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
       tags: ['Keys and values'],
       operationId: 'putValue',
       summary: 'Create or replace a value',
-      description: `With \`Content-Type: ${JSON_MEDIA}\` the body is an envelope. With any other type the body is the value: its bytes are stored with their type.`,
+      description:
+        `With \`Content-Type: ${JSON_MEDIA}\`, the body is an envelope. With any other media type, the body is ` +
+        'the value: its bytes are stored with that type.',
       params: base === '' ? KeyParams : NamespaceKeyParams,
       querystring: WriteQuery,
       headers: OverwriteHeaders,

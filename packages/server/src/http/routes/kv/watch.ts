@@ -13,26 +13,26 @@ import { type KeyPathBase, NamespaceParams, NoParams, strictObject } from '../sc
 
 const WatchQuery = strictObject({
   prefix: Type.Optional(
-    Type.String({ description: 'The keys that begin with this. Without `prefix` and `key`: all keys.' }),
+    Type.String({ description: 'Watches the keys with this prefix. Without `prefix` and `key`: all keys.' }),
   ),
-  key: Type.Optional(Type.String({ description: 'This one key.' })),
+  key: Type.Optional(Type.String({ description: 'Watches a single key.' })),
   cursor: Type.Optional(
     Type.String({
-      description: 'The `id` of an earlier event, from any node, to resume from there. `now` skips the state.',
+      description: 'The `id` of an earlier event, from any node, to resume from. `now` skips the initial state.',
     }),
   ),
-  values: Type.Optional(Type.Boolean({ default: true, description: '`false` leaves the values out.' })),
+  values: Type.Optional(Type.Boolean({ default: true, description: '`false` omits the values.' })),
   progress: Type.Optional(
-    Type.String({ default: '5s', description: 'How often `progress` comes, from `1s` to `10m`.' }),
+    Type.String({ default: '5s', description: 'The interval between `progress` events, from `1s` to `10m`.' }),
   ),
 });
 const WatchHeaders = Type.Object({
   'Last-Event-ID': Type.Optional(
-    Type.String({ description: 'Takes the place of `cursor`. Browsers send it when they reconnect.' }),
+    Type.String({ description: 'Overrides `cursor`. Browsers send it when they reconnect.' }),
   ),
   'Meridian-Reach-Above': Type.Optional(
     Type.String({
-      description: "The `reach` of the watcher's present node. A node whose own is not higher answers `503`.",
+      description: "The `reach` of the watcher's current node. A node whose own reach is not higher returns `503`.",
     }),
   ),
 });
@@ -47,7 +47,9 @@ export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void
       operationId: 'watch',
       summary: 'Watch keys',
       description:
-        'The state of a key or a prefix, and then its changes, as server-sent events: `put` with an envelope, `delete`, `reset`, `ready`, `moved`, `progress`, and `error` with a problem, which ends the stream. After `reset` comes the whole state, and keys that it has not named by `ready` are gone.',
+        'Streams the state of a key or prefix, followed by its changes, as server-sent events: `put` with an ' +
+        'envelope, `delete`, `reset`, `ready`, `moved`, `progress`, and `error` with a problem, which ends ' +
+        'the stream. A `reset` is followed by the full state: keys not sent before `ready` no longer exist.',
       params: base === '' ? NoParams : NamespaceParams,
       querystring: WatchQuery,
       headers: WatchHeaders,

@@ -17,7 +17,7 @@ const DropQuery = strictObject({
   purge: Type.Optional(
     Type.Boolean({
       default: false,
-      description: '`true` deletes the data at once, also if the namespace is dropped already.',
+      description: '`true` deletes the data immediately, even if the namespace has already been dropped.',
     }),
   ),
 });
@@ -26,13 +26,13 @@ const RestoreBody = strictModel('RestoreOptions', {
     Type.String({
       minLength: 1,
       maxLength: 100,
-      description: 'Which one to restore if several namespaces had this name. Default: the one that was dropped last.',
+      description: 'The namespace to restore if several have had this name. Default: the most recently dropped.',
     }),
   ),
   replace: Type.Optional(
     Type.Boolean({
       default: false,
-      description: 'Takes the place of the live namespace of this name, which can be restored in turn.',
+      description: 'Replaces the live namespace of this name, which can itself be restored later.',
     }),
   ),
 });
@@ -48,7 +48,8 @@ export function dropRoutes(app: App, http: HttpContext): void {
       operationId: 'dropNamespace',
       summary: 'Drop a namespace with all its data',
       description:
-        'It can be restored until `Meridian-Restorable-Until`: for a day, unless the node has another setting. May be repeated.',
+        'The namespace can be restored until `Meridian-Restorable-Until`: for one day, unless the node is ' +
+        'configured otherwise. The request can be repeated.',
       params: NamespaceParams,
       querystring: DropQuery,
       headers: OptionsHeaders,
@@ -89,7 +90,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
 }
 
 function droppedAnswer(): object {
-  const description = 'When the data will be deleted. Missing if that happens at once.';
+  const description = 'When the data will be deleted. Omitted if it is deleted immediately.';
   return { ...emptyAnswer('Dropped.', false), headers: { [UNTIL]: { type: 'string', description } } };
 }
 

@@ -23,7 +23,7 @@ import {
 const LedgerPage = model('Ledger', {
   items: Type.Array(
     model('LedgerEntry', {
-      id: Type.String({ description: 'To be sent to `restore`.' }),
+      id: Type.String({ description: 'Pass this to `restore`.' }),
       key: Type.String(),
       value: AnyValue,
       encoding: Type.Optional(oneOf(['base64'])),
@@ -45,11 +45,11 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getLedger',
-      summary: 'List values that a later concurrent write has hidden',
+      summary: 'List values hidden by a later concurrent write',
       params: NamespaceParams,
       querystring: strictObject({ ...OptionsQuery.properties, key: Type.String() }),
       headers: OptionsHeaders,
-      response: operationResponses({ 200: jsonAnswer('The hidden values of the key, the latest first.', LedgerPage) }, [
+      response: operationResponses({ 200: jsonAnswer("The key's hidden values, newest first.", LedgerPage) }, [
         'INVALID_KEY',
         'RATE_LIMITED',
       ]),

@@ -13,20 +13,20 @@ import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObj
 import { DroppedJson, NamespaceJson, renderDropped, renderNamespace, SETTING_FIELDS } from './render-namespace.ts';
 
 export const NamespaceBody = strictModel('NamespaceChange', {
-  name: Type.Optional(Type.String({ description: 'Must be the name in the path.' })),
+  name: Type.Optional(Type.String({ description: 'Must match the name in the path.' })),
   ...SETTING_FIELDS,
 });
 
 const PutHeaders = Type.Object({
   ...OptionsHeaders.properties,
   'If-None-Match': Type.Optional(
-    Type.String({ description: 'Only `*`: creates the namespace, or answers `412` and changes nothing if it exists.' }),
+    Type.String({ description: 'Only `*`: creates the namespace, or returns `412` and changes nothing if it exists.' }),
   ),
 });
 
 const ListQuery = strictObject({
   dropped: Type.Optional(
-    Type.Boolean({ default: false, description: '`true` adds dropped namespaces that can be restored.' }),
+    Type.Boolean({ default: false, description: '`true` includes dropped namespaces that can be restored.' }),
   ),
 });
 const NamespaceList = model('NamespaceList', {
@@ -83,7 +83,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       tags,
       operationId: 'putNamespace',
       summary: 'Create or change a namespace',
-      description: 'Missing fields keep their value, or get their default in a new namespace. The body may be empty.',
+      description: 'Omitted fields keep their value, or take their default in a new namespace. The body may be empty.',
       params: NamespaceParams,
       querystring: NoQuery,
       headers: PutHeaders,

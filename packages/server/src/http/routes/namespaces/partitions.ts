@@ -14,7 +14,8 @@ const Partitions = model('HeldPartitions', {
   partitionBy: Type.Optional(PartitionBy),
   region: Type.String(),
   held: Type.String({
-    description: 'A digit for each of the 1,024 partitions: 1 if this node serves it itself, and else 0.',
+    description:
+      'One digit for each of the 1,024 partitions: 1 if this node serves the partition locally, otherwise 0.',
   }),
 });
 
@@ -26,7 +27,7 @@ export function partitionsRoute(app: App, http: HttpContext): void {
       tags: ['Namespaces'],
       operationId: 'getPartitions',
       summary: 'Show which keys this node serves without forwarding',
-      description: 'Any node takes any request. A client that sends each to a node with its key only saves a hop.',
+      description: 'Any node accepts any request. Routing a request to a node that holds its key only saves a hop.',
       params: NamespaceParams,
       querystring: NoQuery,
       headers: OptionsHeaders,
