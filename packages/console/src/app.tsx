@@ -32,7 +32,7 @@ export function App({ endpoint }: { readonly endpoint: string }): VNode {
       )}
       {!isLocked && !access && (
         <Frame endpoint={endpoint}>
-          <p class={error ? 'summary bad' : 'hint'}>{error ? failureText(error) : 'Asking the node…'}</p>
+          <p class={error ? 'summary bad' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>
         </Frame>
       )}
       {!isLocked && access && <Views endpoint={endpoint} connection={connection} {...access} />}
@@ -74,7 +74,7 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
       view={view}
       onView={(next) => go({ view: next, namespace: place.namespace })}
     >
-      {view === undefined && <p class="summary">This token allows nothing that the console can show.</p>}
+      {view === undefined && <p class="summary">This token has no permission for any view of the console.</p>}
       {view === 'Overview' && (
         <Overview
           connection={connection}

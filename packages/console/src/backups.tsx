@@ -11,7 +11,7 @@ const EVERY_MS = 2_000;
 export function Backups({ connection }: { readonly connection: Connection }): VNode {
   const ask = useCallback(() => connection.client().backups(), [connection]);
   const { value: backups, error } = useRepeated(ask, EVERY_MS);
-  if (!backups) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Asking all stores…'}</p>;
+  if (!backups) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Querying all stores…'}</p>;
   const { stores, missing, uncovered } = backups;
   const isNone = stores.every(({ state }) => state === 'none');
   return (
@@ -19,11 +19,11 @@ export function Backups({ connection }: { readonly connection: Connection }): VN
       <h2>Backups</h2>
       {isNone && (
         <p>
-          No store was backed up since its node started. Name a target in the cluster file, or copy all stores once with{' '}
-          <code>meridian backup create TARGET</code>.
+          No store has been backed up since its node started. Configure a target in the cluster file, or take a one-off
+          backup with <code>meridian backup create TARGET</code>.
         </p>
       )}
-      {missing.length > 0 && <p class="failure">No answer from {missing.join(', ')}.</p>}
+      {missing.length > 0 && <p class="failure">No response from {missing.join(', ')}.</p>}
       {!isNone && uncovered.length > 0 && (
         <p class="warning">No target in the cluster file covers {uncovered.join(', ')}.</p>
       )}
@@ -35,7 +35,7 @@ export function Backups({ connection }: { readonly connection: Connection }): VN
               <th>State</th>
               <th class="wide">Target</th>
               <th class="figure wide">Changes copied</th>
-              <th class="figure">Complete until</th>
+              <th class="figure">Complete as of</th>
             </tr>
           </thead>
           <tbody>

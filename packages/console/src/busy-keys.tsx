@@ -15,13 +15,13 @@ export function BusyKeys({ connection }: { readonly connection: Connection }): V
   return (
     <section>
       <h2>Busiest keys</h2>
-      <p class="detail">At this node, estimated from samples of the last minute.</p>
+      <p class="detail">On this node, estimated from samples of the last minute.</p>
       <table class="busy">
         <thead>
           <tr>
             <th>Key</th>
             <th>Namespace</th>
-            <th class="figure">A second</th>
+            <th class="figure">Per second</th>
           </tr>
         </thead>
         <tbody>

@@ -14,7 +14,7 @@ it('says what went wrong without codes and addresses', () => {
   const silence = new MeridianUnreachableError('http://a', 'reset', { isTimeout: false, wasSent: true });
   expect([refusal(400), silence, new Error('Other.')].map(failureText)).toEqual([
     'The reason.',
-    'This node does not answer.',
+    'This node is not responding.',
     'Other.',
   ]);
 });

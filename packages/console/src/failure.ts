@@ -3,7 +3,7 @@ import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client
 /** What went wrong, for people. */
 export function failureText(error: unknown): string {
   if (error instanceof MeridianRequestError) return error.detail;
-  if (error instanceof MeridianUnreachableError) return 'This node does not answer.';
+  if (error instanceof MeridianUnreachableError) return 'This node is not responding.';
   return error instanceof Error ? error.message : String(error);
 }
 

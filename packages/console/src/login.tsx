@@ -21,7 +21,7 @@ export function Login({ isRefused, onToken }: LoginProps): VNode {
         if (isBearerToken(text)) onToken(text);
       }}
     >
-      <h2>This cluster asks who you are</h2>
+      <h2>Authentication required</h2>
       <label>
         API token or JWT
         <input
@@ -32,14 +32,14 @@ export function Login({ isRefused, onToken }: LoginProps): VNode {
           onInput={({ currentTarget }) => setToken(currentTarget.value)}
         />
       </label>
-      {text !== '' && !isBearerToken(text) && <p class="failure">Enter one token, and nothing else.</p>}
-      {isRefused && <p class="failure">The node does not accept this token.</p>}
+      {text !== '' && !isBearerToken(text) && <p class="failure">Enter a single token, without other text.</p>}
+      {isRefused && <p class="failure">The node rejected this token.</p>}
       <p class="buttons">
         <button type="submit" class="main">
           Continue
         </button>
       </p>
-      <p class="hint">The page forgets the token when you close or reload it.</p>
+      <p class="hint">The token is discarded when you close or reload the page.</p>
     </form>
   );
 }

@@ -11,21 +11,21 @@ const EVERY_MS = 3_000;
 export function SlowRequests({ connection }: { readonly connection: Connection }): VNode {
   const ask = useCallback(() => connection.client().slowRequests(), [connection]);
   const { value: requests, error } = useRepeated(ask, EVERY_MS);
-  if (!requests) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Asking the node…'}</p>;
+  if (!requests) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>;
   return (
     <section>
       <h2>Slowest requests</h2>
       <p class="detail">
         {requests.length === 0
-          ? 'In the last quarter of an hour, no request to this node took more than a few milliseconds.'
-          : 'At this node, in the last quarter of an hour. Each bar is the wait for another node.'}
+          ? 'In the last 15 minutes, no request to this node took more than a few milliseconds.'
+          : 'On this node, in the last 15 minutes. Each bar is the time spent waiting for another node.'}
       </p>
       {requests.length > 0 && (
         <table class="slow">
           <thead>
             <tr>
               <th>Request</th>
-              <th class="figure">Took</th>
+              <th class="figure">Duration</th>
               <th>Waited for</th>
               <th class="figure wide">When</th>
             </tr>

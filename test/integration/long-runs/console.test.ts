@@ -88,7 +88,7 @@ describe('the console of the demo', () => {
     const pid = await demo.pid('ap-northeast');
     process.kill(pid, 'SIGSTOP');
     try {
-      await page.getByText('ap-northeast does not answer.', { exact: true }).waitFor();
+      await page.getByText('ap-northeast is not responding.', { exact: true }).waitFor();
       await page.getByText('Quorum and strong requests work.').waitFor();
       expect(await page.locator('.region', { hasText: 'ap-northeast' }).textContent()).not.toContain('up to date');
       await page.getByRole('row', { name: 'ap-northeast-1 does not answer.' }).first().waitFor();
@@ -114,7 +114,7 @@ describe('the console of the demo', () => {
     expect(await latency.locator('path.first').getAttribute('d')).toMatch(/^M[\d.]+ [\d.]+h0/);
     await page.getByRole('figure', { name: 'Replication lag' }).getByText('eu-central').waitFor();
     await latency.getByRole('img').hover();
-    await page.getByText('in the ten seconds until').waitFor();
+    await page.getByText('in the ten seconds before').waitFor();
   });
 
   it('shows concurrent values side by side, and keeps the one that is chosen', async () => {
@@ -144,7 +144,7 @@ describe('the console of the demo', () => {
     await demo.client('eu-central').merge('cart:8', { items: { tea: 3 }, note: 'soon' });
     await demo.heal();
     const page = await openKey(demo.urls['us-east'], 'cart:8');
-    await page.getByText('They disagree in the field items.tea.').waitFor();
+    await page.getByText('They conflict in the field items.tea.').waitFor();
     await page.locator('section', { hasText: '"tea": 2' }).getByRole('button', { name: 'Keep this' }).click();
     await page.getByLabel('Value').waitFor();
     const kept = async () => {
@@ -219,9 +219,9 @@ describe('the console of the demo', () => {
     const page = await open(demo.urls['us-east']);
     await button(page, 'Keys').click();
     await link(page, 'user:1').click();
-    await page.getByText('hash of Redis').waitFor();
+    await page.getByText('Redis hash').waitFor();
     await page.getByLabel('Value').fill('{"name":1}');
-    await page.getByText('A hash is an object of texts in quotes. Change "name".').waitFor();
+    await page.getByText('A hash must be an object of strings. Change "name".').waitFor();
     await page.getByLabel('Value').fill('{"name":"Grace"}');
     await button(page, 'Save').click();
     await button(page, 'Cancel').waitFor({ state: 'detached' });
@@ -271,7 +271,7 @@ describe('the console of the demo', () => {
     page.on('requestfailed', (request) => streams.delete(request));
     await button(page, 'Keys').click();
     await page.getByText('Live', { exact: true }).waitFor();
-    await page.getByLabel('Begins with').fill('live:');
+    await page.getByLabel('Prefix', { exact: true }).fill('live:');
     await expect.poll(() => [...streams].map((stream) => stream.url())).toEqual([expect.stringContaining('live')]);
     await page.getByText('Live', { exact: true }).waitFor();
     await far.put('live:1', 1);
@@ -281,7 +281,7 @@ describe('the console of the demo', () => {
     await expect.poll(() => page.getByLabel('Value').inputValue()).toBe('2');
     await page.getByLabel('Value').fill('"typed"');
     await far.put('live:1', 3);
-    await page.getByText('Somebody has changed this key meanwhile.').waitFor();
+    await page.getByText('This key has changed since you started editing.').waitFor();
     expect([await page.getByLabel('Value').inputValue(), streams.size]).toEqual(['"typed"', 1]);
     await button(page, 'Requests').click();
     await expect.poll(() => streams.size).toBe(0);
@@ -298,12 +298,12 @@ describe('the console of the demo', () => {
     for (const key of ['old:1', 'old:2', 'older']) await client.put(key, 1);
     const page = await open(demo.urls['us-east']);
     await button(page, 'Keys').click();
-    await page.getByLabel('Begins with').fill('old:');
-    await button(page, 'Delete all keys that begin like this').click();
+    await page.getByLabel('Prefix', { exact: true }).fill('old:');
+    await button(page, 'Delete all keys with this prefix').click();
     await page.getByText('Delete 2 keys in all regions?').waitFor();
     expect(await client.get('old:1')).toBeDefined();
     await button(page, 'Delete').click();
-    await page.getByText('There is no such key.').waitFor();
+    await page.getByText('No matching keys.').waitFor();
     expect((await client.listPage({ prefix: 'old' })).items.map(({ key }) => key)).toEqual(['older']);
   });
 
@@ -322,7 +322,7 @@ describe('the console of the demo', () => {
     const page = await open(demo.urls['us-east']);
     await button(page, 'Keys').click();
     await link(page, 'large').click();
-    await page.getByText('Only the beginning is shown.').waitFor();
+    await page.getByText('The value is truncated for display.').waitFor();
   });
 
   it('says where a namespace of another region is placed', async () => {
@@ -375,7 +375,7 @@ describe('the console of a closed cluster', () => {
       await page.keyboard.press('Enter');
     };
     await login('wrong');
-    await page.getByText('The node does not accept this token.').waitFor();
+    await page.getByText('The node rejected this token.').waitFor();
     await login(reader);
     await link(page, 'greeting').click();
     await page.getByText('"hello"').waitFor();

@@ -8,15 +8,15 @@ import { spanMinutesOf } from './scales.ts';
 const perSecond = (count: number, { lengthMs }: Period): number => (1_000 * count) / lengthMs;
 
 const REQUESTS: readonly Line[] = [
-  { name: 'operations on keys', colour: 'first', valueIn: (period) => perSecond(period.operations, period) },
+  { name: 'key operations', colour: 'first', valueIn: (period) => perSecond(period.operations, period) },
 ];
 const LATENCY: readonly Line[] = [
   { name: 'average', colour: 'first', valueIn: ({ meanMs }) => meanMs },
-  { name: '99% within', colour: 'second', valueIn: ({ p99Ms }) => p99Ms },
+  { name: 'p99', colour: 'second', valueIn: ({ p99Ms }) => p99Ms },
 ];
 const ERRORS: readonly Line[] = [
   { name: 'failed', colour: 'failed', valueIn: (period) => perSecond(period.failed, period) },
-  { name: 'refused by a limit', colour: 'third', valueIn: (period) => perSecond(period.refused, period) },
+  { name: 'rejected by a limit', colour: 'third', valueIn: (period) => perSecond(period.refused, period) },
 ];
 /** The chart of replication lag shows one region in each of these colours. */
 const COLOURS = ['first', 'second', 'third'];
@@ -40,9 +40,9 @@ export function Charts({ history }: { readonly history: NodeHistory }): VNode {
         Activity at {history.node} <span class="hint">{momentOf(pointed, periods)}</span>
       </h2>
       <div class="charts">
-        <Chart title="Requests a second" lines={REQUESTS} textOf={rateText} timeline={timeline} />
+        <Chart title="Requests per second" lines={REQUESTS} textOf={rateText} timeline={timeline} />
         <Chart title="Latency" lines={LATENCY} textOf={durationText} timeline={timeline} />
-        <Chart title="Errors a second" lines={errors} textOf={rateText} timeline={timeline} />
+        <Chart title="Errors per second" lines={errors} textOf={rateText} timeline={timeline} />
         {lags.length > 0 && <Chart title="Replication lag" lines={lags} textOf={durationText} timeline={timeline} />}
       </div>
     </section>
@@ -50,8 +50,8 @@ export function Charts({ history }: { readonly history: NodeHistory }): VNode {
 }
 
 function momentOf(pointed: Period | undefined, periods: readonly Period[]): string {
-  if (pointed) return `in the ten seconds until ${new Date(pointed.endMs).toISOString().slice(11, 19)} UTC`;
-  return periods.length === 0 ? 'The first figures come ten seconds after its start.' : '';
+  if (pointed) return `in the ten seconds before ${new Date(pointed.endMs).toISOString().slice(11, 19)} UTC`;
+  return periods.length === 0 ? 'The first data appears ten seconds after the node starts.' : '';
 }
 
 /** Makes a line for each of the regions with the highest lag. They are sorted by name, so that colours do not swap when lags change. */

@@ -45,7 +45,9 @@ export function Editor({ entry, draft, isOutdated, onDraft, onSave }: EditorProp
         onInput={({ currentTarget }) => onDraft(currentTarget.value)}
       />
       {problem !== undefined && <p class="failure">{problem}</p>}
-      {isOutdated && <p class="failure">Somebody has changed this key meanwhile. Cancel to see how it is now.</p>}
+      {isOutdated && (
+        <p class="failure">This key has changed since you started editing. Cancel to see its current value.</p>
+      )}
       <p class="buttons">
         <button type="submit" class="main" disabled={draft === undefined || problem !== undefined}>
           Save

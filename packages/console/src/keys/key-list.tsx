@@ -34,7 +34,7 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
     if (listedAfter.current !== tree.ownChanges) void refresh();
     listedAfter.current = tree.ownChanges;
   }, [tree.ownChanges]);
-  if (!value) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Asking for the keys…'}</p>;
+  if (!value) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading keys…'}</p>;
   const { items, next } = value;
   const { recent } = tree.changes;
   const changedFolders = new Set(
@@ -43,7 +43,7 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
   const nameOf = (path: string): string => (isInner && path !== prefix ? path.slice(prefix.length) : path);
   return (
     <>
-      {items.length === 0 && <p class="hint">{next === undefined ? 'There is no such key.' : 'None so far.'}</p>}
+      {items.length === 0 && <p class="hint">{next === undefined ? 'No matching keys.' : 'None so far.'}</p>}
       <ul>
         {items.map((branch) =>
           branch.keys ? (
@@ -72,7 +72,7 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
       </ul>
       {next !== undefined && (
         <button type="button" class="plain" onClick={() => void more()}>
-          Look for more
+          Load more
         </button>
       )}
       {error !== undefined && <p class="failure">{failureText(error)}</p>}

@@ -60,7 +60,7 @@ export function Keys({ connection, namespaces, rights, place, go }: KeysProps): 
           </select>
         </label>
         <label class="prefix">
-          Begins with
+          Prefix
           <input
             type="search"
             value={prefix}

@@ -35,7 +35,7 @@ export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProp
     return (
       <p>
         <button type="button" class="plain danger" onClick={count}>
-          Delete all keys that begin like this
+          Delete all keys with this prefix
         </button>
         {failure !== undefined && <span class="failure"> {failureText(failure)}</span>}
       </p>

@@ -21,12 +21,12 @@ export function Siblings({ siblings, conflicts, onKeep, onCombine }: SiblingsPro
   return (
     <>
       <p class="warning">
-        {siblings.length} values were written at the same time. Applications get the winner as the value, and all of
-        them as siblings.
+        {siblings.length} values were written concurrently. Applications get the winner as the value, and all of them as
+        siblings.
       </p>
       {conflicts && (
         <p class="conflicts">
-          They disagree in {fieldsText(conflicts)}. Each is the whole object, with all other changes.
+          They conflict in {fieldsText(conflicts)}. Each is the whole object, with all other changes.
         </p>
       )}
       <div class="siblings">
@@ -52,7 +52,7 @@ export function Siblings({ siblings, conflicts, onKeep, onCombine }: SiblingsPro
           <button type="button" onClick={() => onCombine(combination)}>
             Combine them
           </button>
-          <span class="hint">You see the result and can change it before it is saved.</span>
+          <span class="hint">You can review and edit the result before saving.</span>
         </p>
       )}
     </>

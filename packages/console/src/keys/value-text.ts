@@ -44,7 +44,7 @@ export function jsonProblem(text: string): string | undefined {
     JSON.parse(text);
     return undefined;
   } catch (error) {
-    return `This is no JSON: ${(error as Error).message}`;
+    return `Invalid JSON: ${(error as Error).message}`;
   }
 }
 
@@ -53,7 +53,8 @@ export function draftProblem(text: string, seen: Partial<ValueSeen>): string | u
   const kind = collectionKindOf(seen);
   const problem = jsonProblem(text);
   if (problem !== undefined || kind === undefined) return problem;
-  const rule = kind === 'hash' ? 'A hash is an object of texts in quotes' : 'A set is an object whose members are true';
+  const rule =
+    kind === 'hash' ? 'A hash must be an object of strings' : 'A set must be an object whose members are true';
   const value: unknown = JSON.parse(text);
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return `${rule}.`;
   const members = Object.entries(value);

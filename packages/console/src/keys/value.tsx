@@ -21,7 +21,7 @@ export function Value({ shown: { text, isWhole }, isMarked }: ValueProps): VNode
               .map((line, at) => (isMarked(line) ? <mark key={`${at}`}>{`${line}\n`}</mark> : `${line}\n`))
           : part}
       </pre>
-      {isCut && <p class="hint">Only the beginning is shown.</p>}
+      {isCut && <p class="hint">The value is truncated for display.</p>}
     </>
   );
 }
@@ -30,7 +30,7 @@ const KINDS = { json: 'JSON', text: 'text', bytes: 'bytes' } as const;
 
 export function About({ seen, shown }: { readonly seen: ValueSeen; readonly shown: ShownValue }): VNode {
   const collection = collectionKindOf(seen);
-  const json = collection ? `${collection} of Redis, as JSON` : KINDS.json;
+  const json = collection ? `Redis ${collection}, as JSON` : KINDS.json;
   const parts = [
     shown.kind === 'json' ? json : (seen.contentType ?? KINDS[shown.kind]),
     bytesText(shown.bytes),

@@ -130,7 +130,7 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
   );
 }
 
-const LABELS = { cut: 'cut', silent: 'no answer', unknown: '?' } as const;
+const LABELS = { cut: 'cut', silent: 'no response', unknown: '?' } as const;
 
 function labelOf({ state, rttMs, isFull, via }: Link): string {
   if (state !== 'up') return LABELS[state];

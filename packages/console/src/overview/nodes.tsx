@@ -32,8 +32,8 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
             <th class="wide">Region</th>
             <th class="wide">Version</th>
             <th class="figure wide">Round trip</th>
-            <th class="figure">Behind</th>
-            <th class="figure wide" title="Includes namespaces, tokens, and deleted keys that are not removed yet">
+            <th class="figure">Lag</th>
+            <th class="figure wide" title="Includes namespaces, tokens, and deleted keys that are not yet purged">
               Keys
             </th>
             <th class="figure">Size</th>
@@ -73,8 +73,8 @@ function NodeName({ node, regions }: { readonly node: NodeStatus; readonly regio
       <span class={`dot ${reach === 'down' ? 'down' : isWell(node) ? 'up' : 'partly'}`} />
       <span class="whole">{node.name}</span>
       {node.state && node.state !== 'serving' && <span class="badge warn">{node.state}</span>}
-      {reach === 'down' && <span class="badge bad">no answer</span>}
-      {reach === 'elsewhere' && <span class="badge warn">cut off from here</span>}
+      {reach === 'down' && <span class="badge bad">no response</span>}
+      {reach === 'elsewhere' && <span class="badge warn">unreachable from here</span>}
     </>
   );
 }

@@ -38,8 +38,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const askHistory = useCallback(() => connection.client().history(), [connection]);
   const { value: history } = useRepeated(askHistory, HISTORY_EVERY_MS);
   const [failure, setFailure] = useState('');
-  if (!cluster)
-    return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Asking the node…'}</p>;
+  if (!cluster) return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Loading…'}</p>;
   const { health, regions, wan } = cluster;
   const links = linksOf(regions, health.region, wan);
   const plain = (_look: string, text: string): string => text;
@@ -47,7 +46,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const abilities = error ? [] : abilitiesOf(regions, namespaces, health.region);
   const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems?.length > 0));
   const summary: Summary = error
-    ? { tone: 'bad', text: failureText(error), detail: 'Below is what it said last.' }
+    ? { tone: 'bad', text: failureText(error), detail: 'Showing the last known state.' }
     : summaryOf(regions, links, health, notes.length > 0);
   const toggle = async (link: Link): Promise<void> => {
     setFailure('');

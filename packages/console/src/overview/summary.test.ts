@@ -27,7 +27,7 @@ describe('the summary', () => {
   it('says that all is well', () => {
     expect(summary(region('us'), region('eu'), region('ap'))).toEqual({
       tone: 'good',
-      text: 'All is well: 3 regions are connected and up to date.',
+      text: 'Healthy: 3 regions are connected and up to date.',
       detail: 'Seen from us-1 in us.',
     });
   });
@@ -36,8 +36,8 @@ describe('the summary', () => {
     const textOf = (regions: readonly RegionStatus[], hasNotes: boolean) => summaryOf(regions, [], HERE, hasNotes).text;
     expect(textOf([region('us'), region('eu')], true)).toBe('2 regions are connected and up to date.');
     expect([true, false].map((hasNotes) => textOf([region('us')], hasNotes))).toEqual([
-      'All nodes answer.',
-      'All is well: all nodes answer.',
+      'All nodes are responding.',
+      'Healthy: all nodes are responding.',
     ]);
   });
 
@@ -57,7 +57,7 @@ describe('the summary', () => {
   it('does not guess whether a region that nobody reaches is down or cut off', () => {
     expect(summary(region('us', ['eu-1']), region('eu', [], AWAY), region('ap', ['eu-1']))).toEqual({
       tone: 'bad',
-      text: 'eu does not answer.',
+      text: 'eu is not responding.',
       detail: 'eu is down, or cut off from all other regions. Changes from us have waited for 41 s to reach eu.',
     });
   });
@@ -71,7 +71,7 @@ describe('the summary', () => {
   it('does not guess how regions are connected that it cannot ask', () => {
     const regions = [region('us', ['eu-1', 'ap-1']), region('eu', [], AWAY), region('ap', [], AWAY)];
     expect(linksOf(regions, 'us').map(({ state }) => state)).toEqual(['silent', 'silent', 'unknown']);
-    expect(summary(...regions).text).toBe('us reaches no other region.');
+    expect(summary(...regions).text).toBe('us cannot reach any other region.');
   });
 
   it('names a region that is late although it is connected', () => {
@@ -95,7 +95,7 @@ it('a node is not taken for cut off because another node serves its store', () =
 it('warns of a node that is down in a region that answers', () => {
   const us = region('us');
   const nodes = [...us.nodes, ...region('spare', [], AWAY).nodes];
-  expect(summary({ ...us, nodes })).toMatchObject({ tone: 'warn', text: 'spare-1 does not answer.' });
+  expect(summary({ ...us, nodes })).toMatchObject({ tone: 'warn', text: 'spare-1 is not responding.' });
 });
 
 it('a link is full or detoured if either of its ends says so', () => {

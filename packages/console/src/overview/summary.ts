@@ -44,7 +44,10 @@ function brokenText(
   const silent = regions.filter((region) => ends.has(region) && isSilent(region, regions)).map(({ name }) => name);
   if (silent.length === 0) return cut.length > 0 ? { text: cutText(cut, links), doubt: '' } : undefined;
   if (silent.length > 1 && silent.length === regions.length - 1)
-    return { text: `${here} reaches no other region.`, doubt: `Either ${here} is cut off, or the others are down.` };
+    return {
+      text: `${here} cannot reach any other region.`,
+      doubt: `Either ${here} is cut off, or the others are down.`,
+    };
   return {
     text: `${noAnswerText(silent)} ${cutText(cut, links)}`.trim(),
     doubt: `${listText(silent)} ${silent.length === 1 ? 'is' : 'are'} down, or cut off from all other regions.`,
@@ -52,12 +55,12 @@ function brokenText(
 }
 
 function noAnswerText(names: readonly string[]): string {
-  return `${listText(names)} ${names.length === 1 ? 'does' : 'do'} not answer.`;
+  return `${listText(names)} ${names.length === 1 ? 'is' : 'are'} not responding.`;
 }
 
 function wellText({ length }: readonly RegionStatus[], hasNotes: boolean): string {
-  if (length === 1) return hasNotes ? 'All nodes answer.' : 'All is well: all nodes answer.';
-  return `${hasNotes ? '' : 'All is well: '}${length} regions are connected and up to date.`;
+  if (length === 1) return hasNotes ? 'All nodes are responding.' : 'Healthy: all nodes are responding.';
+  return `${hasNotes ? '' : 'Healthy: '}${length} regions are connected and up to date.`;
 }
 
 function lagOf({ lagMs }: RegionStatus): number {
