@@ -421,7 +421,7 @@ export interface LayoutPlan {
   readonly refill: {
     readonly keys: number;
     readonly bytes: number;
-    /** The time until the last store is filled, at each of the two per-store rates. */
+    /** The time until the last store is filled, at `keysPerSecond` and `bytesPerSecond` per store. */
     readonly seconds: number;
     readonly keysPerSecond: number;
     readonly bytesPerSecond: number;
