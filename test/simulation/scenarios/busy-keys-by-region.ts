@@ -110,7 +110,9 @@ function overlapInTokyo(ap: Regions[string], replicas: number, write: Work): Pro
     await Promise.all(keys.map((key, at) => write(cluster, `ap-${1 + (at % 2)}`, key)));
     await cluster.settle();
     simulated.network.inspect = (from, _to, message) => {
-      if (isProposal(message)) proposers.add(from.slice(0, 2));
+      // Any replica may resolve leftover markers, which moves no home.
+      const isResolving = carries(message, REGISTER) && message[REQUEST_FIELD.requestId] === 'resolve';
+      if (isProposal(message) && !isResolving) proposers.add(from.slice(0, 2));
     };
     for (const [at, key] of keys.entries()) {
       await Promise.all([write(cluster, 'ap-1', key), time.sleep(15 * at).then(() => write(cluster, 'ap-2', key))]);

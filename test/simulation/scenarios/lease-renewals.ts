@@ -40,7 +40,7 @@ const endOtherLease: Story = async (cluster) => {
   const { time } = cluster;
   const write = (value: string) =>
     cluster.put(WRITER, KEY, value, { in: OTHER_NAMESPACE, level: 'strong', timeoutMs: WRITE_MS });
-  const read = () =>
+  const read = async () =>
     cluster.node(READER).service.keyValues.get(OTHER_NAMESPACE, KEY, optionsOf({ level: 'strong', timeoutMs: 1_000 }));
   await cluster.setLocalReads(WRITER, ['ap'], OTHER_NAMESPACE);
   await write('old');
