@@ -76,7 +76,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   BackupSnapshots: '#led',
   DueCopies: '#due',
   StoredCuts: '#cuts',
-  Watermarks: '#byKind',
+  Watermarks: '#byMode #found',
   WriterWatch: '#avoided #ends #rivals #seen',
 
   // Caches, and what a node remembers of recent requests. A `BoundedMap` needs no entry here.

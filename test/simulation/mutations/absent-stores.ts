@@ -49,4 +49,43 @@ export const ABSENT_STORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/eventual/session-attempts.ts`, find: 'live.slice(0, firstFar)', replacement: '[]' }],
     foundBy: scenario('absent-stores', 'sessionReadStaysInItsRegion'),
   },
+  'watermark-without-third-replica': {
+    rule: 'the watermark for another store waits for all replicas of the keys that both hold',
+    edits: [
+      { file: `${NODE}/watch/watermarks.ts`, find: 'oldestFor(writersWith(name))', replacement: 'oldestFor([name])' },
+    ],
+    foundBy: scenario('watch-absent-stores', 'watcherGetsLastWriteOfAbsentStore'),
+  },
+  'absent-replica-is-unrelated': {
+    rule: 'only stores that hold none of the watched keys are left out',
+    edits: [{ file: `${NODE}/watch/views.ts`, find: '!names.includes(store)', replacement: 'store' }],
+    foundBy: scenario('watch-absent-stores', 'watcherGetsLastWriteOfAbsentStore'),
+  },
+  'feed-shares-narrow-watermark': {
+    rule: 'a watermark that has left out some stores is not passed on to watchers of other keys',
+    edits: [{ file: `${NODE}/watch/feed.ts`, find: 'view.unrelated ?', replacement: 'false ?' }],
+    foundBy: scenario('watch-absent-stores', 'watcherJoinsFeedOfOtherKeys'),
+  },
+  'lost-replica-goes-unnoticed': {
+    rule: 'a watcher of one partition is reset if one of its replicas loses its disk',
+    edits: [
+      {
+        file: 'packages/core/src/replication/watch/checkpoint.ts',
+        find: 'replicas?.includes(storeNameOf(id)) ?? true',
+        replacement: '!replicas',
+      },
+    ],
+    foundBy: scenario('watch-absent-stores', 'lostDiskResetsOnlyItsWatchers'),
+  },
+  'watch-skips-unreachable-partition': {
+    rule: 'a watch is rejected if one of its partitions has no live replica',
+    edits: [
+      {
+        file: `${NODE}/watch/views.ts`,
+        find: 'assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined',
+        replacement: 'this.#viewOf(namespace, ids, assigned.filter(Boolean))',
+      },
+    ],
+    foundBy: scenario('watch-absent-stores', 'watchesOfTagsWithStoreDownInEachRegion'),
+  },
 };

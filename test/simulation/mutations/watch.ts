@@ -242,7 +242,7 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/replication/watch/checkpoint.ts',
-        find: "if (checkpoint.ids.some((id) => isLost(id, view))) return reset('disk');",
+        find: "if (checkpoint.ids.some((id) => isLost(id, view) && heldItsKeys(id))) return reset('disk');",
         replacement: '',
       },
     ],

@@ -5,10 +5,8 @@ import { codeOf, optionsOf, type TestCluster } from '@meridian/server/node/clust
 import { PING_MS } from '@meridian/server/node/runtime/limits';
 import type { KeyRange } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
-import { inShop, orderAt, SHOP, withSmallSecondStores } from './shop.testing.ts';
+import { inShop, orderAt, SECOND_STORES, SHOP, withSmallSecondStores } from './shop.testing.ts';
 import { isolate, withoutStream } from './staging.testing.ts';
-
-const SECOND_STORES = ['us-2', 'eu-2', 'ap-2'];
 
 /** The keys that us-1 lists, or the code of its error. */
 async function listed(cluster: TestCluster, range: Partial<KeyRange>, options: Partial<RequestOptions> = {}) {

@@ -1,12 +1,12 @@
-// A cluster with several stores in each region, of which one holds each key.
+// A cluster with two stores in each region, of which one holds each key.
 
 import { plainKeyOf } from '@meridian/core/base/ids';
-import { onCluster, type Regions, type TestCluster } from '@meridian/server/node/cluster.testing';
+import { onCluster, type TestCluster } from '@meridian/server/node/cluster.testing';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
 import { createNamespace } from './staging.testing.ts';
 
 export const SHOP = { in: 'shop' } as const;
-export const TWO_IN_EACH: Regions = { us: 2, eu: 2, ap: 2 };
+export const SECOND_STORES = ['us-2', 'eu-2', 'ap-2'];
 
 /** The one key of a customer, whose prefix is a hash tag. */
 export interface Order {
@@ -17,14 +17,13 @@ export interface Order {
 }
 
 interface Shop {
-  readonly regions?: Regions;
   readonly settings?: NamespaceChange;
   readonly customers?: number;
   readonly prepare?: (cluster: TestCluster) => void;
 }
 
 export function inShop(
-  { regions = TWO_IN_EACH, settings, customers = 40, prepare }: Shop,
+  { settings, customers = 40, prepare }: Shop,
   play: (cluster: TestCluster, orders: readonly Order[]) => Promise<void>,
 ): Promise<void> {
   const filled = async (cluster: TestCluster): Promise<void> => {
@@ -42,7 +41,7 @@ export function inShop(
     });
     await play(cluster, orders);
   };
-  return onCluster(regions, filled, prepare);
+  return onCluster({ us: 2, eu: 2, ap: 2 }, filled, prepare);
 }
 
 /** @throws if no order is held by all of these nodes */

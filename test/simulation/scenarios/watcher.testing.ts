@@ -4,19 +4,21 @@ import { until } from './staging.testing.ts';
 
 const CLIENT = { checkAhead: () => undefined };
 
-/** A client that follows which keys a namespace has. It takes its keys and its cursor from one connection to the next. */
+/** A client that follows which keys a namespace has under a prefix. It takes its keys and its cursor from one connection to the next. */
 export class Watcher {
   readonly resets: string[] = [];
   stalenessMs: number | null = null;
   readonly #cluster: TestCluster;
   readonly #namespace: string;
+  readonly #prefix: string;
   readonly #keys = new Set<string>();
   #cursor: string | undefined;
   #watch: Watch | undefined;
 
-  constructor(cluster: TestCluster, namespace = 'default') {
+  constructor(cluster: TestCluster, namespace = 'default', prefix = '') {
     this.#cluster = cluster;
     this.#namespace = namespace;
+    this.#prefix = prefix;
   }
 
   get keys(): ReadonlySet<string> {
@@ -52,7 +54,12 @@ export class Watcher {
       this.#cursor = cursor ?? this.#cursor;
       hasCome ||= events.some(({ type }) => type === awaited);
     };
-    const asked = { scope: { text: '', isPrefix: true }, cursor: this.#cursor, withValues: false, progressMs: 1_000 };
+    const asked = {
+      scope: { text: this.#prefix, isPrefix: true },
+      cursor: this.#cursor,
+      withValues: false,
+      progressMs: 1_000,
+    };
     const sink = {
       send,
       reidentify: () => CLIENT,

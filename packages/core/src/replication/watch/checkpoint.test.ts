@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId } from '../../base/ids.ts';
+import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId, type StoreName } from '../../base/ids.ts';
 import { type Checkpoint, stepFrom, type View } from './checkpoint.ts';
 
 const [US, EU, AP] = ['us-1.a', 'eu-1.a', 'ap-1.a'] as [StoreId, StoreId, StoreId];
@@ -51,4 +51,24 @@ describe('a watcher with a cursor', () => {
 it('another cluster file resets a watcher only until the layout has been changed online', () => {
   const steps = [0, 8].map((epoch) => stepFrom({ ...checkpoint, epoch }, { ...inUs, epoch, file: 2 }));
   expect(steps.map(({ kind }) => kind)).toEqual(['reset', 'stays']);
+});
+
+describe('a watcher of one partition', () => {
+  const focus = { replicas: ['us-1', 'eu-1'] as StoreName[], wholeAssignment: 7 };
+
+  it('goes on at its offset with a cursor that has the sources of all partitions', () => {
+    const whole = { ...checkpoint, assignment: 7, offsets: new Map([...checkpoint.offsets, [AP, offset]]) };
+    expect(stepFrom(whole, inUs, focus)).toEqual({ kind: 'stays', checkpoint });
+    expect(stepFrom({ ...whole, assignment: 8 }, inUs, focus).kind).toBe('moves');
+  });
+
+  it('is reset by a new disk only if that store may have held its keys', () => {
+    const ids = [US, EU, 'ap-1.b' as StoreId];
+    expect(stepFrom(checkpoint, { ...inUs, ids }, focus)).toEqual({
+      kind: 'stays',
+      checkpoint: { ...checkpoint, ids },
+    });
+    expect(stepFrom(checkpoint, { ...inUs, ids, epoch: 15 }, focus).kind).toBe('reset');
+    expect(stepFrom(checkpoint, { ...inUs, ids: [US, 'eu-1.b' as StoreId, AP] }, focus).kind).toBe('reset');
+  });
 });

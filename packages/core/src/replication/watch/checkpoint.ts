@@ -1,6 +1,13 @@
 // What a cursor says, and how a watcher goes on from it at any node. docs/internals/watch.md explains the rules.
 
-import { type NamespaceId, NO_SEQUENCE, type Sequence, type StoreId, storeNameOf } from '../../base/ids.ts';
+import {
+  type NamespaceId,
+  NO_SEQUENCE,
+  type Sequence,
+  type StoreId,
+  type StoreName,
+  storeNameOf,
+} from '../../base/ids.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import type { SourceOffset } from './offset.ts';
 
@@ -49,22 +56,35 @@ export interface View extends Basis {
   readonly standingOf: (id: StoreId) => 'retired' | 'left' | 'present';
 }
 
+/** What a node knows of a watcher whose keys are all in one partition. Its view has only the source of that partition. */
+export interface Focus {
+  /** The replicas of the partition. `undefined` while the layout changes. */
+  readonly replicas: readonly StoreName[] | undefined;
+  /** The assignment of all partitions, of which the view is a part. Cursors of release 0.8.0 have that one. */
+  readonly wholeAssignment: number | undefined;
+}
+
 export type CursorAction =
   | { readonly kind: 'reset'; readonly reason: ResetReason }
   | { readonly kind: 'stays' | 'moves'; readonly checkpoint: Checkpoint };
 
 /** Decides whether a watcher goes on at its offsets, moves to other stores, or needs the whole state. */
-export function stepFrom(checkpoint: Checkpoint, view: View): CursorAction {
+export function stepFrom(checkpoint: Checkpoint, view: View, focus?: Focus): CursorAction {
   if (checkpoint.namespace !== view.namespace || checkpoint.isLww !== view.isLww) return reset('namespace');
   if (checkpoint.epoch === 0 && checkpoint.file !== view.file) return reset('layout');
   // The watcher may hold writes that were lost with that disk, and no event would take them back.
-  if (checkpoint.ids.some((id) => isLost(id, view))) return reset('disk');
-  const known = checkpoint.ids.filter((id) => view.standingOf(id) === 'present');
+  const replicas = checkpoint.epoch === view.epoch ? focus?.replicas : undefined;
+  const heldItsKeys = (id: StoreId): boolean => replicas?.includes(storeNameOf(id)) ?? true;
+  if (checkpoint.ids.some((id) => isLost(id, view) && heldItsKeys(id))) return reset('disk');
+  const known = checkpoint.ids.filter((id) => view.standingOf(id) === 'present' && !isLost(id, view));
   const basis = { ...basisOf(view), ids: [...new Set([...view.ids, ...known])], partsUntilMs: checkpoint.partsUntilMs };
   const { offsets, watermark } = checkpoint;
-  const hasSameSources = checkpoint.assignment === view.assignment && view.sources.every((id) => offsets.has(id));
-  if (hasSameSources && checkpoint.epoch >= view.staysFromEpoch)
-    return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets, watermark } };
+  const isAssignedAlike = checkpoint.assignment === view.assignment || checkpoint.assignment === focus?.wholeAssignment;
+  const hasSameSources = isAssignedAlike && view.sources.every((id) => offsets.has(id));
+  if (hasSameSources && checkpoint.epoch >= view.staysFromEpoch) {
+    const kept = new Map([...offsets].filter(([id]) => view.sources.includes(id)));
+    return { kind: 'stays', checkpoint: { ...basis, epoch: checkpoint.epoch, offsets: kept, watermark } };
+  }
   if (!watermark || !view.sources.every((id) => watermark.sequences.has(id))) return reset('no-cut');
   if (watermark.epoch < view.movesFromEpoch) return reset('layout');
   const timeMs = Math.min(...[...offsets.values()].map((offset) => offset.timeMs));

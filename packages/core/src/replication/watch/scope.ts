@@ -1,3 +1,5 @@
+import { decidingPrefixOf, type PartitionBy } from '../../base/hash-tag.ts';
+
 /** The keys that a watcher follows: one key, or all that begin with a prefix. */
 export interface WatchScope {
   readonly text: string;
@@ -6,6 +8,11 @@ export interface WatchScope {
 
 export function isInScope(key: string, { text, isPrefix }: WatchScope): boolean {
   return isPrefix ? key.startsWith(text) : key === text;
+}
+
+/** Whether all keys of the scope have the same partition as its text. */
+export function isOfOnePartition({ text, isPrefix }: WatchScope, partitionBy: PartitionBy | undefined): boolean {
+  return !isPrefix || decidingPrefixOf(text, partitionBy) !== undefined;
 }
 
 /** Finds the watchers of a key. The time depends on how many lengths their prefixes have, and not on the number of watchers. */

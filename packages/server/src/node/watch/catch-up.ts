@@ -2,6 +2,7 @@ import type { StoreId } from '@meridian/core/base/ids';
 import {
   awaitsPartialExpiry,
   basisOf,
+  type Focus,
   isWalking,
   type ResetReason,
   stepFrom,
@@ -73,10 +74,10 @@ export class WatcherCatchUp {
   async #turn(watcher: Watcher): Promise<Next> {
     if (!watcher.takesEvents()) return 'blocked';
     const { views, pages } = this.#parts;
-    const view = views.of(watcher.namespace);
     const { scope } = watcher.asked;
+    const { view, focus } = views.of(watcher.namespace, scope);
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
-    const begun = await this.#begin(watcher, view, keys);
+    const begun = await this.#begin(watcher, view, keys, focus);
     if (!begun) return 'later';
     if (watcher.knownTo !== view.servers && view.of.mode === 'eventual' && awaitsPartialExpiry(begun.checkpoint))
       return this.#review(watcher, view, keys, begun);
@@ -118,10 +119,15 @@ export class WatcherCatchUp {
   }
 
   /** Finds the watcher's offsets in the sources of this view. Returns `undefined` if one of them has not answered. */
-  async #begin(watcher: Watcher, view: NamespaceView, keys: WantedKeys): Promise<WatchProgress | undefined> {
+  async #begin(
+    watcher: Watcher,
+    view: NamespaceView,
+    keys: WantedKeys,
+    focus?: Focus,
+  ): Promise<WatchProgress | undefined> {
     const { own } = watcher;
     if (typeof own === 'string') return this.#beginAnew(watcher, view, keys, own);
-    const step = stepFrom(own.checkpoint, view);
+    const step = stepFrom(own.checkpoint, view, focus);
     if (step.kind === 'reset') return this.#beginAnew(watcher, view, keys, step.reason);
     assertGoesOn(own.checkpoint, step, view);
     watcher.own = step.kind === 'stays' ? { ...own, checkpoint: step.checkpoint } : progressAt(step.checkpoint);

@@ -41,3 +41,18 @@ it.each([
     INVALID,
   );
 });
+
+it("fits into nginx's default of 8 KiB for a header or a URL, with 99 stores of which two regions are read", () => {
+  const ids = ['us-east', 'eu-central', 'ap-northeast'].flatMap((region) =>
+    Array.from({ length: 33 }, (_none, at) => `${region}-${at + 1}.${'x'.repeat(16)}`),
+  );
+  const sequence = 10 ** 12;
+  const offset = { sequence, timeMs: 2 * 10 ** 12, expiredUpTo: 0, untraced: 0, walkFrom: null };
+  const large = {
+    ...CHECKPOINT,
+    ids,
+    offsets: new Map(ids.slice(0, 66).map((id) => [id, offset])),
+    watermark: { epoch: 0, sequences: new Map(ids.map((id) => [id, sequence])) },
+  };
+  expect(cursors.textOf(large as never, TAG).length).toBeLessThan(7_000);
+});

@@ -11,7 +11,7 @@ import type { KeyEvent } from '../service/watch.ts';
 import type { WatcherCatchUp } from './catch-up.ts';
 import type { WantedKeys } from './page.ts';
 import { type FetchedPage, type PageEntry, type Pages, partsUntilMsOf } from './pages.ts';
-import { afterPage, offsetIn, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
+import { afterPage, offsetIn, progressAt, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
 import type { NamespaceView } from './views.ts';
 import type { Watcher } from './watcher.ts';
 
@@ -69,7 +69,8 @@ export class Feed {
 
   constructor(view: NamespaceView, progress: WatchProgress, parts: FeedParts) {
     this.view = view;
-    this.#progress = progress;
+    // The first watcher's watermark may have left out stores that hold the keys of those who join later.
+    this.#progress = view.unrelated ? progressAt({ ...progress.checkpoint, watermark: undefined }) : progress;
     this.#parts = parts;
   }
 

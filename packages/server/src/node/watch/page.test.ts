@@ -1,7 +1,9 @@
-import type { NamespaceId, RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
+import type { NamespaceId, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { withExtras } from '@meridian/core/protocol/extra-fields';
+import { REQUEST } from '@meridian/core/protocol/messages';
 import { EXPIRED, type SourceOffset } from '@meridian/core/replication/watch/offset';
 import { expect, it } from 'vitest';
-import { callOf, keysIn, pageIn, requestIn, resultOf, type WatchPage } from './page.ts';
+import { callOf, extrasOf, keysIn, pageIn, requestIn, resultOf, type WatchPage } from './page.ts';
 
 const OFFSET: SourceOffset = {
   sequence: 1 as Sequence,
@@ -13,16 +15,15 @@ const OFFSET: SourceOffset = {
 const STORE = 'us-1.a' as StoreId;
 
 it('asks another node for the same keys from the same offset', () => {
-  const asked = { namespace: 'shop.1' as NamespaceId, store: STORE, from: OFFSET, waitMs: 5 };
-  const { keys, ...arrived } = requestIn(
-    callOf({
-      ...asked,
-      keys: keysIn([
-        { text: 'a/', isPrefix: true },
-        { text: 'b', isPrefix: false },
-      ]),
-    }),
-  );
+  const unrelated = ['eu-2' as StoreName];
+  const asked = { namespace: 'shop.1' as NamespaceId, store: STORE, from: OFFSET, waitMs: 5, unrelated };
+  const scopes = [
+    { text: 'a/', isPrefix: true },
+    { text: 'b', isPrefix: false },
+  ];
+  const request = { ...asked, keys: keysIn(scopes) };
+  const call = callOf(request);
+  const { keys, ...arrived } = requestIn(call, withExtras([REQUEST, 1, 'watch', 100, call], extrasOf(request)));
   expect(arrived).toEqual(asked);
   expect(['a/1', 'b', 'b1'].filter(keys.has)).toEqual(['a/1', 'b']);
 });

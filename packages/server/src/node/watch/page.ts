@@ -1,5 +1,7 @@
-import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
+import type { NamespaceId, StoreId, StoreName } from '@meridian/core/base/ids';
 import { WATCH, type WatchCall, type WatchOffset, type WatchResult } from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras, extraOf, unrelatedStores } from '@meridian/core/protocol/extra-fields';
+import type { Request } from '@meridian/core/protocol/messages';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
@@ -20,6 +22,8 @@ export interface PageRequest {
   readonly from: SourceOffset | null;
   /** How long to wait if there is nothing new. */
   readonly waitMs: number;
+  /** Stores that hold none of the keys. The page's watermark and staleness need not cover their writes. */
+  readonly unrelated?: readonly StoreName[] | undefined;
 }
 
 export interface PageRow extends RowOffset {
@@ -55,9 +59,14 @@ export function callOf({ namespace, store, keys, from, waitMs }: PageRequest): W
   return [WATCH, namespace, store, scopes, from && sentOffset(from), waitMs];
 }
 
-export function requestIn([, namespace, store, scopes, from, waitMs]: WatchCall): PageRequest {
+export function extrasOf({ unrelated }: PageRequest): Extras {
+  return unrelated?.length ? [[EXTRA.unrelated, unrelated]] : [];
+}
+
+export function requestIn([, namespace, store, scopes, from, waitMs]: WatchCall, request: Request): PageRequest {
   const keys = keysIn(scopes.map(([text, isPrefix]) => ({ text, isPrefix })));
-  return { namespace, store, keys, from: from && offsetIn(from), waitMs };
+  const unrelated = extraOf(request, EXTRA.unrelated, unrelatedStores);
+  return { namespace, store, keys, from: from && offsetIn(from), waitMs, unrelated };
 }
 
 export function resultOf({

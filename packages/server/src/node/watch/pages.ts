@@ -15,7 +15,7 @@ import { within } from '../runtime/timing.ts';
 import type { SeenValue } from '../service/key-values.ts';
 import type { KeyEvent } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
-import { callOf, type PageRequest, pageIn, type WantedKeys, type WatchPage } from './page.ts';
+import { callOf, extrasOf, type PageRequest, pageIn, type WantedKeys, type WatchPage } from './page.ts';
 import { partialEndsOf } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
@@ -73,7 +73,8 @@ export class Pages {
     waitMs = 0,
   ): Promise<FetchedPage | undefined> {
     const askedAtMs = this.#context.sleeps.uptimeMs();
-    const page = await this.#ask({ namespace: view.namespace, store: source, keys, from, waitMs }).catch(
+    const { namespace, unrelated } = view;
+    const page = await this.#ask({ namespace, store: source, keys, from, waitMs, unrelated }).catch(
       (error: unknown) => {
         const level = error instanceof BrokenInvariant ? 'error' : 'debug';
         this.#context.log[level]({ source, reason: (error as Error).message }, 'no page for watchers');
@@ -97,7 +98,7 @@ export class Pages {
     const peer = peers.ofStore(name);
     if (!peer) throw noneInTime();
     const timeout = { timeoutMs: timeoutMs + (peer.rttMs ?? 0) };
-    return pageIn(await calls.call(peer.node, 'watch', timeout, callOf(request), watchResult));
+    return pageIn(await calls.call(peer.node, 'watch', timeout, callOf(request), watchResult, extrasOf(request)));
   }
 
   /** Shows the rows as a read would. Those of other keys are left out, and so are those of which another store is the source. */

@@ -75,8 +75,12 @@ function assertContinues({ checkpoint }: WatchProgress, { source, from, reset, s
   invariant(shownAtMs >= offset.timeMs - 1, 'rule 4 of watch: what has expired for a watcher is not shown to it again');
 }
 
-/** A node that has just started has no watermark yet. The watcher's own still holds then, because it has only gone on from there. */
+/**
+ * A node that has just started has no watermark yet, or only a part of it. The watcher's own still holds then, because it has only gone on
+ * from there.
+ */
 function newerOf(before: Watermark | undefined, now: Watermark): Watermark {
+  if (before?.epoch === now.epoch) return { ...now, sequences: new Map([...before.sequences, ...now.sequences]) };
   return before && now.sequences.size === 1 && before.sequences.size > 1 ? before : now;
 }
 

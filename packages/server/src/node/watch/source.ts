@@ -12,7 +12,7 @@ import type { StoreCommit } from '../../ports/store.ts';
 import { notReady } from '../runtime/errors.ts';
 import type { WatchLimits } from '../runtime/limits.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
-import { stalenessMs } from '../store/freshness/staleness.ts';
+import { isWrittenByReplicasOnly, stalenessMsIn } from '../store/freshness/staleness.ts';
 import { untracedRemovalMs } from '../store/notes/removed-notes.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 import type { Strong } from '../strong/strong.ts';
@@ -23,7 +23,7 @@ import type { UnshownValues } from './unshown-values.ts';
 import type { Watermarks } from './watermarks.ts';
 
 type Dependencies = Clocks &
-  Pick<NodeContext, 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'sleeps' | 'status' | 'store'>;
+  Pick<NodeContext, 'bootstrap' | 'catalog' | 'localStore' | 'lostKeys' | 'peers' | 'sleeps' | 'status' | 'store'>;
 
 /** The clocks of two nodes differ by less than this. An offset that is further ahead comes from a clock that was wrong. */
 const CLOCKS_APART_MS = 5_000;
@@ -152,11 +152,11 @@ export class WatchSource {
     // What the page vouches for must be found before it is read.
     const before = {
       clockMs: clusterClock.wallMs(),
-      watermark: this.#watermarks.of(namespace),
+      watermark: this.#watermarks.of(namespace, request.unrelated),
       epoch: catalog.layout.epoch,
       waitedMs: Math.floor(clock.monotonicMs() - beganAtMs),
       stalenessMs:
-        namespace.mode === 'strong' ? this.#unshown.stalenessMs(request) : stalenessMs(this.#context, namespace.id),
+        namespace.mode === 'strong' ? this.#unshown.stalenessMs(request) : this.#stalenessMs(namespace, request),
     };
     const found = await this.#rows.after(request, from, before.clockMs);
     // And what was removed must be looked at afterwards.
@@ -179,6 +179,13 @@ export class WatchSource {
       to: next ? offsetBefore(next, { ...from, untraced: to.untraced }, to) : to,
       isComplete: found.isComplete && !next,
     };
+  }
+
+  #stalenessMs(namespace: Namespace, { unrelated }: PageRequest): number | null {
+    if (!unrelated?.length || !isWrittenByReplicasOnly(this.#context, namespace))
+      return stalenessMsIn(this.#context, namespace);
+    const writers = this.#context.peers.otherStores().flatMap(([name]) => (unrelated.includes(name) ? [] : [name]));
+    return stalenessMsIn(this.#context, namespace, writers);
   }
 
   #whyReset(

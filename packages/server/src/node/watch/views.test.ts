@@ -4,6 +4,8 @@ import { WELL } from '../cluster/grade.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { Views } from './views.ts';
 
+const ALL = { text: '', isPrefix: true };
+
 /** The views of a node in the region us. Each region has one store, and eu is nearer than ap. */
 function inThreeRegions() {
   const [clock, status, down] = [
@@ -25,7 +27,7 @@ function inThreeRegions() {
         replicasAt: () => stores,
         layout: { isRetired: () => false },
       },
-      placement: { allStores: () => stores, layout: { regions: stores } },
+      placement: { allStores: () => stores, layout: { regions: stores }, regionOfStore: (name) => name },
       peers: {
         own: { links: WELL },
         ofStore: (name) => ({ storeId: `${name}.a`, isBootstrapped: true }),
@@ -35,7 +37,7 @@ function inThreeRegions() {
       },
     }),
   );
-  return { clock, status, down, views, source: () => views.of('shop').sources.join() };
+  return { clock, status, down, views, source: () => views.of('shop', ALL).view.sources.join() };
 }
 
 it('passes over a store for three seconds once it has given no page for one', () => {
@@ -59,11 +61,11 @@ it('waits a moment for its own store, and then stays with another region while t
   expect(source).toThrow('just started');
   clock.nowMs = 3_000;
   down.add('eu');
-  const view = views.of('shop');
+  const { view } = views.of('shop', ALL);
   down.clear();
   expect(source()).toBe('ap.a');
-  expect(views.of('shop')).toBe(view);
+  expect(views.of('shop', ALL).view).toBe(view);
   down.add('eu').add('ap');
-  expect(source).toThrow('No region');
-  expect(() => views.of('other')).toThrow(expect.objectContaining({ code: 'NAMESPACE_NOT_FOUND' }));
+  expect(source).toThrow('stored only on ap, eu, us');
+  expect(() => views.of('other', ALL)).toThrow(expect.objectContaining({ code: 'NAMESPACE_NOT_FOUND' }));
 });

@@ -1,18 +1,22 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { type RecordKey, type RegionName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { type RecordKey, recordKey, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
-import type { View } from '@meridian/core/replication/watch/checkpoint';
-import { AWAY, type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
+import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
+import { chooseSources } from '@meridian/core/cluster/placement/sources';
+import { FOCUSED_WATCHES_SINCE } from '@meridian/core/protocol/protocol';
+import type { Focus, View } from '@meridian/core/replication/watch/checkpoint';
+import { isOfOnePartition, type WatchScope } from '@meridian/core/replication/watch/scope';
+import { type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
+import { noSourceReached } from '../runtime/errors.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { ensureMayRead } from '../store/health/readiness.ts';
 
 export type ViewDependencies = Pick<
   NodeContext,
-  'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'peers' | 'placement' | 'self' | 'status' | 'store'
+  'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'peers' | 'placement' | 'self' | 'status' | 'store' | 'upgrade'
 >;
 
 /** A store that has given no page for this long is passed over for a while, although its node seems to be well. */
@@ -30,21 +34,31 @@ export interface NamespaceView extends View {
   readonly sourceOf: (key: RecordKey) => StoreId;
   /** Names the sources and the processes that answer for them. It changes when one of these may have restarted. */
   readonly servers: string;
+  /** Only in a view for watchers of one partition each: the absent stores that hold none of their keys, and so must not hold them up. */
+  readonly unrelated?: readonly StoreName[];
 }
 
-interface Known {
-  readonly view: NamespaceView;
-  readonly region: RegionName;
-  /** All that the view was made from. */
+/** The sources of one namespace at the moment. */
+interface Sourcing {
+  readonly namespace: Namespace;
+  /** All that this was made from. */
   readonly state: string;
+  readonly ids: readonly StoreId[];
+  /** The source of each partition that has one. */
+  readonly assigned: readonly (StoreId | undefined)[];
+  readonly absent: readonly StoreName[];
+  /** The view of all partitions, unless one has no source. */
+  readonly whole: NamespaceView | undefined;
+  /** The views of single partitions. Partitions share one if they have the same source and the same absent replicas. */
+  readonly focused: Map<string, NamespaceView>;
 }
 
-/** Chooses the stores that the watchers of a namespace read: those of the nearest region that has all keys. */
+/** Chooses the stores that the watchers of a namespace read: for each partition, its nearest fit replica. */
 export class Views {
   readonly #context: ViewDependencies;
   readonly #startedAtMs: number;
   readonly #hadData: boolean;
-  readonly #byName = new Map<string, Known>();
+  readonly #byName = new Map<string, Sourcing>();
   readonly #failingSinceMs = new Map<StoreName, number>();
   readonly #shunnedUntilMs = new Map<StoreName, number>();
 
@@ -59,10 +73,44 @@ export class Views {
   }
 
   /**
-   * Returns the same object for as long as nothing changes for watchers.
+   * How a watcher of these keys reads the namespace. The view is the same object for as long as nothing changes for its watchers.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
-  of(name: string): NamespaceView {
+  of(name: string, scope: WatchScope): { readonly view: NamespaceView; readonly focus?: Focus } {
+    const { catalog, upgrade } = this.#context;
+    const sourcing = this.#sourcingOf(name);
+    const { namespace, assigned, whole } = sourcing;
+    const isFocused =
+      catalog.hasRegionOfSeveralStores &&
+      isOfOnePartition(scope, namespace.partitionBy) &&
+      upgrade.isOn(FOCUSED_WATCHES_SINCE);
+    if (!isFocused && whole) return { view: whole };
+    const partition = isFocused
+      ? catalog.partitionIn(namespace, recordKey(namespace.id, scope.text))
+      : (assigned.indexOf(undefined) as Partition);
+    const replicas = catalog.replicasAt(namespace, partition, this.#servingSide());
+    const source = assigned[partition];
+    if (!source) throw noSourceReached(replicas);
+    const names = catalog.change ? undefined : replicas.map(({ store }) => store);
+    const unrelated = names ? sourcing.absent.filter((store) => !names.includes(store)) : [];
+    const title = titleOf([source], unrelated);
+    const view = sourcing.focused.get(title) ?? { ...this.#viewOf(namespace, sourcing.ids, [source]), unrelated };
+    sourcing.focused.set(title, view);
+    return { view, focus: { replicas: names, wholeAssignment: whole?.assignment } };
+  }
+
+  /** Whether watchers still read their namespace in this way. */
+  isCurrent(view: NamespaceView): boolean {
+    try {
+      const { whole, focused } = this.#sourcingOf(view.of.name);
+      return view === whole || view === focused.get(titleOf(view.sources, view.unrelated));
+    } catch (error) {
+      if (error instanceof MeridianError) return false;
+      throw error;
+    }
+  }
+
+  #sourcingOf(name: string): Sourcing {
     const { catalog, placement, status, clock } = this.#context;
     ensureMayRead(this.#context);
     if (!status.mayVote && clock.monotonicMs() - this.#startedAtMs < STARTING_MS)
@@ -77,12 +125,17 @@ export class Views {
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
     const state = `${catalog.fingerprint} ${ids.join()} ${this.#serversOf(usable)} ${usable.map((id) => this.#gradeOf(storeNameOf(id))).join()}`;
-    if (before?.state === state) return before.view;
-    const [region, assigned] = this.#assign(namespace, usable, before?.region);
-    const view = this.#viewOf(namespace, ids, assigned);
-    const kept = before && isSame(before.view, view) ? before.view : view;
-    this.#byName.set(name, { view: kept, region, state });
-    return kept;
+    if (before?.state === state) return before;
+    const assigned = this.#assign(namespace, usable, before);
+    const present = new Set(usable.map(storeNameOf));
+    const absent = stores.map((store) => store.name).filter((store) => !present.has(store));
+    const made = assigned.every((id) => id !== undefined) ? this.#viewOf(namespace, ids, assigned) : undefined;
+    const isUnchanged = made !== undefined && before?.whole !== undefined && isSame(before.whole, made);
+    const keepsFocused = isUnchanged && before.absent.join() === absent.join();
+    const focused = keepsFocused ? before.focused : new Map<string, NamespaceView>();
+    const sourcing = { namespace, state, ids, assigned, absent, whole: isUnchanged ? before.whole : made, focused };
+    this.#byName.set(name, sourcing);
+    return sourcing;
   }
 
   onPage(id: StoreId): void {
@@ -126,41 +179,23 @@ export class Views {
   }
 
   /** Finds the source of each partition. Among other regions than its own, a node stays with the one that it has, to avoid moves. */
-  #assign(
-    namespace: Namespace,
-    usable: readonly StoreId[],
-    before?: RegionName,
-  ): readonly [RegionName, readonly StoreId[]] {
+  #assign(namespace: Namespace, usable: readonly StoreId[], before?: Sourcing): readonly (StoreId | undefined)[] {
     const { placement, peers, self, catalog } = this.#context;
-    const distance = (region: RegionName): number =>
-      region === self.region ? -2 : region === before ? -1 : peers.rttMs(region);
-    const holding = placement.layout.regions
-      .map(({ name }) => name)
-      .filter((name) => replicasPerRegion(namespace, name) > 0);
     const idOf = new Map(usable.map((id) => [storeNameOf(id), id]));
-    const side = this.#servingSide();
     const grades = new Map([...idOf.keys()].map((name) => [name, this.#gradeOf(name)]));
-    for (const gradeMax of peers.own.links === WELL ? [SLOW, VERY_SLOW] : [VERY_SLOW]) {
-      for (const region of holding.toSorted((one, other) => distance(one) - distance(other))) {
-        const assigned: StoreId[] = [];
-        while (assigned.length < PARTITIONS) {
-          const replicas = catalog.replicasAt(namespace, assigned.length as Partition, side);
-          const upTo = (grade: number) =>
-            replicas.find((one) => one.region === region && (grades.get(one.store) ?? AWAY) <= grade);
-          const source = upTo(WELL) ?? upTo(gradeMax);
-          if (!source) break;
-          assigned.push(idOf.get(source.store) as StoreId);
-        }
-        if (assigned.length === PARTITIONS) return [region, assigned];
-      }
-    }
-    throw new MeridianError(
-      'REPLICA_UNAVAILABLE',
-      'No region whose stores hold the whole namespace can be reached. Try again later.',
-      {
-        missingRegions: holding,
-      },
-    );
+    const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
+    const side = this.#servingSide();
+    return ALL_PARTITIONS.map((partition) => {
+      const former = before?.assigned[partition];
+      const formerRegion = former && placement.regionOfStore(storeNameOf(former));
+      const [source] = chooseSources(catalog.replicasAt(namespace, partition, side), {
+        rankOf: (store) => grades.get(store) ?? Number.POSITIVE_INFINITY,
+        rankBorne: peers.own.links === WELL ? SLOW : VERY_SLOW,
+        distanceOf: (region) =>
+          region === self.region ? -2 : region === formerRegion ? -1 : (distances.get(region) as number),
+      });
+      return source && idOf.get(source.store);
+    });
   }
 
   /** Watchers stay with the old layout for as long as it decides anything. */
@@ -195,6 +230,10 @@ export class Views {
         assigned[sources.length === 1 ? 0 : partitionOf(hashes.text, key, namespace.partitionBy)] as StoreId,
     };
   }
+}
+
+function titleOf(sources: readonly StoreId[], unrelated: readonly StoreName[] = []): string {
+  return [...sources, ...unrelated].join();
 }
 
 function isSame(one: NamespaceView, other: NamespaceView): boolean {

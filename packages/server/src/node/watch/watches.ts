@@ -61,7 +61,7 @@ interface WatchParts extends UnshownParts {
  */
 export class Watches implements WatchService {
   readonly calls: CallHandlers<typeof WATCH> = {
-    [WATCH]: async (call) => resultOf(await this.#source.page(requestIn(call))),
+    [WATCH]: async (call, _from, request) => resultOf(await this.#source.page(requestIn(call, request))),
   };
   readonly #context: Dependencies;
   readonly #parts: WatchParts;
@@ -117,7 +117,7 @@ export class Watches implements WatchService {
       pages,
       catchUp,
       watchersInTurn: limits.watchersInTurn,
-      isCurrent: (view) => this.#isCurrent(view),
+      isCurrent: (view) => views.isCurrent(view),
       onEnd: (feed) => this.#feeds.delete(feed.view),
     };
   }
@@ -132,7 +132,7 @@ export class Watches implements WatchService {
     await this.#parts.namespaces.find(namespace, options);
     const checkpoint =
       cursor && cursor !== 'now' ? cursors.open(cursor, cursors.tagOf(namespace, asked.scope)) : undefined;
-    this.#views.of(namespace);
+    this.#views.of(namespace, asked.scope);
     if (asked.reachAbove !== undefined && this.#reachIn(namespace) <= asked.reachAbove)
       throw new MeridianError(
         'REPLICA_UNAVAILABLE',
@@ -218,22 +218,13 @@ export class Watches implements WatchService {
     if (!running) feed.start();
   }
 
-  #isCurrent(view: NamespaceView): boolean {
-    try {
-      return this.#views.of(view.of.name) === view;
-    } catch (error) {
-      if (error instanceof MeridianError) return false;
-      throw error;
-    }
-  }
-
   onCommit(commit: StoreCommit): void {
     this.#source.onCommit(commit);
   }
 
   onTick(): void {
     this.#watermarks.onTick();
-    for (const feed of this.#feeds.values()) if (!this.#isCurrent(feed.view)) feed.end();
+    for (const feed of this.#feeds.values()) if (!this.#views.isCurrent(feed.view)) feed.end();
     if (this.#seats.taken > 0 && !this.#isTicking)
       inBackground(this.#context.log, 'telling watchers of progress', this.#tellProgress());
   }

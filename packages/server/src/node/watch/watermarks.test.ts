@@ -3,6 +3,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { describe, expect, it } from 'vitest';
 import { UNFLAGGED_MS } from '../runtime/limits.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
+import { replicasOn } from '../store/catalog/replicas.testing.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { Watermarks } from './watermarks.ts';
@@ -28,10 +29,18 @@ function tracking(situation: Partial<typeof USUAL>) {
       sleeps: new Sleeps(clock),
       store,
       unstreamed: () => own,
-      catalog: { all: () => [] },
+      self: { store: 'us' },
+      bootstrap: { isBootstrapped: () => isOwnBootstrapped },
+      catalog: { layout: { epoch: 0 }, replicaListsIn: () => [replicasOn('us', 'eu')] },
       status: statusWith(() => ({ isBootstrapped: isOwnBootstrapped })),
-      placement: { layout: { regions: [{ name: 'eu' }] } },
-      peers: { all: () => [peer], otherStores: () => [['eu', [peer]]], ofStore: () => peer, sharingStore: () => [] },
+      peers: {
+        all: () => [peer],
+        otherStores: () => [['eu', [peer]]],
+        ofStore: () => peer,
+        nodesOf: (name) => (name === 'eu' ? [peer] : []),
+        sharesStore: () => false,
+        sharingStore: () => [],
+      },
     }),
   );
   watermarks.onTick();

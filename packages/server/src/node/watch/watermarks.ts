@@ -1,118 +1,139 @@
-import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import type { Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { storesBeside } from '@meridian/core/cluster/placement/sources';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer, Unstreamed } from '../cluster/peer.ts';
 import { PING_MS, UNFLAGGED_MS } from '../runtime/limits.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
-import { type NamespaceKind, stalenessMsIn } from '../store/freshness/staleness.ts';
+import { isWrittenByReplicasOnly, stalenessMsIn } from '../store/freshness/staleness.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'catalog' | 'clock' | 'peers' | 'placement' | 'sleeps' | 'status' | 'store' | 'unstreamed'
+  'bootstrap' | 'catalog' | 'clock' | 'peers' | 'self' | 'sleeps' | 'status' | 'store' | 'unstreamed'
 >;
 
 /** A report can wait for twice `UNFLAGGED_MS` if the store lags. This keeps more reports than are taken in that time. */
 const REPORTS_MAX = (3 * UNFLAGGED_MS) / PING_MS;
-/** These are always tracked. Their watermarks hold for fewer regions too, so a new namespace has one at once. */
-const EVERYWHERE = {
-  eventual: { mode: 'eventual', placement: 'all' },
-  strong: { mode: 'strong', placement: 'all' },
-} as const;
 
-interface Tracked {
-  /** Stands for all namespaces that have this mode and these regions. */
-  readonly namespace: NamespaceKind;
-  /** The sequences that the peers had reported by some recent moments, the oldest first. */
-  reports: { readonly atMs: number; readonly sequences: VersionVector }[];
-  watermark: VersionVector;
+/** The sequences that the other stores had reported by some moment. */
+interface Report {
+  readonly atMs: number;
+  readonly sequences: ReadonlyMap<StoreName, readonly [StoreId, Sequence]>;
 }
 
+/** Stands for a store with which this one has never been caught up. */
+const NO_REPORT: Report = { atMs: Number.NEGATIVE_INFINITY, sequences: new Map() };
+
+/** Serves all namespaces of one mode. */
+interface Tracked {
+  /** The recent ones, the oldest first. */
+  readonly reports: readonly Report[];
+  /** For each store, the last report by whose time this store has all writes of that store. */
+  readonly counted: ReadonlyMap<StoreName, Report>;
+}
+
+const UNTRACKED: Tracked = { reports: [], counted: new Map() };
+
 /**
- * Finds the *watermark* of this store: for each other store, a sequence up to which this one has all that the other has. A watcher that has
- * read this store to its end can go on at any other store from there.
+ * Finds the *watermark* of this store: for each other store, a sequence up to which this one has all that the other has of their common
+ * keys. A watcher that has read this store to its end can go on at any other store from there.
  *
- * The sequences come from pings. They count once this store has merged all writes that any store had made by a later time. Claims would not
- * do, because a store's index also has the writes of others, and ones that its claims do not cover yet.
+ * The sequences come from pings. They count once this store has merged all writes of those keys that any store had made by a later time.
+ * Claims would not do, because a store's index also has the writes of others, and ones that its claims do not cover yet.
  */
 export class Watermarks {
   readonly #context: Dependencies;
-  #byKind = new Map<string, Tracked>();
-  #definitions: number | undefined;
+  #byMode: Record<Namespace['mode'], Tracked> = { eventual: UNTRACKED, strong: UNTRACKED };
+  /** The results of `of` since the last tick. */
+  readonly #found = new Map<string, VersionVector>();
   #storeId: StoreId | undefined;
 
   constructor(context: Dependencies) {
     this.#context = context;
   }
 
-  of(namespace: Namespace): VersionVector {
-    const isOfThisDisk = this.#storeId === this.#context.store.id;
-    return (isOfThisDisk && this.#trackedFor(namespace)?.watermark) || EMPTY_VECTOR;
+  /** With `unrelated`, the watermark holds only for keys that none of these stores holds. */
+  of(namespace: Namespace, unrelated: readonly StoreName[] = []): VersionVector {
+    const { catalog, store } = this.#context;
+    if (this.#storeId !== store.id) return EMPTY_VECTOR;
+    const title = `${namespace.id} ${catalog.layout.epoch} ${unrelated.join()}`;
+    const watermark = this.#found.get(title) ?? this.#find(namespace, unrelated);
+    this.#found.set(title, watermark);
+    return watermark;
   }
 
-  #trackedFor(namespace: NamespaceKind): Tracked | undefined {
-    return this.#byKind.get(this.#kindOf(namespace)) ?? this.#byKind.get(this.#kindOf(EVERYWHERE[namespace.mode]));
+  #find(namespace: Namespace, unrelated: readonly StoreName[]): VersionVector {
+    const { catalog, peers, self } = this.#context;
+    const { counted } = this.#byMode[namespace.mode];
+    const oldestFor = (writers: readonly StoreName[]): Report =>
+      oldestOf([self.store, ...writers].map((name) => counted.get(name) ?? NO_REPORT));
+    const others = peers
+      .otherStores()
+      .flatMap(([name, [node]]) => (node && replicasPerRegion(namespace, node.region) > 0 ? [name] : []));
+    if (!isWrittenByReplicasOnly(this.#context, namespace)) {
+      const { sequences } = oldestFor(others);
+      return vectorIn(others.map((name) => sequences.get(name)));
+    }
+    const own = catalog.replicaListsIn(namespace).filter((list) => list.some(({ store }) => store === self.store));
+    const writersWith = (other: StoreName) => storesBeside(own, other).filter((name) => !unrelated.includes(name));
+    return vectorIn(others.map((name) => oldestFor(writersWith(name)).sequences.get(name)));
   }
 
   onTick(): void {
-    const { catalog, store, status } = this.#context;
-    if (this.#definitions !== catalog.fingerprint || this.#storeId !== store.id) this.#trackAll();
+    const { clock, store, status } = this.#context;
     const own = status.mayVote ? this.#context.unstreamed() : { records: true, registers: true };
-    for (const tracked of this.#byKind.values()) this.#advance(tracked, own);
-  }
-
-  #trackAll(): void {
-    const { catalog, store } = this.#context;
-    if (this.#storeId !== store.id) this.#byKind.clear();
-    this.#definitions = catalog.fingerprint;
+    const report = { atMs: clock.monotonicMs(), sequences: this.#reported() };
+    const advanced = (mode: Namespace['mode']): Tracked =>
+      this.#advanced(this.#storeId === store.id ? this.#byMode[mode] : UNTRACKED, mode, own, report);
+    this.#byMode = { eventual: advanced('eventual'), strong: advanced('strong') };
     this.#storeId = store.id;
-    this.#byKind = new Map(
-      [...catalog.all(), ...Object.values(EVERYWHERE)].map((namespace) => [
-        this.#kindOf(namespace),
-        { reports: [], watermark: EMPTY_VECTOR, ...this.#trackedFor(namespace), namespace },
-      ]),
-    );
+    this.#found.clear();
   }
 
-  #kindOf(namespace: NamespaceKind): string {
-    const regions = this.#context.placement.layout.regions.filter(({ name }) => replicasPerRegion(namespace, name) > 0);
-    return [namespace.mode, ...regions.map(({ name }) => name)].join(' ');
-  }
-
-  #advance(tracked: Tracked, own: Unstreamed): void {
-    const { peers, clock } = this.#context;
-    const { namespace } = tracked;
-    const isStrong = namespace.mode === 'strong';
+  #advanced({ reports, counted }: Tracked, mode: Namespace['mode'], own: Unstreamed, latest: Report): Tracked {
+    const { peers, self } = this.#context;
+    const isStrong = mode === 'strong';
     const isInDoubt = ({ records, registers }: Unstreamed): boolean => records || (isStrong && registers);
     const isOfDoubt = (peer: Peer): boolean => peer.isUp && isInDoubt(peer.unstreamed);
-    if (isInDoubt(own) || [...peers.all()].some(isOfDoubt)) {
-      tracked.reports = [];
-      return;
-    }
-    const nowMs = clock.monotonicMs();
-    const freshAtMs = nowMs - (stalenessMsIn(this.#context, namespace) ?? Number.POSITIVE_INFINITY);
+    if (isInDoubt(own) || [...peers.all()].some(isOfDoubt)) return { reports: [], counted };
+    const nowMs = latest.atMs;
     // A stream carries a chosen value only once it is flagged. A node that takes longer than this for it says so in its pings.
     const marginMs = isStrong ? UNFLAGGED_MS : 0;
-    const counted = tracked.reports.findLastIndex(({ atMs }) => atMs + marginMs < freshAtMs);
-    const report = tracked.reports[counted];
-    invariant(
-      !isStrong || !report || report.atMs + UNFLAGGED_MS < nowMs,
-      'rule 7 of watch: the watermark of a strong namespace waits until chosen values are flagged',
-    );
-    tracked.watermark = report?.sequences ?? tracked.watermark;
-    const waiting = tracked.reports.slice(counted + 1).slice(-REPORTS_MAX);
-    tracked.reports = [...waiting, { atMs: nowMs, sequences: this.#reported(namespace) }];
+    const countedFor = (name: StoreName): Report => {
+      const behindMs = stalenessMsIn(this.#context, { mode, placement: 'all' }, [name]);
+      const freshAtMs = nowMs - (behindMs ?? Number.POSITIVE_INFINITY);
+      const report = reports.findLast(({ atMs }) => atMs + marginMs < freshAtMs);
+      invariant(
+        !isStrong || !report || report.atMs + UNFLAGGED_MS < nowMs,
+        'rule 7 of watch: the watermark of a strong namespace waits until chosen values are flagged',
+      );
+      // A store that has just joined had made no writes by the time of the earlier reports.
+      return report ?? counted.get(name) ?? oldestOf([...counted.values()]);
+    };
+    const names = [self.store, ...peers.otherStores().map(([name]) => name)];
+    return {
+      reports: [...reports.slice(-REPORTS_MAX), latest],
+      counted: new Map(names.map((name) => [name, countedFor(name)])),
+    };
   }
 
-  #reported(namespace: NamespaceKind): VersionVector {
+  #reported(): Report['sequences'] {
     const { peers } = this.#context;
-    const sequences = new Map<StoreId, Sequence>();
+    const sequences = new Map<StoreName, readonly [StoreId, Sequence]>();
     for (const [name] of peers.otherStores()) {
       const peer = peers.ofStore(name);
-      if (peer?.storeId && peer.isBootstrapped && replicasPerRegion(namespace, peer.region) > 0)
-        sequences.set(peer.storeId, peer.sequence);
+      if (peer?.storeId && peer.isBootstrapped) sequences.set(name, [peer.storeId, peer.sequence]);
     }
     return sequences;
   }
+}
+
+function oldestOf(reports: readonly Report[]): Report {
+  return reports.reduce((one, other) => (other.atMs < one.atMs ? other : one), reports[0] ?? NO_REPORT);
+}
+
+function vectorIn(entries: readonly (readonly [StoreId, Sequence] | undefined)[]): VersionVector {
+  return new Map(entries.filter((entry) => entry !== undefined));
 }
