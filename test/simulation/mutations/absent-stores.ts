@@ -88,4 +88,9 @@ export const ABSENT_STORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('watch-absent-stores', 'watchesOfTagsWithStoreDownInEachRegion'),
   },
+  'watcher-moves-to-starting-store': {
+    rule: 'a store that is back becomes a source only once it gives pages',
+    edits: [{ file: `${NODE}/watch/views.ts`, find: 'isReturning && before', replacement: 'false && before' }],
+    foundBy: scenario('watch-absent-stores', 'watcherOutlastsOutageOfSource'),
+  },
 };

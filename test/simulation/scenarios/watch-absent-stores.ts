@@ -77,7 +77,11 @@ export function watcherOutlastsOutageOfSource(): Promise<void> {
     cluster.crash('us-2');
     const removed = orderAt(orders, 'us-1');
     await remove(cluster, removed);
+    // It needs some seconds to verify its disk, because it reaches only us-1 at first.
+    for (const { name } of cluster.simulated.members) if (!name.startsWith('us')) cluster.split('us-2', name);
     await cluster.start('us-2');
+    await cluster.time.sleep(2_000);
+    cluster.heal();
     await cluster.settle();
     deepStrictEqual(watcher.resets, ['start']);
     deepStrictEqual(watcher.keys, new Set(orders.filter((order) => order !== removed).map(({ key }) => key)));

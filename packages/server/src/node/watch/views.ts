@@ -10,6 +10,7 @@ import { isOfOnePartition, type WatchScope } from '@meridian/core/replication/wa
 import { type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { noSourceReached } from '../runtime/errors.ts';
+import { PING_MS } from '../runtime/limits.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
 import type { NodeContext } from '../store/context.ts';
 import { ensureMayRead } from '../store/health/readiness.ts';
@@ -24,6 +25,8 @@ const FAILING_MS = 1_000;
 const SHUNNED_MS = 3_000;
 /** A node that has just started may count on its own store in a moment. Two moves in that time, away and back, would cause a reset. */
 const STARTING_MS = 3_000;
+/** A peer that has been connected for this long has said in a ping whether it is still verifying its disk. */
+const RETURNING_MS = 2 * PING_MS;
 /** After a restart, a store normally needs less than this to get what it has missed, and to learn which of its values are chosen. */
 const RESTARTING_MS = 5_000;
 /** The phases `switched`, `cleaning` and `stable` of one change come before the first of the next. */
@@ -124,7 +127,7 @@ export class Views {
     const stores = placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
-    const state = `${catalog.fingerprint} ${ids.join()} ${this.#serversOf(usable)} ${usable.map((id) => this.#gradeOf(storeNameOf(id))).join()}`;
+    const state = `${catalog.fingerprint} ${ids.join()} ${this.#serversOf(usable)} ${usable.map((id) => this.#gradeOf(id, before)).join()}`;
     if (before?.state === state) return before;
     const assigned = this.#assign(namespace, usable, before);
     const present = new Set(usable.map(storeNameOf));
@@ -165,10 +168,13 @@ export class Views {
   }
 
   /** A move has its cost, so a missed ping is no reason for one. Nor does a node leave its own store for being slow. */
-  #gradeOf(name: StoreName): Grade {
-    const { self, peers } = this.#context;
-    const peer = name === self.store ? undefined : peers.ofStore(name);
-    return peer ? peers.pastGradeOf(peer) : WELL;
+  #gradeOf(id: StoreId, before: Sourcing | undefined): Grade {
+    const { self, peers, clock } = this.#context;
+    const peer = storeNameOf(id) === self.store ? undefined : peers.ofStore(storeNameOf(id));
+    if (!peer) return WELL;
+    // A store that is just back gives no pages yet. Watchers that moved to it would soon move again, and that causes a reset.
+    const isReturning = peer.state === 'verifying' || clock.monotonicMs() - peer.upAtMs < RETURNING_MS;
+    return isReturning && before && !before.assigned.includes(id) ? VERY_SLOW : peers.pastGradeOf(peer);
   }
 
   #isUsable(name: StoreName): boolean {
@@ -182,7 +188,7 @@ export class Views {
   #assign(namespace: Namespace, usable: readonly StoreId[], before?: Sourcing): readonly (StoreId | undefined)[] {
     const { placement, peers, self, catalog } = this.#context;
     const idOf = new Map(usable.map((id) => [storeNameOf(id), id]));
-    const grades = new Map([...idOf.keys()].map((name) => [name, this.#gradeOf(name)]));
+    const grades = new Map(usable.map((id) => [storeNameOf(id), this.#gradeOf(id, before)]));
     const distances = new Map(placement.layout.regions.map(({ name }) => [name, peers.rttMs(name)]));
     const side = this.#servingSide();
     return ALL_PARTITIONS.map((partition) => {
