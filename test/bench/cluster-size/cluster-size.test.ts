@@ -9,11 +9,12 @@ import { shapeOf } from './shape.ts';
 
 /** Counts that depend on when timers fire have a margin of about a tenth. */
 const AT_MOST: Readonly<Record<keyof Counts | 'loadedPutMessages', readonly [at3: number, at27: number]>> = {
-  rowBytes: [300, 1_300],
-  tokenCharacters: [440, 1_080],
-  loadedPutMessages: [1.05, 4.2],
-  promptSyncs: [7, 79],
-  allSyncs: [7, 79],
+  rowBytes: [330, 175],
+  earlyRowBytes: [330, 1_080],
+  tokenCharacters: [440, 640],
+  loadedPutMessages: [1.05, 1.2],
+  promptSyncs: [7, 4],
+  allSyncs: [7, 33],
   putMessages: [2, 2],
   strongPutMessages: [6, 6],
   strongGetMessages: [4, 4],
@@ -23,7 +24,7 @@ const AT_MOST: Readonly<Record<keyof Counts | 'loadedPutMessages', readonly [at3
   unrelatedFailedReadsPercent: [0, 0],
   idleMessages: [8.5, 110],
   idleBytes: [550, 7_000],
-  leasedIdleRatio: [28, 29],
+  leasedIdleRatio: [1.75, 1.8],
   series: [430, 800],
 };
 

@@ -13,9 +13,10 @@ export const clusterSizePart: Part = async ({ options: { shapes, tableFile, char
   for (const shape of shapes) {
     say(`a simulated cluster of ${storesIn(shape)} stores`);
     clusters.push(await costsOf(shape));
+    // The largest cluster takes most of the time, so an interrupted run keeps the results of the others.
+    if (tableFile) writeFileSync(tableFile, tableOf(clusters));
+    if (chartFile && storesIn(shape) > clusters[0]!.stores) writeFileSync(chartFile, chartOf(clusters));
   }
-  if (tableFile) writeFileSync(tableFile, tableOf(clusters));
-  if (chartFile) writeFileSync(chartFile, chartOf(clusters));
   return ROWS.flatMap((row) => clusters.flatMap((costs) => figureOf(row, costs, clusters[0]!) ?? []));
 };
 
