@@ -1,4 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
+import type { PartitionBy } from '@meridian/core/base/hash-tag';
 import { plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import type { Checkpoint } from '@meridian/core/replication/watch/checkpoint';
@@ -25,7 +26,7 @@ const REVOKED: RightsCheck = {
 };
 const LOOK_MS = 200;
 
-export type WatchedNamespace = Pick<SimulatedNamespace, 'name' | 'placement'>;
+export type WatchedNamespace = Pick<SimulatedNamespace, 'name' | 'placement' | 'partitionBy'>;
 
 interface Connection {
   readonly member: Member;
@@ -51,8 +52,7 @@ export class MovingWatcher {
   readonly #random: SeededRandom;
   readonly #namespace: string;
   readonly #placement: WatchedNamespace['placement'];
-  /** Whether a region has two replicas of a key. The cursor does not say which of them is its source. */
-  readonly #isDoubled: boolean;
+  readonly #partitionBy: PartitionBy;
   readonly #scope: WatchScope;
   readonly #onBroken: (error: unknown) => void;
   readonly #copy = new WatcherCopy(() => this.#cluster.time.nowMs);
@@ -68,7 +68,7 @@ export class MovingWatcher {
   constructor(
     cluster: SimulatedCluster,
     random: SeededRandom,
-    { name, placement }: WatchedNamespace,
+    { name, placement, partitionBy = 'tag' }: WatchedNamespace,
     scope: WatchScope,
     onBroken: (error: unknown) => void,
   ) {
@@ -76,9 +76,7 @@ export class MovingWatcher {
     this.#random = random;
     this.#namespace = name;
     this.#placement = placement;
-    this.#isDoubled = cluster
-      .placementsNow(placement)
-      .some((now) => now !== 'all' && Object.values(now).some((replicas) => replicas > 1));
+    this.#partitionBy = partitionBy;
     this.#scope = scope;
     this.#onBroken = onBroken;
     this.#restlessness = random.pick([0.02, 0.04, 0.08]);
@@ -152,8 +150,7 @@ export class MovingWatcher {
         (this.#checkpoint.watermark?.sequences.size ?? 0) < this.#checkpoint.ids.length
       )
         this.#count('ready without a watermark');
-      if (!this.#isDoubled || this.#checkpoint.offsets.size === 1)
-        checkCursor(this.#cluster, this.#checkpoint, this.#scope, this.#copy);
+      checkCursor(this.#cluster, this.#checkpoint, this.#scope, this.#copy, (key) => this.#holdersOf(key));
       if (this.checksWatermarks) checkWatermark(this.#cluster, this.#checkpoint, this.#scope, this.#copy);
     }
     if (!this.isSettled && this.#random.chance(this.#slowness))
@@ -207,9 +204,12 @@ export class MovingWatcher {
     return undefined;
   }
 
+  #holdersOf(key: RecordKey): readonly Member[] {
+    return this.#cluster.holders(this.#placement, partitionOf(xxh3Hashes.text, key, this.#partitionBy));
+  }
+
   #mayLack(key: RecordKey): boolean {
-    const holders = this.#cluster.holders(this.#placement, partitionOf(xxh3Hashes.text, key, 'key'));
-    const rows = holders.map(({ disk }) => disk.durableRecord(key));
+    const rows = this.#holdersOf(key).map(({ disk }) => disk.durableRecord(key));
     return isRemovedByWrongClock(this.#cluster, rows) && this.#cluster.excusesByClock('watcher-lacks-removed-key');
   }
 

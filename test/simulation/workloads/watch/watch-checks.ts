@@ -22,7 +22,13 @@ const CLOCK_AHEAD_MS = 2_000;
 type Held = Pick<WatcherCopy, 'plain' | 'unnamed' | 'hasMovedSinceReset'>;
 
 /** A cursor says that its watcher has every row up to its offsets, or something later. This reads the disks to see whether that is so. */
-export function checkCursor(cluster: SimulatedCluster, checkpoint: Checkpoint, scope: WatchScope, copy: Held): void {
+export function checkCursor(
+  cluster: SimulatedCluster,
+  checkpoint: Checkpoint,
+  scope: WatchScope,
+  copy: Held,
+  holdersOf: (key: RecordKey) => readonly Member[],
+): void {
   const sources = [...checkpoint.offsets].flatMap(([id, offset]) => {
     const member = memberWith(cluster, id);
     return member ? [{ member, offset }] : [];
@@ -31,9 +37,10 @@ export function checkCursor(cluster: SimulatedCluster, checkpoint: Checkpoint, s
   const hasChanged = cluster.alive.some(({ process }) => process!.node.layoutProgress.epoch > 0);
   if (sources.length < checkpoint.offsets.size || (hasChanged && sources.length > 1)) return;
   const prefix = recordKey(checkpoint.namespace, '');
+  const missedAt = new Map<Member, Map<RecordKey, string>>();
   for (const { member, offset } of sources) {
-    const isAlone = (key: RecordKey) =>
-      sources.every((other) => other.member === member || !other.member.disk.durableRecord(key));
+    const missed = new Map<RecordKey, string>();
+    missedAt.set(member, missed);
     for (const [key, bytes, sequence] of member.disk.durableRows()) {
       if (
         sequence > offset.sequence ||
@@ -42,13 +49,17 @@ export function checkCursor(cluster: SimulatedCluster, checkpoint: Checkpoint, s
         isIdempotencyRecordKey(key)
       )
         continue;
-      const missed = isAlone(key) && whatIsMissed(cluster, checkpoint, offset, plainKeyOf(key), bytes, copy);
-      if (missed)
-        throw watchBroken(
-          `a cursor at ${offset.sequence} of ${member.name} is past ${missed} of ${plainKeyOf(key)} at ${sequence}`,
-        );
+      const what = whatIsMissed(cluster, checkpoint, offset, plainKeyOf(key), bytes, copy);
+      const where = `a cursor at ${offset.sequence} of ${member.name}`;
+      if (what) missed.set(key, `${where} is past ${what} of ${plainKeyOf(key)} at ${sequence}`);
     }
   }
+  // Several sources may be replicas of a key, and the cursor does not say which of them is read for it.
+  const mayServe = ({ disk, storeName }: Member, key: RecordKey): boolean =>
+    disk.durableRecord(key) !== undefined || holdersOf(key).some((holder) => holder.storeName === storeName);
+  for (const [key, complaint] of [...missedAt.values()].flatMap((missed) => [...missed]))
+    if ([...missedAt].every(([member, missed]) => missed.has(key) || !mayServe(member, key)))
+      throw watchBroken(complaint);
 }
 
 /** The watermark says the same of all other stores. This checks it as if the watcher moved to each of them now, which it seldom does. */
@@ -62,7 +73,7 @@ export function checkWatermark(
   const moved = { plain: copy.plain, unnamed: copy.unnamed, hasMovedSinceReset: true };
   for (const [id, sequence] of checkpoint.watermark?.sequences ?? []) {
     const offset = { sequence, timeMs, expiredUpTo: NO_SEQUENCE, untraced: null, walkFrom: null };
-    checkCursor(cluster, { ...checkpoint, offsets: new Map([[id, offset]]) }, scope, moved);
+    checkCursor(cluster, { ...checkpoint, offsets: new Map([[id, offset]]) }, scope, moved, () => []);
   }
 }
 
