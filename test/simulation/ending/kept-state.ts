@@ -19,7 +19,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   PlacementTable: '*',
   ProposerIdentity: '#floors',
   Purge: '#planned',
-  RemovedNotes: '#known',
+  RemovedNotes: '*',
   StoreChunks: '#former #namespaces',
 
   // An entry for each peer, store or namespace.

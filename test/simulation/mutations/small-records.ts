@@ -9,9 +9,9 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/notes/removed-notes.ts`,
-        find: '?? removedIn(known.removed, partition)',
+        find: '?? removedIn(removed, partition)',
         replacement:
-          '?? new Map([...known.removed.seen].filter(([id]) => catalog.holders(key).some(({ store }) => id.startsWith(store))))',
+          '?? new Map([...removed.seen].filter(([id]) => catalog.holders(key).some(({ store }) => id.startsWith(store))))',
       },
     ],
     foundBy: scenario('small-records', 'newValueSupersedesWriteOfFormerReplica'),
@@ -41,8 +41,8 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/wiring/context.ts`,
-        find: 'status.mayVote : status.isCounted',
-        replacement: 'true : bootstrap.isBootstrapped()',
+        find: 'status.mayVote && hasOutsideWitness({ peers, placement, self })',
+        replacement: 'bootstrap.isBootstrapped()',
       },
     ],
     foundBy: scenario('small-records', 'olderDiskKeepsCausalOrder'),

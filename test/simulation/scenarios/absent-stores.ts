@@ -35,7 +35,7 @@ export function boundedReadsBesideAbsentStore(): Promise<void> {
     for (const { prefix, key, holders } of orders) {
       const isAffected = holders.includes('eu-2');
       const read = await codeOf(cluster.get('us-1', key, { ...SHOP, ...bound }));
-      strictEqual(read, isAffected ? 'TOO_STALE' : 'no error', `a read of a key on ${holders}`);
+      strictEqual(read, isAffected ? 'TOO_STALE' : 'no error', `a read of a key on ${holders.join()}`);
       deepStrictEqual(await listed(cluster, { prefix }, bound), isAffected ? 'TOO_STALE' : [key]);
     }
     const start = orderAt(orders, 'us-1', 'eu-1').prefix;

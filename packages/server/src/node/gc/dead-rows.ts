@@ -51,8 +51,10 @@ export function sortDeadRows(
     if (isRegisterBytes(row.record) || !namespace || namespace === 'dropped') continue;
     const vector = decodeVector(row.record);
     const endMs = deadFromMs(row.record) ?? Number.POSITIVE_INFINITY;
-    const replicas = catalog.mustHaveSeen(row.key);
-    const waitsFor = replicas
+    // This list includes a replica that was retired a moment ago, and whose writes the reports still leave out.
+    const replicas = catalog.replicas(row.key);
+    const waitsFor = catalog
+      .mustHaveSeen(row.key)
       .map(({ store: name }) => name)
       .filter((name) => !allowsRemoval(name === self.store ? own : reports.of(name, replicas), vector, endMs));
     if (waitsFor.length === 0) removable.push({ ...row, vector });

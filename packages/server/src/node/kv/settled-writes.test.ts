@@ -5,11 +5,11 @@ import { SettledWrites } from './settled-writes.ts';
 
 const vector = (entries: Record<string, number>) => new Map(Object.entries(entries)) as never;
 const SESSION = { 'us.1': 5, 'eu.1': 5 };
-const USUAL = { isShared: false, isPeerShared: false, isRetired: false, isUpgraded: true, hasSeveral: true, apHas: 5 };
+const USUAL = { isShared: false, isPeerShared: false, isUpgraded: true, hasSeveral: true, apHas: 5 };
 
 /** What a value stores of `SESSION` at each of these times. Only the store ap may lack the writes of eu. */
 function storedAt(timesMs: readonly number[], situation: Partial<typeof USUAL>) {
-  const { isShared, isPeerShared, isRetired, isUpgraded, hasSeveral, apHas } = { ...USUAL, ...situation };
+  const { isShared, isPeerShared, isUpgraded, hasSeveral, apHas } = { ...USUAL, ...situation };
   const eu = { storeId: 'eu.1', sequence: 5, applied: vector({ 'us.1': 5 }), isStoreShared: isPeerShared };
   const ap = { storeId: 'ap.1', sequence: 1, applied: vector({ 'us.1': 5, 'eu.1': apHas }) };
   const clock = manualClock();
@@ -17,7 +17,7 @@ function storedAt(timesMs: readonly number[], situation: Partial<typeof USUAL>) 
     stub({
       clock,
       appliedSequences: { allClaims: () => vector(SESSION) },
-      catalog: { hasRegionOfSeveralStores: hasSeveral, layout: { isWithout: (name) => isRetired && name === 'ap' } },
+      catalog: { hasRegionOfSeveralStores: hasSeveral },
       peers: { all: () => [eu, ap] as never, otherStores: () => Object.entries({ eu: [eu], ap: [ap] }) as never },
       store: isShared ? { shared: {} } : {},
       upgrade: { isOn: () => isUpgraded },
@@ -33,7 +33,6 @@ describe('a value stores of its session', () => {
   it.each([
     ['only a mark if all stores have its writes', {}, { [SETTLED]: 1 }],
     ['the writes that a store lacks', { apHas: 4 }, { 'eu.1': 5, [SETTLED]: 1 }],
-    ['no writes that only a retired store lacks', { apHas: 4, isRetired: true }, { [SETTLED]: 1 }],
     ['everything until the upgrade is finished', { isUpgraded: false }, SESSION],
     ['everything with one store per region', { hasSeveral: false }, SESSION],
   ])('%s', (_name, situation, expected) => {

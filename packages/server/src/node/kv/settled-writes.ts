@@ -57,12 +57,11 @@ export class SettledWrites {
     }
   }
 
-  /** The lowest claims of all stores that are not retired. A store that is down counts with its last report. */
+  /** The lowest claims of all stores. One that is down counts with its last report. So does a retired one, which may still serve reads. */
   #claimsOfAll(): VersionVector {
-    const { appliedSequences, catalog, peers } = this.#context;
+    const { appliedSequences, peers } = this.#context;
     const least = new Map(appliedSequences.allClaims());
-    for (const [name, nodes] of peers.otherStores()) {
-      if (catalog.layout.isWithout(name)) continue;
+    for (const [, nodes] of peers.otherStores()) {
       for (const [id, sequence] of least) {
         const claim = claimAt(nodes, id);
         if (claim < sequence) least.set(id, claim);

@@ -25,6 +25,7 @@ import { StoreChunks } from '../store/chunks/store-chunks.ts';
 import { type NodeContext, newMetrics, type Self } from '../store/context.ts';
 import { AppliedSequences } from '../store/freshness/applied-sequences.ts';
 import { CatchUp } from '../store/freshness/catch-up.ts';
+import { hasOutsideWitness } from '../store/freshness/outside-witness.ts';
 import { LiveFacts } from '../store/health/live-facts.ts';
 import { untilWritable } from '../store/health/readiness.ts';
 import type { WriteGate } from '../store/identity/write-gate.ts';
@@ -123,7 +124,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     appliedSequences: new AppliedSequences(store, catalog, peers, clock, {
       deferredClaims,
       hasAllOfLostStores: () => bootstrap.isBootstrapped() && !above.hasPendingComparisons(),
-      isIntact: () => (peers.otherStores().length === 0 ? status.mayVote : status.isCounted),
+      isIntact: () => status.mayVote && hasOutsideWitness({ peers, placement, self }),
     }),
     bootstrap,
     peers,

@@ -21,7 +21,7 @@ interface Parts {
    * other stores. This says whether it has.
    */
   readonly hasAllOfLostStores: () => boolean;
-  /** Whether this store is bootstrapped, and a peer has confirmed that its disk is not an older copy. It then has all settled writes. */
+  /** Whether this store is bootstrapped, and others have confirmed that its disk is not an older copy. It then has all settled writes. */
   readonly isIntact: () => boolean;
 }
 

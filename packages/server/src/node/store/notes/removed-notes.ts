@@ -26,7 +26,6 @@ export interface Removed extends RemovedWrites {
 interface Known {
   readonly text: string;
   readonly removed: Removed;
-  readonly byPartition: Map<Partition, VersionVector>;
 }
 
 type Noted = Omit<Removed, 'seen' | 'scope'> & { readonly seen: [StoreId, Sequence][]; readonly scope?: EncodedScope };
@@ -44,33 +43,33 @@ export class RemovedNotes {
   #last = { id: '', name: PREFIX };
   /** Caches the parsed notes, because every write to a new key reads one. */
   readonly #known = new Map<NamespaceId, Known>();
+  /** The parts of the summary that was used last. Keeping them for every namespace would take much memory. */
+  #recent: { readonly removed?: Removed; readonly byPartition: Map<Partition, VersionVector> } = {
+    byPartition: new Map(),
+  };
 
   /** The summary of the records that were removed from a namespace. `undefined` if none were. */
   of(view: Pick<UpdateView, 'note'>, id: NamespaceId): Removed | undefined {
-    return this.#read(view, id)?.removed;
-  }
-
-  /** The removed writes that a new record of this key must supersede. */
-  before(view: Pick<UpdateView, 'note'>, key: RecordKey, catalog: Placing): VersionVector | undefined {
-    const known = this.#read(view, namespaceIdOf(key));
-    if (!known?.removed.scope) return known?.removed.seen;
-    const partition = catalog.partitionIn({ partitionBy: known.removed.scope.by }, key);
-    const vector = known.byPartition.get(partition) ?? removedIn(known.removed, partition);
-    known.byPartition.set(partition, vector);
-    return vector;
-  }
-
-  #read(view: Pick<UpdateView, 'note'>, id: NamespaceId): Known | undefined {
     if (id !== this.#last.id) this.#last = { id, name: PREFIX + id };
     const text = view.note(this.#last.name);
     if (text === undefined) return undefined;
     const known = this.#known.get(id);
-    if (known?.text === text) return known;
+    if (known?.text === text) return known.removed;
     const noted = JSON.parse(text) as Noted;
     const removed = { ...noted, seen: new Map(noted.seen), scope: decodeScope(noted.scope) };
-    const parsed = { text, removed, byPartition: new Map() };
-    this.#known.set(id, parsed);
-    return parsed;
+    this.#known.set(id, { text, removed });
+    return removed;
+  }
+
+  /** The removed writes that a new record of this key must supersede. */
+  before(view: Pick<UpdateView, 'note'>, key: RecordKey, catalog: Placing): VersionVector | undefined {
+    const removed = this.of(view, namespaceIdOf(key));
+    if (!removed?.scope) return removed?.seen;
+    if (removed !== this.#recent.removed) this.#recent = { removed, byPartition: new Map() };
+    const partition = catalog.partitionIn({ partitionBy: removed.scope.by }, key);
+    const vector = this.#recent.byPartition.get(partition) ?? removedIn(removed, partition);
+    this.#recent.byPartition.set(partition, vector);
+    return vector;
   }
 
   /** The metadata entries with the updated summaries of removed records. Store them in the transaction that removes the records. */

@@ -1,0 +1,25 @@
+import type { Peer } from '../../cluster/peer.ts';
+import type { NodeContext } from '../context.ts';
+
+/**
+ * Whether a store that cannot have been rolled back together with this one has greeted this node since its start. Any peer would not do,
+ * because the stores of one machine return from a snapshot together, and would confirm each other's older disks. So it takes a store of
+ * another region or zone, or else a majority of all stores.
+ */
+export function hasOutsideWitness({
+  peers,
+  placement,
+  self,
+}: Pick<NodeContext, 'peers' | 'placement' | 'self'>): boolean {
+  const ownZone = placement.zoneOf(self.store);
+  const isOutside = ({ region, storeName }: Peer): boolean =>
+    region !== self.region || (ownZone !== undefined && (placement.zoneOf(storeName) ?? ownZone) !== ownZone);
+  const others = peers.otherStores();
+  let met = 1;
+  for (const [, nodes] of others) {
+    const peer = nodes.find(({ storeId }) => storeId !== undefined);
+    if (peer && isOutside(peer)) return true;
+    if (peer) met += 1;
+  }
+  return 2 * met > others.length + 1;
+}
