@@ -10,7 +10,6 @@ import { shapeOf } from './shape.ts';
 /** Counts that depend on when timers fire have a margin of about a tenth. */
 const AT_MOST: Readonly<Record<keyof Counts | 'loadedPutMessages', readonly [at3: number, at27: number]>> = {
   rowBytes: [330, 175],
-  earlyRowBytes: [330, 1_080],
   tokenCharacters: [440, 640],
   loadedPutMessages: [1.05, 1.2],
   promptSyncs: [7, 4],

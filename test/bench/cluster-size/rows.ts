@@ -17,12 +17,11 @@ export const TARGET_STORES_MAX = 27;
 export const ROWS: readonly Row[] = [
   {
     of: 'rowBytes',
-    what: 'stored size of a 100-byte value, after deletes, with a session of writes 8 s old',
+    what: 'stored size of a 100-byte value, after deletes, with a session of writes 1.5 s old',
     unit: 'bytes',
     target: { atMost: 250 },
     line: 'stored bytes per key',
   },
-  { of: 'earlyRowBytes', what: 'the same, with a session of writes 1.5 s old from all stores', unit: 'bytes' },
   {
     of: 'tokenCharacters',
     what: 'tokens in one response, for a session that has read from all stores',

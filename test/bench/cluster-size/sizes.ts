@@ -6,28 +6,20 @@ import { type CountingCluster, numbered, optionsOf } from './counting-cluster.ts
 const KEYS_PER_STORE = 6;
 const MEASURED_KEYS = 20;
 const REPLICATED_MS = 1_500;
-/** By then every store has reported that it has the writes of a session, so rows need not name them. */
-const SETTLED_MS = 8_000;
 
 /** The sizes of new rows and of tokens, after all stores have deleted keys, for a client that has read the writes of all stores. */
 export async function sizesWithHistory(cluster: CountingCluster, namespace: Namespace) {
   await deleteEverywhere(cluster, namespace);
   const session = await sessionOfAllStores(cluster, namespace);
-  const rowBytesOf = async (keys: readonly string[]): Promise<number> => {
-    await Promise.all(keys.map((key) => cluster.put(namespace, key, 0, { session, level: 'session' })));
-    return keys.reduce((sum, key) => sum + cluster.rowOf(namespace, key)!.length, 0) / keys.length;
-  };
-  const early = numbered('early', MEASURED_KEYS);
-  const earlyRowBytes = await rowBytesOf(early);
-  const { head } = await cluster.get(namespace, early[0]!, { session });
-  await cluster.time.sleep(SETTLED_MS - REPLICATED_MS);
-  const rowBytes = await rowBytesOf(numbered('later', MEASURED_KEYS));
+  const keys = numbered('new', MEASURED_KEYS);
+  await Promise.all(keys.map((key) => cluster.put(namespace, key, 0, { session, level: 'session' })));
+  const rowBytes = keys.reduce((sum, key) => sum + cluster.rowOf(namespace, key)!.length, 0) / keys.length;
+  const { head } = await cluster.get(namespace, keys[0]!, { session });
 
   const request = { headers: { 'meridian-session': session } } as unknown as Parameters<typeof keyHeaders>[0];
   const tokens = keyHeaders(request, head).matchAll(/^Meridian-(?:Context|Session|Session-Added): (.*)\r$/gm);
   return {
     rowBytes,
-    earlyRowBytes,
     tokenCharacters: [head.etag, ...Array.from(tokens, ([, token]) => token)].join('').length,
   };
 }

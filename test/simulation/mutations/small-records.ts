@@ -36,6 +36,17 @@ export const SMALL_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/kv/settled-writes.ts`, find: 'claim < sequence', replacement: 'false' }],
     foundBy: scenario('small-records', 'lateReplicaKeepsCausalOrder'),
   },
+  'delivered-before-acknowledgement': {
+    rule: 'a write is delivered only once its replicas have acknowledged it',
+    edits: [
+      {
+        file: `${NODE}/replication/sender.ts`,
+        find: 'follower.isWhole && follower.claim >= follower.wantedTo',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('small-records', 'lateReplicaKeepsCausalOrder'),
+  },
   'older-disk-has-settled-writes': {
     rule: 'only a store whose disk is confirmed serves a session that depends on settled writes',
     edits: [

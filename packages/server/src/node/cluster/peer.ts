@@ -63,6 +63,8 @@ export class Peer {
   isLeaving = false;
   /** Whether the peer's store is a database, which may have a cache. */
   isStoreShared = false;
+  /** See `StreamSender.deliveredTo`. It refers to `storeId`. */
+  deliveredTo = NO_SEQUENCE;
   applied: VersionVector = EMPTY_VECTOR;
   /**
    * The expiry promise of the peer's store: it will not prolong values that had expired by this time (`ExpiryPromise.pastMs`). This field,

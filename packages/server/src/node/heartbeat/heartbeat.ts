@@ -165,7 +165,9 @@ export class Heartbeat {
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
   #state(losses = this.#context.losses.open): Extras {
     this.#claims.take(this.#context.appliedSequences.claims());
-    return ownState(this.#context, this.#parts.layout, losses, this.#isLeaving);
+    const state = ownState(this.#context, this.#parts.layout, losses, this.#isLeaving);
+    if (!this.#context.catalog.hasRegionOfSeveralStores) return state;
+    return [...state, [EXTRA.delivered, this.#parts.replication.sender.deliveredTo()]];
   }
 
   #onPing(peer: Peer, ping: Ping): void {

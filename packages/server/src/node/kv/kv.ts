@@ -1,3 +1,4 @@
+import type { Sequence } from '@meridian/core/base/ids';
 import { SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
 import type { Meter } from '../../ports/meter.ts';
 import type { Random } from '../../ports/random.ts';
@@ -45,6 +46,7 @@ interface Needs {
   readonly namespaces: Namespaces;
   readonly catalogMonitor: CatalogMonitor;
   readonly throttle: Gc['throttle'];
+  readonly deliveredTo: () => Sequence;
   readonly random: Random;
   readonly meter: Meter | undefined;
 }
@@ -81,7 +83,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
     preparer: new Preparer(context, tokens, quotaCheck),
     reads,
     recordWrites,
-    settled: new SettledWrites(context),
+    settled: new SettledWrites(context, needs.deliveredTo),
     strong,
     strongTransactions: new StrongTransactions(context, strong, transactions, guesses),
     tokens,

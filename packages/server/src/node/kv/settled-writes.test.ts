@@ -5,13 +5,13 @@ import { SettledWrites } from './settled-writes.ts';
 
 const vector = (entries: Record<string, number>) => new Map(Object.entries(entries)) as never;
 const SESSION = { 'us.1': 5, 'eu.1': 5 };
-const USUAL = { isShared: false, isPeerShared: false, isUpgraded: true, hasSeveral: true, apHas: 5 };
+const USUAL = { isShared: false, isPeerShared: false, isUpgraded: true, hasSeveral: true, apHas: 5, deliveredTo: 0 };
 
 /** What a value stores of `SESSION` at each of these times. Only the store ap may lack the writes of eu. */
 function storedAt(timesMs: readonly number[], situation: Partial<typeof USUAL>) {
-  const { isShared, isPeerShared, isUpgraded, hasSeveral, apHas } = { ...USUAL, ...situation };
-  const eu = { storeId: 'eu.1', sequence: 5, applied: vector({ 'us.1': 5 }), isStoreShared: isPeerShared };
-  const ap = { storeId: 'ap.1', sequence: 1, applied: vector({ 'us.1': 5, 'eu.1': apHas }) };
+  const { deliveredTo, isShared, isPeerShared, isUpgraded, hasSeveral, apHas } = { ...USUAL, ...situation };
+  const eu = { storeId: 'eu.1', sequence: 5, applied: vector({ 'us.1': 5 }), isStoreShared: isPeerShared, deliveredTo };
+  const ap = { storeId: 'ap.1', sequence: 1, deliveredTo: 0, applied: vector({ 'us.1': 5, 'eu.1': apHas }) };
   const clock = manualClock();
   const settled = new SettledWrites(
     stub({
@@ -22,6 +22,7 @@ function storedAt(timesMs: readonly number[], situation: Partial<typeof USUAL>) 
       store: isShared ? { shared: {} } : {},
       upgrade: { isOn: () => isUpgraded },
     }),
+    () => 0 as never,
   );
   return timesMs.map((ms) => {
     clock.nowMs = ms;
@@ -33,6 +34,7 @@ describe('a value stores of its session', () => {
   it.each([
     ['only a mark if all stores have its writes', {}, { [SETTLED]: 1 }],
     ['the writes that a store lacks', { apHas: 4 }, { 'eu.1': 5, [SETTLED]: 1 }],
+    ['no writes that their store has delivered', { apHas: 4, deliveredTo: 5 }, { [SETTLED]: 1 }],
     ['everything until the upgrade is finished', { isUpgraded: false }, SESSION],
     ['everything with one store per region', { hasSeveral: false }, SESSION],
   ])('%s', (_name, situation, expected) => {

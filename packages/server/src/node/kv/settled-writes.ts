@@ -1,6 +1,6 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { SETTLED_SESSIONS_SINCE } from '@meridian/core/protocol/protocol';
-import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { type SessionToken, withoutSettled } from '@meridian/core/replication/quorums/session';
 import type { Peer } from '../cluster/peer.ts';
 import { PING_MS } from '../runtime/limits.ts';
@@ -19,18 +19,21 @@ interface Sample {
 const NO_SAMPLE: Sample = { atMs: Number.NEGATIVE_INFINITY, claims: EMPTY_VECTOR };
 
 /**
- * Knows which writes are *settled*: every store has reported a durable claim that covers them, and no cache can show anything older. No
+ * Knows which writes are *settled*: every store that they concern has them on its disk, and no cache can show anything older. No
  * reader has to wait for such a write, so a value need not store that its writer had seen it.
  */
 export class SettledWrites {
   readonly #context: Dependencies;
+  readonly #deliveredTo: () => Sequence;
   #settled = EMPTY_VECTOR;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   /** Becomes `#settled` once the caches have caught up with it. */
   #next = NO_SAMPLE;
 
-  constructor(context: Dependencies) {
+  /** For `deliveredTo`, see `StreamSender`. */
+  constructor(context: Dependencies, deliveredTo: () => Sequence) {
     this.#context = context;
+    this.#deliveredTo = deliveredTo;
   }
 
   /**
@@ -50,11 +53,20 @@ export class SettledWrites {
     const { peers, store } = this.#context;
     this.#checkedAtMs = nowMs;
     const mayBeCached = store.shared !== undefined || [...peers.all()].some(({ isStoreShared }) => isStoreShared);
-    if (!mayBeCached) this.#settled = this.#claimsOfAll();
+    if (!mayBeCached) this.#settled = this.#onAllDisks();
     else if (nowMs - this.#next.atMs >= CACHED_MS) {
       this.#settled = this.#next.claims;
-      this.#next = { atMs: nowMs, claims: this.#claimsOfAll() };
+      this.#next = { atMs: nowMs, claims: this.#onAllDisks() };
     }
+  }
+
+  /** Each store says that of its own writes. The claims tell it later, but also for stores that are down or were replaced. */
+  #onAllDisks(): VersionVector {
+    const { peers, store } = this.#context;
+    const told = [...peers.all()].flatMap(({ storeId, deliveredTo }) =>
+      storeId ? [[storeId, deliveredTo] as const] : [],
+    );
+    return join(this.#claimsOfAll(), new Map([...told, [store.id, this.#deliveredTo()]]));
   }
 
   /** The lowest claims of all stores. One that is down counts with its last report. So does a retired one, which may still serve reads. */

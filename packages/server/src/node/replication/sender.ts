@@ -182,6 +182,19 @@ export class StreamSender {
     );
   }
 
+  /**
+   * The sequence up to which every other store has acknowledged all of this store's writes that concern it. It does not depend on the
+   * claims that followers defer, nor on an absent follower for which nothing was written.
+   */
+  deliveredTo(): Sequence {
+    const { catalog, peers, store } = this.#context;
+    if (catalog.layout.isChanging) return NO_SEQUENCE;
+    let least: number = store.sequence;
+    for (const [, nodes] of peers.otherStores())
+      least = Math.min(least, Math.max(...nodes.map(({ node }) => deliveredTo(this.#followers.get(node)))));
+    return least as Sequence;
+  }
+
   /** Sends the rows that wait for this peer. */
   hurry({ node }: Pick<Peer, 'node'>): void {
     const follower = this.#followers.get(node);
@@ -642,4 +655,9 @@ export class StreamSender {
     this.#rowsSent += rows.length;
     this.#batchesSent += 1;
   }
+}
+
+function deliveredTo(follower: Follower | undefined): Sequence {
+  if (!follower || follower.isBootstrap) return NO_SEQUENCE;
+  return follower.isWhole && follower.claim >= follower.wantedTo ? follower.readTo : follower.claim;
 }

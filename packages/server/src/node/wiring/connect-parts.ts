@@ -97,7 +97,16 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   );
 
   // Clients.
-  const kv = buildKv(context, { eventual, strong, namespaces, catalogMonitor, throttle: gc.throttle, random, meter });
+  const kv = buildKv(context, {
+    eventual,
+    strong,
+    namespaces,
+    catalogMonitor,
+    throttle: gc.throttle,
+    deliveredTo: () => replication.sender.deliveredTo(),
+    random,
+    meter,
+  });
   const { keyValues, tokens } = kv;
   const watches = new Watches(
     context,

@@ -18,7 +18,7 @@ describe('a new disk whose claims cover only the write that has ended a key', ()
       const view = {
         store: 'ap-1.new' as StoreId,
         nextSequence: 1 as Sequence,
-        applied: new Map([[cluster.storeId('us-1') as StoreId, 1_000 as Sequence]]),
+        position: (id: StoreId) => (id === cluster.storeId('us-1') ? { applied: 1_000 } : undefined),
         record: () => undefined,
       } as unknown as UpdateView;
       const endMs = deadFromMs(bytes) as number;
