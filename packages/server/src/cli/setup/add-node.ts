@@ -7,7 +7,7 @@ import { printLine } from '../output/print.ts';
 import { shellWord } from '../output/printable.ts';
 import { addNodes, textOf } from './cluster-text.ts';
 import { keepOutOfGit, privateOnHosts } from './git-ignore.ts';
-import { addressOf, type HostFlags, nodesOn } from './hosts.ts';
+import { addressOf, type HostFlags, nodesOn, splitAddress } from './hosts.ts';
 import { startLines } from './new-cluster.ts';
 import { NAMES, type NewFile, nodeFoldersIn, readerOf, replaceFiles } from './new-files.ts';
 import { needed, render } from './render.ts';
@@ -32,9 +32,17 @@ export async function addNode(
     ...former.map(({ name }) => name),
     ...folders,
   ];
+  const presentOn = (region: string, host: string) =>
+    (regions.find(({ name }) => name === region)?.nodes ?? []).filter(
+      ({ http }) => splitAddress(http).host.toLowerCase() === host.toLowerCase(),
+    );
+  const zoneOf = (region: string, host: string): string | undefined => {
+    const [zone, ...others] = new Set(presentOn(region, host).map((node) => node.zone));
+    return others.length === 0 ? zone : undefined;
+  };
   const nodes = nodesOn(
     { basePort: String(Math.min(...present.map(({ http }) => Number(http.split(':').at(-1))))), ...flags, host: hosts },
-    { names, addresses: present.flatMap(({ http, peer }) => [http, peer]) },
+    { names, addresses: present.flatMap(({ http, peer }) => [http, peer]), zoneOf },
   );
   const zoneless = nodes.find(
     ({ region, zone }) =>
@@ -56,6 +64,10 @@ export async function addNode(
   const kept = `cluster-${version}.yaml`;
   replaceFiles(folder, [{ path: kept, text: before, mode: 'secret' }, clusterFile, ...files]);
   keepOutOfGit(folder, privateOnHosts(document.hasIn(['alerts', 'webhook'])));
+  const beside = nodes.flatMap(({ region, host, zone }) =>
+    presentOn(region, host).flatMap((other) => (zone !== undefined && other.zone !== zone ? [other.name] : [])),
+  );
+  if (beside.length > 0) await printLine(dependencies.stderr, otherZoneWarning([...new Set(beside)]));
   if (flags.json)
     return printLine(dependencies.stdout, JSON.stringify({ clusterFile: join(folder, NAMES.cluster), nodes }));
   const lines = [
@@ -68,4 +80,8 @@ export async function addNode(
     'Afterwards, copy and install the folders of the other nodes again, so that they have the new file. They need no restart.',
   ];
   await printLine(dependencies.stderr, lines.join('\n'));
+}
+
+function otherZoneWarning(names: readonly string[]): string {
+  return `Warning: the new nodes share a machine with ${names.join(', ')}, but not a zone, so two replicas of a key can fail together. Give all nodes of that machine the same "zone" in ${NAMES.cluster}, and run "meridian render".`;
 }

@@ -29,6 +29,8 @@ export interface TakenPlaces {
   readonly names: readonly string[];
   /** As `host:port`. */
   readonly addresses: readonly string[];
+  /** The zone that a machine of a region has already. */
+  readonly zoneOf?: (region: string, host: string) => string | undefined;
 }
 
 export function addressOf(host: string, port: number): string {
@@ -52,7 +54,7 @@ export function nodesOn(
   const local = hosts.find(({ host }) => isLoopback(host));
   if (local && !hosts.every(({ host }) => isLoopback(host)))
     throw new SettingError('--host', `the other machines cannot reach ${local.host}`);
-  return hosts.flatMap(({ region, zone, host }) => {
+  return hosts.flatMap(({ region, host, zone = taken.zoneOf?.(region, host) }) => {
     const nodes = Array.from({ length: count }, () => {
       let [number, port] = [1, firstPort];
       while (names.has(`${region}-${number}`)) number += 1;

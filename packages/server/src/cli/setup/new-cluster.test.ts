@@ -84,10 +84,21 @@ describe('meridian init --host', () => {
   });
 });
 
+it.each([
+  ['us/a=one.example --host us/b=two.example', 'a', false],
+  ['us=one.example --host us=two.example --nodes-per-host 2', 'host-of-us-1', false],
+  ['us=one.example --host us=two.example', 'host-of-us-3', true],
+])('meridian add-node keeps a machine in one zone, or warns, after init --host %s', async (hosts, zone, warns) => {
+  await run(`init --host ${hosts}`);
+  const { err } = await run('add-node us=one.example --nodes-per-host 2');
+  expect(cluster().regions[0]?.nodes.slice(-2)).toMatchObject([{ zone }, { zone }]);
+  expect(err.includes('share a machine with us-1')).toBe(warns);
+});
+
 it('meridian add-node wants a zone beside zones, takes the next name and port, and keeps the former file', async () => {
   await run('init --host us/a=us.example --base-port 7001');
   const [before, ignored] = [read('cluster.yaml'), read('.gitignore')];
-  expect(await run('add-node us=us.example')).toMatchObject({ code: 2, err: expect.stringContaining('have zones') });
+  expect(await run('add-node us=other.example')).toMatchObject({ code: 2, err: expect.stringContaining('have zones') });
   await run('add-node us/b=us.example');
   expect(cluster().regions).toMatchObject([
     {
