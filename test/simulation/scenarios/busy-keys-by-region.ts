@@ -95,6 +95,10 @@ export function writeAfterARaceTakesOneTrip(): Promise<void> {
 
 export function nodesOfOneRegionMeetAtOneOfThem(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
+    // ap-1 is a little farther from the other regions than its neighbour, as jitter can make it.
+    const isLonger = (...ends: string[]) => ends.includes('ap-1') && !ends.includes('ap-2');
+    cluster.simulated.network.delayMs = (from, to) => rttMs(from, to) / 2 + (isLonger(from, to) ? 15 : 0);
+    await cluster.settle();
     const all = ['ap-1', 'ap-2'].map((node) => new Clients(cluster, node, 2));
     await expectDecidedAt(cluster, 'ap-1', 3_000);
     await expectAllCounted(cluster, ...all);

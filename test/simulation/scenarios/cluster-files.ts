@@ -60,7 +60,9 @@ export function oneNodeHasAnotherFile(): Promise<void> {
 
 /** The store that gains keys comes first, when the others would not send it those keys yet. */
 export function allNodesGetAnotherFileInTurn(): Promise<void> {
-  return withChangedFile(async (clients) => {
-    for (const node of NODES.toReversed()) await restart(clients, node);
+  return withChangedFile(async (clients, cluster) => {
+    await restart(clients, 'us-3');
+    deepStrictEqual(cluster.node('us-3').isBootstrapped, false, 'us-3 counts as complete without its new keys');
+    for (const node of ['us-2', 'us-1']) await restart(clients, node);
   });
 }

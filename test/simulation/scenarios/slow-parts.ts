@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
 import { DECIDED } from '@meridian/core/protocol/messages';
-import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
@@ -54,7 +54,7 @@ export function busyKeyRecoversFromHiccup(): Promise<void> {
 export const busyKeysCoolDownWithoutConflict = () => returnAfterOneConflict(USED_KEYS_SINCE - 1);
 
 /** The same, if the keys move back while they are still hot. */
-export const busyKeysMoveBackWithoutConflict = () => returnAfterOneConflict(USED_KEYS_SINCE);
+export const busyKeysMoveBackWithoutConflict = () => returnAfterOneConflict(PROTOCOL_VERSION);
 
 function returnAfterOneConflict(protocol: number): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
