@@ -12,6 +12,8 @@ import { sizesWithHistory } from './sizes.ts';
 const JOINED_STORES_MAX = 9;
 /** They cover whole periods of the heartbeats. */
 const LOAD_ROUNDS = 5;
+/** A small cluster makes few puts in a round, and would be measured before its code is optimized. So it gets more rounds. */
+const loadRoundsOf = ({ storesPerRegion }: Shape): number => LOAD_ROUNDS * Math.ceil(5 / storesPerRegion);
 
 export type Counts = Awaited<ReturnType<typeof countsOf>>;
 export type Costs = Awaited<ReturnType<typeof costsOf>>;
@@ -37,7 +39,7 @@ export function countsOf(shape: Shape) {
   });
 }
 
-export function loadOf(shape: Shape, rounds = LOAD_ROUNDS) {
+export function loadOf(shape: Shape, rounds = loadRoundsOf(shape)) {
   return onShape(shape, async (cluster) => putsUnderLoad(cluster, await cluster.create('loaded'), rounds));
 }
 
