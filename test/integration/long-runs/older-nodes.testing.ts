@@ -29,6 +29,30 @@ const UNANSWERED_CALL = `
   await call(new AbortController().signal).catch(({ message }) => console.log(message));
   process.exit();`;
 
+/** Prints how many frames are not as they should be. Some of these inputs shrink to exactly half their length. */
+const FULL_BUFFERS = `
+  const { compress, expand } = await import(process.argv[1]);
+  const { zstdCompressSync } = await import('node:zlib');
+  const noise = Buffer.from(Array.from({ length: 200 }, (_, at) => at));
+  let wrong = 0;
+  for (let zeros = 100; zeros < 400; zeros++) {
+    const bytes = Buffer.concat([noise, Buffer.alloc(zeros)]);
+    for (const isChecked of [false, true])
+      if (Buffer.from(compress(bytes, 'zstd', isChecked)).lastIndexOf('28b52ffd', 'hex') !== 0) wrong++;
+    if (expand(zstdCompressSync(bytes, { chunkSize: bytes.length >> 1 }), 'zstd', 1000) === 'damaged') wrong++;
+  }
+  console.log(wrong);`;
+
+/** Returns what a script prints on each version of Node. Its argument is a bundle of this adapter. */
+async function printedOn(versions: readonly string[], script: string, adapter: string): Promise<string[]> {
+  const folder = await mkdtemp(join(ROOT, 'node_modules/.cache/older-nodes-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const module = await bundleInto(folder, join(ROOT, 'packages/server/src/adapters', adapter));
+  await writeFile(join(folder, 'package.json'), '{"type":"module"}');
+  const args = ['--expose-gc', '--input-type=module', '--eval', script, module];
+  return Promise.all(versions.map((version) => runProgram(folder, join(folderOfNode(version), 'node'), args)));
+}
+
 /** Runs an installed package as one cluster, with another version of Node in each region. */
 export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
   describe(`on Node ${OLDER_NODES.join(', ')}`, () => {
@@ -142,14 +166,13 @@ export function itRunsOnOlderNodes(executableOfPackage: () => string): void {
         expect((await client(node).get(`${version}/${at}`))?.value).toEqual(value);
     });
 
+    it('writes one zstd frame and reads it, also if it ends exactly with its buffer', async () => {
+      expect(await printedOn(OLDER_NODES.slice(1), FULL_BUFFERS, 'compression/codings.ts')).toEqual(['0\n', '0\n']);
+    });
+
     it('gives up a call that gets no answer, also if garbage is collected meanwhile', async () => {
-      const folder = await mkdtemp(join(ROOT, 'node_modules/.cache/older-nodes-'));
-      onTestFinished(() => rm(folder, { recursive: true }));
-      const module = await bundleInto(folder, join(ROOT, 'packages/server/src/adapters/alerts/call-receiver.ts'));
-      await writeFile(join(folder, 'package.json'), '{"type":"module"}');
-      const args = ['--expose-gc', '--input-type=module', '--eval', UNANSWERED_CALL, module];
-      const printed = OLDER_NODES.map((version) => runProgram(folder, join(folderOfNode(version), 'node'), args));
-      expect(await Promise.all(printed)).toEqual(OLDER_NODES.map(() => 'no answer in time\n'));
+      const printed = await printedOn(OLDER_NODES, UNANSWERED_CALL, 'alerts/call-receiver.ts');
+      expect(printed).toEqual(OLDER_NODES.map(() => 'no answer in time\n'));
     });
   });
 }

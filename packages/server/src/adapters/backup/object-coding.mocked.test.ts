@@ -11,6 +11,14 @@ const older = await import('./object-coding.ts');
 const CONTENT = Buffer.from(Array.from({ length: 90_000 }, (_none, at) => at ** 2).join());
 const NODES = Object.entries({ 'with zstd': newer, 'without zstd': older });
 
+it.each(NODES)(
+  'a Node %s reads an object to which Node 22 has added an empty frame',
+  async (_reader, { expandObject }) => {
+    const object = Buffer.concat([await newer.compressObject(CONTENT), await newer.compressObject(Buffer.alloc(0))]);
+    expect(expandObject(object)?.length).toBe(CONTENT.length);
+  },
+);
+
 describe.each(NODES)('an object of a Node %s', (_writer, { compressObject }) => {
   it.each(NODES)('is read by a Node %s, unless it is changed or cut off', async (_reader, { expandObject }) => {
     const object = await compressObject(CONTENT);

@@ -2,7 +2,7 @@ import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { xxh64 } from '@node-rs/xxhash';
 import { Decompress } from 'fzstd';
-import { expand, hasZstd } from '../compression/codings.ts';
+import { expand, hasZstd, withoutEmptyFrame } from '../compression/codings.ts';
 
 /** More than any object has. A damaged or foreign one must not fill the memory. */
 const OBJECT_BYTES_MAX = 256 * 1024 * 1024;
@@ -24,7 +24,7 @@ export function compressObject(bytes: Uint8Array): Promise<Buffer> {
 /** `undefined` if the object is damaged. */
 export function expandObject(bytes: Uint8Array): Uint8Array | undefined {
   const coding = bytes[0] === GZIP_FIRST_BYTE ? 'gzip' : 'zstd';
-  if (coding === 'zstd' && !hasZstd) return expandInJavaScript(bytes);
+  if (coding === 'zstd' && !hasZstd) return expandInJavaScript(withoutEmptyFrame(bytes));
   const content = expand(bytes, coding, OBJECT_BYTES_MAX);
   return typeof content === 'string' ? undefined : content;
 }

@@ -15,6 +15,12 @@ const CHUNK_BYTES = 16 * 1024;
 /** Node 22 accepts a frame whose end is missing. It then reads this byte, which follows the frame, as a part of it, and that shows. */
 const END = Uint8Array.of(0);
 
+/**
+ * If a frame ends exactly where its output buffer ends, Node 22 and 24.11 append one of these: an empty frame, without or with a
+ * checksum. Earlier releases and clients on those versions have written such data.
+ */
+const EMPTY_FRAMES = ['28b52ffd2000010000', '28b52ffd240001000099e9d851'].map((hex) => Buffer.from(hex, 'hex'));
+
 /** What Node returns with the option `info`. */
 interface WithInfo {
   readonly buffer: Buffer;
@@ -27,11 +33,27 @@ export function compress(bytes: Uint8Array, coding: Coding, isChecked = false): 
   const { Z_BEST_SPEED, ZSTD_c_compressionLevel, ZSTD_c_checksumFlag } = zlib.constants;
   if (coding === 'gzip') return zlib.gzipSync(bytes, { level: Z_BEST_SPEED });
   const params = { [ZSTD_c_compressionLevel]: 1, ...(isChecked && { [ZSTD_c_checksumFlag]: 1 }) };
-  return zlib.zstdCompressSync(bytes, { params, chunkSize: Math.max(CHUNK_BYTES_MIN, bytes.length >> 1) });
+  const chunkSize = Math.max(CHUNK_BYTES_MIN, bytes.length >> 1);
+  const frame = zlib.zstdCompressSync(bytes, { params, chunkSize });
+  if (withoutEmptyFrame(frame) === frame) return frame;
+  // Those bytes could also be the end of the content, so they are not cut off. No frame fills this buffer.
+  return zlib.zstdCompressSync(bytes, { params, chunkSize: 2 * (bytes.length + CHUNK_BYTES_MIN) });
+}
+
+/** Removes what looks like an appended empty frame. Returns the same array if there is none. */
+export function withoutEmptyFrame(bytes: Uint8Array): Uint8Array {
+  const empty = EMPTY_FRAMES.find((one) => bytes.length > one.length && one.equals(bytes.subarray(-one.length)));
+  return empty ? bytes.subarray(0, -empty.length) : bytes;
 }
 
 /** Of zstd, only one whole frame is accepted: Node before version 26 ignores what follows the first. */
 export function expand(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
+  const content = expandWhole(bytes, coding, maxOutputLength);
+  const frame = content === 'damaged' && coding === 'zstd' ? withoutEmptyFrame(bytes) : bytes;
+  return frame === bytes ? content : expandWhole(frame, coding, maxOutputLength);
+}
+
+function expandWhole(bytes: Uint8Array, coding: Coding, maxOutputLength: number): Expanded {
   try {
     if (coding === 'gzip') return zlib.gunzipSync(bytes, { maxOutputLength });
     const { buffer, engine } = readFrame(Buffer.concat([bytes, END]), maxOutputLength);
