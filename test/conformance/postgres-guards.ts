@@ -13,7 +13,7 @@ import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { StoreFullError } from '@meridian/server/ports/store';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import type { PostgresServer } from '../support/postgres.ts';
+import { connectionsTo, type PostgresServer } from '../support/postgres.ts';
 import { PostgresProxy } from '../support/postgres-proxy.ts';
 import { append, NOTHING_SEEN, read } from '../support/postgres-transactions.ts';
 import { systemRandom } from '../support/system-random.ts';
@@ -115,7 +115,7 @@ export function describePostgresGuards(server: () => PostgresServer): void {
       await query(`CREATE ROLE SCHEMA LOGIN PASSWORD 'secret'; ALTER ROLE SCHEMA SET synchronous_commit = off;
         ALTER ROLE SCHEMA SET default_transaction_isolation = serializable; ALTER ROLE SCHEMA SET bytea_output = escape`);
       const session = await Session.open(
-        server().settings('postgres', { user: schema, password: 'secret', statementTimeoutMs: 70_000 }),
+        connectionsTo(server().settings('postgres', { user: schema, password: 'secret', statementTimeoutMs: 70_000 })),
       );
       onTestFinished(() => session.drop());
       const answers = await session.run(...session.begin, bind({ name: 'all', text: 'SHOW ALL' }));

@@ -2,7 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Connections } from '@meridian/server/adapters/postgres/connections';
+import { newCounters } from '@meridian/server/adapters/postgres/metrics';
 import type { PostgresSettings } from '@meridian/server/adapters/postgres/settings';
+import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { PostgresServer as DemoServer, SUPERUSER } from '@meridian/server/cli/postgres/postgres-server';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import pg from 'pg';
@@ -108,4 +111,9 @@ export class PostgresServer {
       what: 'the removal of its folder',
     });
   }
+}
+
+/** Connections to the primary among the hosts in these settings. */
+export function connectionsTo(settings: PostgresSettings): Connections {
+  return new Connections({ settings, clock: systemClock, counters: newCounters() });
 }

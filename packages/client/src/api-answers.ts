@@ -136,6 +136,8 @@ export interface HealthAnswer {
   }[];
   /** Problems on the node that need an operator's attention, such as a full disk or a wrong clock. One phrase per problem. */
   readonly problems: readonly string[];
+  /** Risks in the node's setup, such as a database with only asynchronous standbys. They fail no health check. */
+  readonly warnings?: readonly string[];
   /** Whether data may be sent to other nodes without TLS, although they are on other machines or clients use TLS. */
   readonly hasUnencryptedLinks?: boolean;
   /** The tokens that expire within two weeks, earliest first. */
@@ -165,6 +167,8 @@ export interface RegionStatus {
     readonly state?: string | null;
     /** Problems on the node that need an operator's attention, such as a full disk or a wrong clock. One phrase per problem. */
     readonly problems: readonly string[];
+    /** Risks in the node's setup, such as a database with only asynchronous standbys. They fail no health check. */
+    readonly warnings?: readonly string[];
     readonly unreachable: readonly string[] | null;
     readonly troubledLinks?: readonly {
       readonly to: string;

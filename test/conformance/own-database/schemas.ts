@@ -1,10 +1,10 @@
-import { clientClass } from '@meridian/server/adapters/postgres/channel-binding';
-import { clientConfig } from '@meridian/server/adapters/postgres/client-config';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
 import { DEFINITION_TIMEOUT_MS, type PostgresSettings } from '@meridian/server/adapters/postgres/settings';
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
+import type { Client } from 'pg';
+import { connectionsTo } from '../../support/postgres.ts';
 import { systemRandom } from '../../support/system-random.ts';
 import { STORE_NAME } from '../store/subject.ts';
 
@@ -26,16 +26,20 @@ export async function openIn(schema: string): Promise<SharedStore> {
   return new SharedStore({ database, ...PARTS });
 }
 
-export async function dropSchemas(isOwn: (name: string) => boolean): Promise<void> {
-  const settings = { ...givenSettings(), statementTimeoutMs: DEFINITION_TIMEOUT_MS };
-  const client = new (clientClass(settings))(clientConfig(settings));
-  client.on('error', () => undefined);
+/** Lends a connection to the primary, with time for slow statements. */
+export async function withClient<Result>(use: (client: Client) => Promise<Result>): Promise<Result> {
+  const { client } = await connectionsTo(givenSettings()).open(DEFINITION_TIMEOUT_MS);
   try {
-    await client.connect();
-    const { rows } = await client.query<{ name: string }>('SELECT nspname AS name FROM pg_catalog.pg_namespace');
-    for (const { name } of rows)
-      if (isOwn(name)) await client.query(`DROP SCHEMA IF EXISTS ${client.escapeIdentifier(name)} CASCADE`);
+    return await use(client);
   } finally {
     await client.end();
   }
+}
+
+export function dropSchemas(isOwn: (name: string) => boolean): Promise<void> {
+  return withClient(async (client) => {
+    const { rows } = await client.query<{ name: string }>('SELECT nspname AS name FROM pg_catalog.pg_namespace');
+    for (const { name } of rows)
+      if (isOwn(name)) await client.query(`DROP SCHEMA IF EXISTS ${client.escapeIdentifier(name)} CASCADE`);
+  });
 }

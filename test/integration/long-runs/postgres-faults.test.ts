@@ -15,7 +15,7 @@ import { StoreFailedError, StoreFullError } from '@meridian/server/ports/store';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { connectionsTo, PostgresServer } from '../../support/postgres.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
 import { append, NOTHING_SEEN, put, read, wordsIn } from '../../support/postgres-transactions.ts';
 import { systemRandom } from '../../support/system-random.ts';
@@ -543,7 +543,7 @@ describe('pipelined statements', () => {
   const select = (name: string, what: string): Statement => ({ name, text: `SELECT ${what}` });
   let session: Session;
   beforeEach(async () => {
-    session = await Session.open(server.settings(name));
+    session = await Session.open(connectionsTo(server.settings(name)));
   });
   afterEach(() => session.end(systemClock));
 

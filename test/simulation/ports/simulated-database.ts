@@ -20,6 +20,7 @@ import type { CancelTimer, Clock } from '@meridian/server/ports/clock';
 import type { Random } from '@meridian/server/ports/random';
 import {
   type ChangesPage,
+  type DatabaseWarning,
   type DeadPage,
   type DeadPlace,
   type PageLimits,
@@ -28,6 +29,7 @@ import {
   type StoredRow,
   StoreFailedError,
   type StoreMetrics,
+  type Timeline,
   type TransactionRef,
 } from '@meridian/server/ports/store';
 import { deadPageOf } from './dead-page.ts';
@@ -75,6 +77,9 @@ export class SimulatedServer {
   versionNeeded = 0;
   /** Increases whenever all connections break. */
   connections = 0;
+  /** Each former primary that still serves reads, by its timeline less one. */
+  readonly formerPrimaries: SimulatedServer[] = [];
+  warnings: readonly DatabaseWarning[] = [];
   /** Called with each question for the records of some keys. */
   onGet: () => void = () => undefined;
   readonly #clock: ServerClock;
@@ -168,6 +173,12 @@ export class SimulatedServer {
     this.#state = standby.state;
     this.#turns = this.#turns.slice(0, standby.state.version + 1);
     this.#standby = undefined;
+  }
+
+  /** A synchronous standby takes over. The former primary commits nothing more, but serves the reads of clients that stay with it. */
+  promote(): void {
+    this.formerPrimaries.push(this.copy());
+    this.#breakAll();
   }
 
   /** From now on, the address of each server leads to the other's database. All connections break. */
@@ -275,6 +286,8 @@ export class SimulatedDatabase implements SharedDatabase {
   readonly #turns = new Set<Turn>();
   /** The connection of the last attempt, to find out whether it broke since. */
   #connection: number | undefined;
+  /** How many promotions this client has noticed. */
+  #promotions: number;
 
   constructor(server: SimulatedServer, clock: Clock, random: Random, isNew: boolean, bugs: DatabaseBugs) {
     this.#server = server;
@@ -283,6 +296,31 @@ export class SimulatedDatabase implements SharedDatabase {
     this.#bugs = bugs;
     this.isNew = isNew;
     this.state = server.state;
+    this.#promotions = server.formerPrimaries.length;
+  }
+
+  get timeline(): Timeline | undefined {
+    return this.#promotions === 0 ? undefined : { system: 'simulated', number: this.#promotions + 1, seenAtMs: 0 };
+  }
+
+  followTimeline({ number }: Timeline): void {
+    if (number > this.#promotions + 1) this.#reconnect();
+  }
+
+  get warnings(): readonly DatabaseWarning[] {
+    return this.#server.warnings;
+  }
+
+  #reconnect(): void {
+    this.#promotions = this.#server.formerPrimaries.length;
+  }
+
+  /** The server that reads go to. Like the real adapter, the client reconnects if that lacks a transaction. */
+  #source(seen: TransactionRef | undefined): SimulatedServer {
+    const former = this.#server.formerPrimaries[this.#promotions];
+    if (former && (!seen || former.hasSeen(seen))) return former;
+    this.#reconnect();
+    return this.#server;
   }
 
   /** The process is dead. Transactions that have not begun to commit are rolled back. */
@@ -314,6 +352,7 @@ export class SimulatedDatabase implements SharedDatabase {
     latest: LatestTransaction,
   ): Promise<SharedState | undefined> {
     const connection = this.#server.connections;
+    this.#reconnect();
     const seen = await latest(connection !== this.#connection);
     if (connection !== this.#server.connections) return undefined;
     this.#connection = connection;
@@ -371,15 +410,15 @@ export class SimulatedDatabase implements SharedDatabase {
 
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
     this.#server.onGet();
-    return this.#read((image) => {
+    return this.#read((image, server) => {
       const rows = new Map<RecordKey, StoredRow>();
       for (const key of keys) {
         const row = image.rows.get(key);
         if (row) rows.set(key, row);
       }
-      const { id, version, transaction } = this.#server.state;
-      return { id, version, transaction, hasSeen: this.#server.hasSeen(seen), rows };
-    });
+      const { id, version, transaction } = server.state;
+      return { id, version, transaction, hasSeen: server.hasSeen(seen), rows };
+    }, seen);
   }
 
   scan(from: RecordKey, to: RecordKey, limits: ScanLimits): Promise<RowPage> {
@@ -404,7 +443,7 @@ export class SimulatedDatabase implements SharedDatabase {
   }
 
   readState(seen: TransactionRef): Promise<FoundState> {
-    return this.#read(() => ({ ...this.#server.state, hasSeen: this.#server.hasSeen(seen) }));
+    return this.#read((_image, server) => ({ ...server.state, hasSeen: server.hasSeen(seen) }), seen);
   }
 
   requireVersion(version: number): Promise<void> {
@@ -426,7 +465,7 @@ export class SimulatedDatabase implements SharedDatabase {
   }
 
   /** Reads from the server, once it can be reached. */
-  async #read<Result>(read: (image: Image) => Result): Promise<Result> {
+  async #read<Result>(read: (image: Image, server: SimulatedServer) => Result, seen?: TransactionRef): Promise<Result> {
     const startedAtMs = this.#clock.monotonicMs();
     await this.#wait(TRIP_MS);
     while (this.#server.isDown) {
@@ -434,7 +473,8 @@ export class SimulatedDatabase implements SharedDatabase {
         throw new StoreFailedError('the database cannot be reached');
       await this.#wait(RETRY_MS);
     }
-    const result = read(this.#server.image);
+    const server = this.#source(seen);
+    const result = read(server.image, server);
     await this.#wait(TRIP_MS);
     return result;
   }

@@ -30,6 +30,7 @@ export function attentionLines(status: ClusterStatus, nowMs: number, style: Styl
 export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): Concern[] {
   return [
     ...problemConcerns({ health, regions }),
+    ...warningLines(regions).map((line) => concern('warning', line)),
     ...splitConcerns(regions),
     ...linkConcerns(regions),
     ...upgradeConcerns(health),
@@ -55,6 +56,12 @@ function nodeConcerns(name: string, state: NodeStatus['state'], problems: readon
     ...(state && state !== 'serving' ? [concern('warning', `${name} is in the state "${state}"`)] : []),
     ...problems.map((problem) => concern('failure', `${name}: ${problem}`)),
   ];
+}
+
+/** The nodes of a shared store report the same warnings, so each is shown once, under the store's name. */
+export function warningLines(regions: readonly RegionStatus[]): string[] {
+  const nodes = regions.flatMap((region) => region.nodes);
+  return [...new Set(nodes.flatMap(({ store, warnings = [] }) => warnings.map((text) => `${store}: ${text}`)))];
 }
 
 /** Two regions may have lost each other while the node that was asked reaches both. */

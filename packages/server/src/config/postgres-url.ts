@@ -1,11 +1,12 @@
 import { type DatabaseCertificateFiles, decodedPart, UrlParameters } from './database-url.ts';
 import { isLoopback } from './loopback.ts';
+import { hostsOf, type PostgresHost, urlPerHost } from './postgres-hosts.ts';
 import { choice, integer, matching } from './setting-kinds.ts';
 
 /** The settings in the URL of a PostgreSQL database. Files are only named here, not read. */
-export interface PostgresUrl {
-  readonly host: string;
-  readonly port: number;
+export interface PostgresUrl extends PostgresHost {
+  readonly otherHosts?: readonly PostgresHost[] | undefined;
+  readonly needsWritable?: boolean | undefined;
   readonly database: string;
   readonly user: string;
   readonly password?: string | undefined;
@@ -28,7 +29,8 @@ const CHANNEL_BINDING = choice('disable', 'prefer', 'require');
 const TRUE_OR_FALSE = choice('true', 'false');
 /** A zero byte would end the text early in the message that opens a connection. */
 const TEXT = matching(/^\P{Cc}+$/u, 'text without control characters');
-const PORT_DEFAULT = 5432;
+/** libpq's other values ask for a standby, which a store cannot use. */
+const TARGET = choice('any', 'read-write', 'primary');
 const SCHEMA = matching(/^(?!pg_)[a-z_][a-z0-9_]{0,62}$/, 'lower-case letters, digits and _, at most 63, not pg_');
 const PARAMETERS = [
   'sslmode',
@@ -43,6 +45,7 @@ const PARAMETERS = [
   'ssl',
   'host',
   'port',
+  'target_session_attrs',
   'options',
   'application_name',
   'connect_timeout',
@@ -55,7 +58,7 @@ const PARAMETERS = [
 ];
 
 /**
- * Parses `postgres://user:password@host:port/database?sslmode=...&schema=...`. A host that begins with a slash (%2F) is
+ * Parses `postgres://user:password@host:port,host:port/database?sslmode=...&schema=...`. A host that begins with a slash (%2F) is
  * the folder of a Unix socket. Without `sslmode`, connections within this machine are not encrypted, and all others use
  * TLS. The password comes from the URL, or else from `password_file`, or else from PGPASSWORD in `environment`.
  * @throws Error with one line that says what is wrong, without the password
@@ -64,18 +67,20 @@ export function parsePostgresUrl(
   text: string,
   environment: { readonly PGPASSWORD?: string | undefined } = {},
 ): PostgresUrl {
-  const url = urlOf(text);
+  const urls = urlPerHost(text);
+  const [url] = urls;
   if (url?.protocol !== 'postgres:' && url?.protocol !== 'postgresql:') {
     throw new Error('expected postgres://USER:PASSWORD@HOST:PORT/DATABASE, with special characters as %XX');
   }
   const parameters = new UrlParameters(url.searchParams, PARAMETERS);
-  const { host, port, database } = addressOf(url, parameters);
+  const [first, ...others] = hostsOf(urls, parameters);
+  const database = databaseIn(url);
   const user = decodedPart(url.username, 'the user');
   if (user === '') throw new Error('the URL has no user: postgres://USER@HOST/DATABASE');
-  const tls = tlsOf(parameters, host);
+  const tls = tlsOf(parameters, [first, ...others]);
   return {
-    host,
-    port,
+    ...first,
+    otherHosts: others.length > 0 ? others : undefined,
     database,
     user,
     ...passwordOf(url, parameters, environment),
@@ -88,19 +93,15 @@ export function parsePostgresUrl(
   };
 }
 
-/** libpq allows a login without a host if the parameter `host` names one, as Cloud SQL does. `URL` needs a stand-in for it. */
-function urlOf(text: string): URL | null {
-  return URL.parse(/[?&]host=/.test(text) ? text.replace(/^([^/]*\/\/[^/?#]*@)(?=(:\d+)?\/)/, '$1localhost') : text);
-}
-
 function connectionOf(
   parameters: UrlParameters,
-): Pick<PostgresUrl, 'options' | 'applicationName' | 'connectTimeoutMs' | 'isPooled'> {
+): Pick<PostgresUrl, 'options' | 'applicationName' | 'connectTimeoutMs' | 'isPooled' | 'needsWritable'> {
   const seconds = parameters.optional('connect_timeout', integer(1, 600));
   return {
     options: parameters.optional('options', TEXT),
     applicationName: parameters.optional('application_name', TEXT),
     connectTimeoutMs: seconds === undefined ? undefined : seconds * 1_000,
+    needsWritable: parameters.optional('target_session_attrs', TARGET) === 'read-write' ? true : undefined,
     isPooled: parameters.optional('pgbouncer', TRUE_OR_FALSE) === 'true' ? true : undefined,
   };
 }
@@ -112,15 +113,12 @@ function channelBindingOf(parameters: UrlParameters, mode: PostgresTlsMode): Pos
   return binding === 'disable' || mode === 'disable' ? undefined : binding;
 }
 
-function addressOf(url: URL, parameters: UrlParameters): { host: string; port: number; database: string } {
-  const host = (parameters.get('host') ?? decodedPart(url.hostname, 'the host')).replace(/^\[(.*)\]$/, '$1');
-  if (host === '') throw new Error('the URL has no host: postgres://USER@HOST/DATABASE');
+function databaseIn(url: URL): string {
   const database = decodedPart(url.pathname.slice(1), 'the database');
   if (database === '' || database.includes('/')) {
     throw new Error('the URL has no database: postgres://USER@HOST/DATABASE');
   }
-  const port = parameters.read('port', integer(1, 65_535), url.port === '' ? PORT_DEFAULT : Number(url.port));
-  return { host, port, database };
+  return database;
 }
 
 function passwordOf(
@@ -137,14 +135,18 @@ function passwordOf(
   return PGPASSWORD === undefined || PGPASSWORD === '' ? {} : { password: PGPASSWORD };
 }
 
-function tlsOf(parameters: UrlParameters, host: string): PostgresUrl['tls'] {
+function tlsOf(parameters: UrlParameters, hosts: readonly PostgresHost[]): PostgresUrl['tls'] {
+  const isSocket = (host: string): boolean => host.startsWith('/');
   const isSystem = parameters.get('sslrootcert') === 'system';
   const hasSsl = parameters.optional('ssl', choice('true')) !== undefined;
-  const needsTls = hasSsl || parameters.get('channel_binding') === 'require' || !isLoopback(host);
+  const needsTls =
+    hasSsl ||
+    parameters.get('channel_binding') === 'require' ||
+    hosts.some(({ host }) => !isSocket(host) && !isLoopback(host));
   const mode = parameters.read('sslmode', TLS_MODE, isSystem ? 'verify-full' : needsTls ? 'require' : 'disable');
   if (hasSsl && mode === 'disable') throw new Error('ssl is true, but sslmode is disable');
   // Like libpq: PostgreSQL has no TLS on Unix sockets, and nobody else can listen there.
-  if (host.startsWith('/')) return { mode: 'disable' };
+  if (hosts.every(({ host }) => isSocket(host))) return { mode: 'disable' };
   // Like libpq: anybody can get a certificate from a public authority for a name of their own.
   if (isSystem && mode !== 'verify-full')
     throw new Error(`sslrootcert=system needs sslmode=verify-full, found ${mode}`);

@@ -3,7 +3,7 @@ import { type PostgresUrl, parsePostgresUrl } from './postgres-url.ts';
 /** Where a store is: in a folder, or in a database that several nodes can share. */
 export type StorePlace =
   | { readonly kind: 'folder' }
-  /** `database` is the same for all URLs of the same data, with whichever user. */
+  /** `database` is the same for all URLs of the same data, with any user and order of hosts. */
   | { readonly kind: 'postgres'; readonly database: string };
 
 const PATH = /^\.{0,2}\//;
@@ -26,10 +26,11 @@ export function storePlace(store: string): StorePlace | undefined {
 }
 
 /** Some hosts serve many clusters at one address. Supabase tells them apart by the end of the user's name, and others by an option. */
-function identityOf({ host, port, database, schema, user, options = '' }: PostgresUrl): string {
+function identityOf({ host, port, otherHosts = [], database, schema, user, options = '' }: PostgresUrl): string {
   const project = host.endsWith('.pooler.supabase.com') ? /\.([^.]+)$/.exec(user)?.[1] : undefined;
   const cluster = project ?? /(?:cluster|endpoint|project|reference)=(\S+)/.exec(options)?.[1];
-  return `${cluster === undefined ? '' : `${cluster}@`}${host}:${port}/${database}#${schema}`;
+  const hosts = [{ host, port }, ...otherHosts].map((one) => `${one.host}:${one.port}`).sort();
+  return `${cluster === undefined ? '' : `${cluster}@`}${hosts.join()}/${database}#${schema}`;
 }
 
 /** `undefined` unless the store is in a database. */

@@ -235,6 +235,28 @@ export interface Shared {
    * waits for `ask`, which never rejects. It resolves with the latest transaction of each node, or `undefined` for one that does not answer.
    */
   onReconnected(ask: () => Promise<readonly (TransactionRef | undefined)[]>): void;
+  /** The newest timeline of the database that this process knows of. `undefined` before the first failover, or if the engine has none. */
+  readonly timeline: Timeline | undefined;
+  /** Another node of the store has seen this timeline. No later read or write uses a server that it has replaced. */
+  followTimeline(timeline: Timeline): void;
+  /** The weaknesses that the last inspection of the database has found. */
+  readonly warnings: readonly DatabaseWarning[];
+}
+
+/** One primary's period in the history of a replicated database. Each promotion of a standby begins one with a higher number. */
+export interface Timeline {
+  /** Identifies the database cluster. Numbers of different clusters are not comparable. */
+  readonly system: string;
+  readonly number: number;
+  /** When its primary was seen, by that server's clock. */
+  readonly seenAtMs: number;
+}
+
+export interface DatabaseWarning {
+  /** A phrase for operators, with the remedy. It is shown after the node's name. */
+  readonly text: string;
+  /** Whether it applies only if the store holds a strong namespace. */
+  readonly isForStrongOnly?: boolean;
 }
 
 /**

@@ -22,6 +22,9 @@ export class HeldStore extends SimulatedStore {
   #onRegressed: (seen: Sequence) => void = () => {};
   readonly shared: Shared & { caughtUpAsOfMs: number; wokeAtMs: number } = {
     isAnswering: true,
+    timeline: undefined,
+    followTimeline: () => undefined,
+    warnings: [],
     notesAsOfMs: 0,
     wokeAtMs: Number.NEGATIVE_INFINITY,
     onWake: () => undefined,

@@ -21,7 +21,8 @@ export function clientConfig(settings: PostgresSettings): ClientConfig {
     user,
     // Always a function: without one, the driver looks for a password in files of its own choice.
     password: () => passwordOf(settings),
-    ssl: tlsOptions(tls),
+    // A list of hosts may include a Unix socket, on which PostgreSQL has no TLS.
+    ssl: !host.startsWith('/') && tlsOptions(tls),
     enableChannelBinding: settings.channelBinding !== undefined,
     options: settings.options,
     pipeline: true,

@@ -61,6 +61,10 @@ function kindOf(code: string): FailureKind {
 /** Serialization failure, deadlock, lock timeout, cancelled statement. */
 const UNDONE: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '57014']);
 
+export function isTimeout({ code }: PostgresFailure): boolean {
+  return code === '55P03' || code === '57014';
+}
+
 /**
  * Read-only server (a former primary, or an operator's choice), transaction that has ended or does not exist, prepared
  * statement that is gone or whose tables changed, unknown outcome.

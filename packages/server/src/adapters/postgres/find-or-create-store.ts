@@ -2,6 +2,7 @@ import { type StoreId, type StoreName, storeIdFor } from '@meridian/core/base/id
 import type { Random } from '../../ports/random.ts';
 import { StoreOpenError } from '../../ports/store.ts';
 import type { SharedState } from '../shared-store/shared-database.ts';
+import type { Connections } from './connections.ts';
 import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
 import { migrate } from './migrations.ts';
@@ -15,7 +16,7 @@ import type { Statements } from './statements.ts';
 const ID_LENGTH = 16;
 
 export interface OpeningOptions {
-  readonly settings: PostgresSettings;
+  readonly connections: Connections;
   readonly storeName: StoreName;
   readonly random: Random;
   readonly crashSafety: CrashSafety;
@@ -36,13 +37,13 @@ export async function findOrCreateStore(
   statements: Statements,
   retries: Retries,
 ): Promise<Opening> {
-  const { settings, storeName, random } = options;
+  const { connections, storeName, random } = options;
   // The same id for all attempts: if the answer to the creation was lost, the id shows that this node created the store.
   const id = storeIdFor(storeName, random.id(ID_LENGTH));
   try {
     return await retries.run(async () => {
       try {
-        await migrate(settings);
+        await migrate(connections);
         return await findOrCreate(options, id, statements);
       } catch (error) {
         if (error instanceof StoreOpenError) throw error;
@@ -52,7 +53,7 @@ export async function findOrCreateStore(
     });
   } catch (error) {
     if (error instanceof StoreOpenError) throw error;
-    throw unusable(settings, failureOf(error));
+    throw unusable(connections.settings, failureOf(error));
   }
 }
 
@@ -69,17 +70,17 @@ function unusable(settings: PostgresSettings, failure: PostgresFailure): StoreOp
 }
 
 async function findOrCreate(
-  { settings, storeName, crashSafety }: OpeningOptions,
+  { connections, storeName, crashSafety }: OpeningOptions,
   id: StoreId,
   statements: Statements,
 ): Promise<Opening> {
-  const session = await Session.open(settings);
+  const session = await Session.open(connections);
   try {
     if (session.safeguards && !session.storesElsewhere) crashSafety.check(session.safeguards);
     // This needs no safeguards: the server writes its log in order, so it is on disk before the first transaction is.
     await session.run(bind(statements.createStore, storeName));
     const owner = (await session.run(bind(statements.readName)))[0]?.rows[0]?.[0] as StoreName | undefined;
-    if (owner !== storeName) throw otherStore(settings, owner ?? ('' as StoreName), storeName);
+    if (owner !== storeName) throw otherStore(connections.settings, owner ?? ('' as StoreName), storeName);
     const row = new StateRow();
     const read = async () => (await session.run(bind(statements.readState, row.known.tag, 0)))[0] as StatementAnswer;
     let answer = await read();

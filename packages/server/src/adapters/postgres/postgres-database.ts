@@ -2,6 +2,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { StoreFailedError } from '../../ports/store.ts';
 import type { SharedDatabase } from '../shared-store/shared-database.ts';
+import { Connections } from './connections.ts';
 import { CrashSafety } from './crash-safety.ts';
 import { DeadRows } from './dead-rows.ts';
 import { storeError } from './failures.ts';
@@ -11,12 +12,13 @@ import { migrate } from './migrations.ts';
 import { PostgresReads } from './reads.ts';
 import { Retries } from './retries.ts';
 import { POSTGRES_KEY_BYTES_MAX } from './rows.ts';
-import { OPEN_MS, RETRY_MS, TRANSACTIONS_KEPT } from './settings.ts';
+import { OPEN_MS, type PostgresSettings, RETRY_MS, TRANSACTIONS_KEPT } from './settings.ts';
 import { statementsFor } from './statements.ts';
 import { measureStore } from './store-size.ts';
 import { PostgresTransactions } from './transactions.ts';
 
-export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety'> {
+export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety' | 'connections'> {
+  readonly settings: PostgresSettings;
   readonly clock: Clock;
   /** Gets a warning if the server's settings let a crash destroy committed data. */
   readonly log?: Pick<Log, 'warn'>;
@@ -46,10 +48,16 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const statements = statementsFor(settings.schema);
   const crashSafety = new CrashSafety(log);
   const whileOpening = new Retries({ clock, random, withinMs: openMs });
-  const opening = await findOrCreateStore({ ...options, crashSafety }, statements, whileOpening);
-  const retries = new Retries({ clock, random, withinMs: retryMs });
   const counters = newCounters();
-  const parts = { settings, statements, random, clock, retries, counters, transactionsKept, crashSafety };
+  const connections = new Connections({ settings, clock, counters });
+  const opening = await findOrCreateStore({ ...options, connections, crashSafety }, statements, whileOpening).catch(
+    async (error: unknown) => {
+      await connections.close();
+      throw error;
+    },
+  );
+  const retries = new Retries({ clock, random, withinMs: retryMs });
+  const parts = { connections, statements, random, clock, retries, counters, transactionsKept, crashSafety };
   const transactions = new PostgresTransactions(parts);
   const reads = new PostgresReads(parts);
   const deadRows = new DeadRows(reads, statements.dead);
@@ -59,7 +67,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     closing ? Promise.reject(new StoreFailedError('the store is closed')) : ask();
   const migrateTo = (version: number): Promise<void> =>
     retries
-      .run(() => migrate(settings, version))
+      .run(() => migrate(connections, version))
       .catch((error) => {
         throw storeError(error);
       });
@@ -67,11 +75,16 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     retries.stop();
     await deadRows.stop();
     await transactions.close();
-    await reads.close();
+    await connections.close();
   };
   return {
     ...opening,
     counters,
+    get timeline() {
+      return connections.timeline;
+    },
+    followTimeline: (timeline) => connections.followTimeline(timeline),
+    warnings: [],
     keyBytesMax: POSTGRES_KEY_BYTES_MAX,
     transact: (keys, decide, latest) => whileOpen(() => transactions.run(keys, decide, latest)),
     get: (keys, seen) => whileOpen(() => reads.get(keys, seen)),

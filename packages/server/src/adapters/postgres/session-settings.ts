@@ -2,7 +2,7 @@
 // There the settings hold only within each transaction, and no statement stays prepared.
 
 import type { ClientBase, QueryResult } from 'pg';
-import { failureOf, standbyFailure } from './failures.ts';
+import { failureOf, PostgresFailure, standbyFailure } from './failures.ts';
 import { type BoundStatement, bind, prepareNothingOn, type StatementAnswer } from './pipeline.ts';
 import { IDLE_IN_TRANSACTION_MS, LOCK_TIMEOUT_MS, type PostgresSettings, UNSENT_BYTES_MS } from './settings.ts';
 
@@ -42,6 +42,12 @@ export async function setUpSession(
 /** Checks the answer to the statement of `setUpSession`, because a pooler can change its server at any time. @throws PostgresFailure */
 export function refuseStandby({ rows }: Pick<StatementAnswer, 'rows'>): void {
   if (rows[0]?.[0] === 't' || rows[0]?.[0] === true) throw standbyFailure();
+}
+
+/** The test of libpq's `target_session_attrs=read-write`. @throws PostgresFailure */
+export async function refuseReadOnly(client: ClientBase): Promise<void> {
+  const { rows } = await client.query({ text: 'SHOW transaction_read_only', rowMode: 'array' });
+  if (rows[0]?.[0] === 'on') throw new PostgresFailure('lost', 'the server is read-only');
 }
 
 /** A pooler makes up the process id that a connection is told when it opens, because its sessions change. */

@@ -1,12 +1,11 @@
 import type { Client } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
-import { clientClass } from './channel-binding.ts';
-import { clientConfig } from './client-config.ts';
+import type { Connections } from './connections.ts';
 import { ensureReadCommitted } from './engines.ts';
 import { failureOf } from './failures.ts';
 import { type BoundStatement, bind, type StatementAnswer, StatementPipeline } from './pipeline.ts';
-import { setUpSession, unlessUnknown } from './session-settings.ts';
-import { GOODBYE_MS, type PostgresSettings } from './settings.ts';
+import { unlessUnknown } from './session-settings.ts';
+import { GOODBYE_MS } from './settings.ts';
 import type { Statement } from './statement.ts';
 import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
 
@@ -16,18 +15,19 @@ const GENERAL_WARNING = '01000';
 /** A connection that sends statements without waiting for earlier answers. */
 export class Session {
   readonly #client: Client;
+  readonly #connections: Connections;
   #isLost = false;
   #isWarned = false;
   #begin: readonly BoundStatement[] = [bind(BEGIN)];
   #storesElsewhere = false;
   #safeguards: StatementAnswer | undefined;
 
-  private constructor(client: Client) {
+  private constructor(client: Client, connections: Connections) {
+    this.#connections = connections;
     this.#client = client;
     client.on('notice', ({ code }) => {
       if (code === GENERAL_WARNING) this.#isWarned = true;
     });
-    // Without a listener, Node would end the process. Callers get the error with the answer that they wait for.
     client.on('error', () => {
       this.#isLost = true;
     });
@@ -37,12 +37,10 @@ export class Session {
   }
 
   /** @throws PostgresFailure */
-  static async open(settings: PostgresSettings): Promise<Session> {
-    const client = new (clientClass(settings))(clientConfig(settings));
-    const session = new Session(client);
+  static async open(connections: Connections): Promise<Session> {
+    const { client, local } = await connections.open();
+    const session = new Session(client, connections);
     try {
-      await client.connect();
-      const local = await setUpSession(client, settings);
       const [safeguards, elsewhere] = await Promise.all([
         // Outside a transaction these statements change nothing, so this only tests whether the engine has them.
         session.#runIfKnown(SAFEGUARDS),
@@ -60,7 +58,7 @@ export class Session {
   }
 
   get isLost(): boolean {
-    return this.#isLost;
+    return this.#isLost || this.#client.connection.stream.destroyed;
   }
 
   /** The statements that begin a write transaction. */
@@ -90,7 +88,7 @@ export class Session {
     return new Promise((resolve, reject) => {
       const pipeline = new StatementPipeline(...statements);
       pipeline.callback = (error, answers) => {
-        if (error) reject(failureOf(error));
+        if (error) reject(this.#connections.onFailure(this.#client, error));
         else resolve(answers ?? []);
       };
       try {
@@ -129,7 +127,7 @@ export class Session {
   /** Closes the connection at once. Pending statements fail. */
   drop(): void {
     this.#isLost = true;
-    this.#client.connection.stream.destroy();
+    this.#connections.drop(this.#client);
   }
 
   /** Closes the connection properly, or drops it if the server does not answer in time. */

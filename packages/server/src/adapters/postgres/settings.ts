@@ -5,10 +5,17 @@ export interface PostgresTls extends TlsFiles {
   readonly mode: 'disable' | 'require' | 'verify-ca' | 'verify-full';
 }
 
-/** Which database to use, and how. */
-export interface PostgresSettings {
+export interface Address {
   readonly host: string;
   readonly port: number;
+}
+
+/** Which database to use, and how. */
+export interface PostgresSettings extends Address {
+  /** More servers, any of which may be the primary. */
+  readonly otherHosts?: readonly Address[] | undefined;
+  /** Whether a primary that is set to read-only is rejected, instead of being used for reads. */
+  readonly needsWritable?: boolean | undefined;
   readonly database: string;
   readonly user: string;
   readonly password?: string | undefined;
@@ -31,8 +38,16 @@ export interface PostgresSettings {
 }
 
 /** The database for messages: without user and password. */
-export function placeOf({ host, port, database }: PostgresSettings): string {
-  return `${host.includes(':') ? `[${host}]` : host}:${port}/${database}`;
+export function placeOf(settings: PostgresSettings): string {
+  return `${addressesOf(settings).map(addressText).join()}/${settings.database}`;
+}
+
+export function addressesOf({ host, port, otherHosts = [] }: PostgresSettings): readonly Address[] {
+  return [{ host, port }, ...otherHosts];
+}
+
+export function addressText({ host, port }: Address): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import type { CancelTimer } from '../../ports/clock.ts';
+import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { type StoredRow, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
@@ -11,7 +11,7 @@ import type {
 } from '../shared-store/shared-database.ts';
 import { byteaArray } from './binary-array.ts';
 import type { CrashSafety } from './crash-safety.ts';
-import { failureOf, PostgresFailure, storeError } from './failures.ts';
+import { failureOf, isTimeout, PostgresFailure, storeError } from './failures.ts';
 import { bind, type StatementAnswer } from './pipeline.ts';
 import type { ReadsOptions } from './reads.ts';
 import { keyBytes, rowOf } from './rows.ts';
@@ -24,6 +24,7 @@ import { writeStatements } from './write-statements.ts';
 const PROCESS_ID_LENGTH = 20;
 
 export interface TransactionsOptions extends ReadsOptions {
+  readonly clock: Clock;
   readonly random: Random;
   readonly transactionsKept: number;
   readonly crashSafety: CrashSafety;
@@ -33,6 +34,8 @@ const NOT_ON_STANDBYS = new PostgresFailure(
   'lost',
   'the server stopped waiting for the standbys that must have the commit',
 );
+
+const MAY_BE_REPLACED = new PostgresFailure('lost', 'the server lacks a transaction, and may be a former primary');
 
 /** The commit was sent, but its outcome is not known. */
 class UnknownOutcome extends Error {
@@ -157,6 +160,7 @@ export class PostgresTransactions {
     this.#lastSession = session;
     try {
       const transaction = await this.#begin(session, keys, seen);
+      if (!transaction.state.hasSeen && !this.#options.connections.confirmsLossOf(seen)) throw MAY_BE_REPLACED;
       const changes = decideOn(transaction, decide);
       if (changes !== undefined) return await this.#commit(session, transaction.found, changes);
       // No need to wait: the next statements of this session run after the rollback.
@@ -273,7 +277,10 @@ export class PostgresTransactions {
 
   /** Rolls back, or drops the session if it cannot be used any more. */
   async #rollBack(session: Session, error: unknown): Promise<void> {
-    const isUsable = error instanceof DecisionFailure || (error instanceof PostgresFailure && error.kind === 'undone');
+    // On a former primary, a commit waits for its standby for ever and keeps the lock. Only a new connection finds the new primary.
+    const isUsable =
+      error instanceof DecisionFailure ||
+      (error instanceof PostgresFailure && error.kind === 'undone' && !isTimeout(error));
     if (!isUsable || session.isLost) {
       session.drop();
       return;
@@ -284,7 +291,7 @@ export class PostgresTransactions {
   async #connect(): Promise<Session> {
     if (this.#session && !this.#session.isLost) return this.#session;
     this.#options.counters.connections++;
-    this.#session = await Session.open(this.#options.settings).catch((error: unknown) => {
+    this.#session = await Session.open(this.#options.connections).catch((error: unknown) => {
       // Always worth another attempt: somebody may be replacing a password or a certificate.
       const { message, code } = failureOf(error);
       throw new PostgresFailure('lost', message, code);

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import type { Store, StoredRow, TransactionRef } from '../../ports/store.ts';
+import type { Shared, Store, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
 
 /** A store's state in the database. */
@@ -46,7 +46,9 @@ export type LatestTransaction = (isReconnected: boolean) => TransactionRef | Pro
  * holds the store's lock from before it reads until it is durable. So sequences follow the order of commits, and
  * whoever sees one also sees all below it.
  */
-export interface SharedDatabase extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'metrics'> {
+export interface SharedDatabase
+  extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'metrics'>,
+    Pick<Shared, 'timeline' | 'followTimeline' | 'warnings'> {
   /** Whether opening it has created the store. */
   readonly isNew: boolean;
   /** The state when it was opened. */

@@ -2,11 +2,13 @@ import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import {
   type CommitNotice,
+  type DatabaseWarning,
   type PageLimits,
   type Shared,
   type StoreCommit,
   type StoredRow,
   StoreFailedError,
+  type Timeline,
   type TransactionRef,
 } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
@@ -102,6 +104,18 @@ export class SharedView implements Shared {
 
   get latest(): TransactionRef {
     return this.known.latest;
+  }
+
+  get timeline(): Timeline | undefined {
+    return this.#database.timeline;
+  }
+
+  followTimeline(timeline: Timeline): void {
+    this.#database.followTimeline(timeline);
+  }
+
+  get warnings(): readonly DatabaseWarning[] {
+    return this.#database.warnings;
   }
 
   get isAnswering(): boolean {

@@ -1,4 +1,4 @@
-import { type ClusterStatus, concernsOf } from '@meridian/client/reports/attention';
+import { type ClusterStatus, concernsOf, warningLines } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import { mayCrowdMachine } from '@meridian/core/cluster/placement/machines';
@@ -74,9 +74,11 @@ function figures(nodes: readonly Examined[], read: (node: Examined) => unknown) 
 function nodeFindings(seen: Examination): readonly Found[] {
   const { nodes, health, nowMs } = seen;
   const silent = nodes.filter(({ failure }) => failure !== undefined);
-  // These two have checks of their own.
+  // Unencrypted links, expiring tokens and databases have checks of their own.
   const status = { ...seen, health: { ...health, hasUnencryptedLinks: false, endingTokens: [] } };
-  const noted = concernsOf(status, nowMs).map(({ severity, text }) =>
+  const ofDatabases = warningLines(seen.regions);
+  const concerns = concernsOf(status, nowMs).filter(({ text }) => !ofDatabases.includes(text));
+  const noted = concerns.map(({ severity, text }) =>
     (severity === 'failure' ? wrong : advice)(text, 'See "meridian status --nodes", and the logs of the nodes.'),
   );
   const old = nodes.filter(({ failure, machine }) => failure === undefined && !machine);
@@ -150,6 +152,10 @@ function diskFindings({ nodes }: Examination): readonly Found[] {
     ],
     `a sync takes up to ${durationText(Math.max(...syncs.map(({ value }) => value)))}`,
   );
+}
+
+function databaseFindings({ regions }: Examination): readonly Found[] {
+  return warningLines(regions).map((text) => advice(text, 'See docs/operations/scaling-a-region.md.'));
 }
 
 function cpuFindings({ nodes, agreed }: Examination): readonly Found[] {
@@ -372,6 +378,7 @@ const CHECKS = {
   clocks: clockFindings,
   cpu: cpuFindings,
   disks: diskFindings,
+  databases: databaseFindings,
   'open files': openFileFindings,
   certificates: certificateFindings,
   access: accessFindings,

@@ -25,6 +25,7 @@ function nodeStatus(name: string, http: string, more: Partial<NodeStatus> = {}):
     version: null,
     state: 'serving',
     problems: [],
+    warnings: [],
     unreachable: [],
     troubledLinks: [],
     ...figures,

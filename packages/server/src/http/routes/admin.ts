@@ -4,7 +4,7 @@ import { checkKey } from '../../admission/check-key.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonHandler } from '../response/handler.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { Consistency, Figure, model, NoQuery, nullable, Problems, strictObject } from './schemas.ts';
+import { Consistency, Figure, model, NoQuery, nullable, Problems, strictObject, Warnings } from './schemas.ts';
 
 const RegionNode = model('NodeStatus', {
   name: Type.String(),
@@ -18,6 +18,7 @@ const RegionNode = model('NodeStatus', {
   bytes: Figure,
   state: Type.Optional(nullable(Type.String({ description: "As in the node's health report. Null if unknown." }))),
   problems: Problems,
+  warnings: Warnings,
   unreachable: nullable(Type.Array(Type.String(), { description: 'The stores that this node cannot reach directly.' })),
   troubledLinks: Type.Array(
     model('TroubledLink', {

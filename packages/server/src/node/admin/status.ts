@@ -31,6 +31,7 @@ import type {
 } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
+import { warningsOf } from '../store/health/warnings.ts';
 import { ringOf } from './ring.ts';
 
 type Dependencies = ProblemSources &
@@ -172,6 +173,7 @@ export class Status implements StatusService {
       backups: this.#parts.backups(),
       jobs: this.#parts.jobs(),
       problems: problemsOf(this.#context),
+      warnings: warningsOf(this.#context),
       access: 'open',
     };
   }
@@ -286,6 +288,7 @@ export class Status implements StatusService {
         held === 'late' && problems.length === 0
           ? [`it did not answer ${self.node} in time: a link may be full`]
           : problems,
+      warnings: isSelf ? warningsOf(this.#context) : (reachable && peer?.warnings) || [],
       unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
       troubledLinks: troubled.map(([to, fullForSeconds, via]) => ({ to, fullForSeconds, via })),
     };

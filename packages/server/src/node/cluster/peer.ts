@@ -34,6 +34,7 @@ export class Peer {
   state: string | undefined;
   /** The problems that the peer reports for operators, as `problemsOf` words them. */
   problems: readonly string[] = [];
+  warnings: readonly string[] = [];
   troubledLinks: AnnouncedLinks = [];
   /** The reason why the peer refuses connections from this node, if it does. */
   refusal: ConnectionRefusal | undefined;

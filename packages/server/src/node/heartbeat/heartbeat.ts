@@ -13,7 +13,7 @@ import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Replication } from '../replication/replication.ts';
 import type { NodeContext } from '../store/context.ts';
 import { gradesFor } from '../store/health/slow-parts.ts';
-import { reportOthersProgress } from '../store/shared-store-nodes.ts';
+import { followTimelineIn, reportOthersProgress } from '../store/shared-store-nodes.ts';
 import { ClaimExchange } from './claim-exchange.ts';
 import { type GreetingParts, Greetings } from './greetings.ts';
 import { ownState, type StateSources } from './own-state.ts';
@@ -202,6 +202,7 @@ export class Heartbeat {
     peer.placesOtherwise = this.#placesOtherwise(peer);
     if (this.#greetings.shutOutIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
+    if (peers.sharesStore(peer)) followTimelineIn(this.#context, ping);
     identity.compareWith(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
     peers.refresh(peer, appliedSequences.appliedOf);

@@ -11,8 +11,10 @@ import type { LayoutManager } from '../layout/layout.ts';
 import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { lacksFormerData } from '../store/health/readiness.ts';
+import { warningsOf } from '../store/health/warnings.ts';
 import { layoutProgress } from '../store/notes/layout-notes.ts';
 import { notedPromise } from '../store/notes/promise-note.ts';
+import { timelineFields } from '../store/shared-store-nodes.ts';
 import { lossFields } from './told-losses.ts';
 
 export type StateSources = ProblemSources &
@@ -32,6 +34,7 @@ export function ownState(
   const problems = problemsOf(context)
     .slice(0, PROBLEMS_MAX)
     .map((problem) => problem.slice(0, PROBLEM_LENGTH_MAX));
+  const warnings = warningsOf(context);
   const { records, registers } = context.unstreamed();
   const troubled = troubledLinks(context);
   const { rollback } = bootstrap;
@@ -43,12 +46,14 @@ export function ownState(
     [EXTRA.layout, layout],
     ...(state === 'serving' ? [] : [[EXTRA.state, state] as const]),
     ...(problems.length === 0 ? [] : [[EXTRA.problems, problems] as const]),
+    ...(warnings.length === 0 ? [] : [[EXTRA.warnings, warnings] as const]),
     ...(troubled.length === 0 ? [] : [[EXTRA.troubledLinks, troubled] as const]),
     ...(peers.hasUntold ? [[EXTRA.untold, true] as const] : []),
     ...(records || registers ? [[EXTRA.unstreamed, [records, registers]] as const] : []),
     ...(isLeaving && status.isStoreOffered ? [[EXTRA.isLeaving, true] as const] : []),
     ...(lacksFormerData(context) ? [[EXTRA.lacksFormerData, true] as const] : []),
     ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
+    ...timelineFields(context),
     ...lossFields(losses),
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),

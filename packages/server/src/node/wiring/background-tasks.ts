@@ -6,6 +6,7 @@ import { Deadline } from '../runtime/deadline.ts';
 import { SUSPECT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import { gradeParts } from '../store/health/slow-parts.ts';
+import { warningLog } from '../store/health/warnings.ts';
 import type { NodeParts } from './connect-parts.ts';
 
 /** How long a stopping node waits for its peers to receive its last writes and replies, and to redirect their requests. */
@@ -32,8 +33,8 @@ const FLUSH_MS = 1_000;
  * The rest of the process has its own timers, because the node sees it only through ports, or not at all. `serve/assemble-node.ts` builds it:
  *
  * - `adapters/leveldb/` flushes memtables, compacts, builds its filter of keys, verifies its files, and watches its directory.
- * - `adapters/shared-store/` polls for the commits of other nodes, and `adapters/postgres/` completes its table of dead rows and closes
- *   idle sessions.
+ * - `adapters/shared-store/` polls for the commits of other nodes, and `adapters/postgres/` completes its table of dead rows, inspects
+ *   the server's setup and closes idle sessions.
  * - `adapters/redis/` and `adapters/cache/` reconnect to the cache, probe it, and update its entries.
  * - `adapters/tcp/` dials peers, notices stalled connections, and tries relays.
  * - `adapters/tls/` rereads certificates, and `adapters/jwt/` fetches the keys of issuers.
@@ -64,6 +65,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.catalogMonitor, // Rereads the namespaces after the process was suspended.
     parts.writeProbe.job, // Makes test writes to a store that fails or is slow.
     repair.tasks.damagedFiles, // Recovers from damaged files.
+    warningLog(context), // Reports a risky setup of the database.
     parts.clockMonitor, // Reports a wrong clock.
     { onTick: () => upgrade.onTick() }, // Follows a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Keeps the books of the rate limits.

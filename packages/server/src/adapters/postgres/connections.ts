@@ -1,0 +1,262 @@
+import { type Client, type ClientConfig, Pool, type PoolClient } from 'pg';
+import type { Clock } from '../../ports/clock.ts';
+import type { Timeline, TransactionRef } from '../../ports/store.ts';
+import { clientClass } from './channel-binding.ts';
+import { clientConfig } from './client-config.ts';
+import { failureOf, PostgresFailure } from './failures.ts';
+import { findPrimary } from './find-primary.ts';
+import type { PostgresCounters } from './metrics.ts';
+import type { BoundStatement } from './pipeline.ts';
+import { identityOf, isNewer, isReplaced, type ServerIdentity } from './server-identity.ts';
+import { refuseReadOnly, setUpSession } from './session-settings.ts';
+import {
+  type Address,
+  addressesOf,
+  CONNECT_TIMEOUT_MS,
+  GOODBYE_MS,
+  POOL_IDLE_MS,
+  type PostgresSettings,
+} from './settings.ts';
+
+/** One loss makes at most one transaction per node of the store go missing. */
+const MISSING_KEPT = 256;
+
+export interface Connection {
+  readonly client: Client;
+  /** If it leads to a pooler, the statement that applies the settings to a transaction. */
+  readonly local: BoundStatement | undefined;
+}
+
+export interface ConnectionsOptions {
+  readonly settings: PostgresSettings;
+  readonly clock: Clock;
+  readonly counters: PostgresCounters;
+}
+
+/**
+ * Owns all connections of a store, for reads, writes and migrations, and keeps them on one primary. If that changes or dies, all are
+ * dropped at once. Otherwise reads could stay on a former primary, where they would be stale and look like lost commits.
+ */
+export class Connections {
+  readonly settings: PostgresSettings;
+  readonly #clock: Clock;
+  readonly #counters: PostgresCounters;
+  readonly #addresses: readonly Address[];
+  readonly #open = new Set<Client>();
+  readonly #probes = new Set<Client>();
+  readonly #pooled = new WeakMap<Client, Connection>();
+  readonly #missing = new Set<string>();
+  #pool: Pool | undefined;
+  #address: Address;
+  /** Whether the next connection must search the hosts for the primary first. */
+  #isAddressInDoubt = true;
+  #search: Promise<void> | undefined;
+  /** The server of the latest connection. */
+  #server: ServerIdentity | undefined;
+  #timeline: Timeline | undefined;
+  #isClosed = false;
+
+  constructor({ settings, clock, counters }: ConnectionsOptions) {
+    this.settings = settings;
+    this.#clock = clock;
+    this.#counters = counters;
+    this.#addresses = addressesOf(settings);
+    this.#address = this.#addresses[0] as Address;
+  }
+
+  /** The newest known timeline. The first one has replaced no server, so it is not reported. */
+  get timeline(): Timeline | undefined {
+    return this.#timeline?.number === 1 ? undefined : this.#timeline;
+  }
+
+  followTimeline(timeline: Timeline): void {
+    if (!isReplaced(this.#server, timeline) || !isNewer(timeline, this.#timeline)) return;
+    this.#timeline = timeline;
+    this.#reconnect();
+  }
+
+  /**
+   * Call this if the server lacks a transaction. Returns true if all connections were opened after that was first noticed. Otherwise they
+   * are dropped, because they may lead to a former primary, and the caller must look again.
+   */
+  confirmsLossOf({ transaction }: TransactionRef): boolean {
+    if (this.#missing.has(transaction)) return true;
+    if (this.#missing.size >= MISSING_KEPT) this.#missing.clear();
+    this.#missing.add(transaction);
+    this.#reconnect();
+    return false;
+  }
+
+  /** Opens a connection outside the pool. The caller ends it. @throws PostgresFailure */
+  async open(statementTimeoutMs = this.settings.statementTimeoutMs): Promise<Connection> {
+    await this.#findAddress();
+    const settings = { ...this.settings, ...this.#address, statementTimeoutMs };
+    const client = trackIn(this.#open, new (clientClass(settings))(clientConfig(settings)));
+    try {
+      await client.connect();
+      return await this.#admit(client, settings);
+    } catch (error) {
+      drop(client);
+      throw this.#failedToConnect(error);
+    }
+  }
+
+  /** Lends a connection from the pool. @throws PostgresFailure */
+  async borrow<Result>(use: (connection: Connection) => Promise<Result>): Promise<Result> {
+    const client = await this.#fromPool();
+    try {
+      const result = await use(this.#pooled.get(client) as Connection);
+      client.release();
+      return result;
+    } catch (error) {
+      const failure = this.onFailure(client, error);
+      client.release(true);
+      throw failure;
+    }
+  }
+
+  /** Call this if a statement fails. */
+  onFailure(client: Client, error: unknown): PostgresFailure {
+    const failure = failureOf(error);
+    if (!this.#open.has(client) || failure.kind === 'refused' || failure.kind === 'full') return failure;
+    this.#isAddressInDoubt = true;
+    // The other connections lead to the same server, and each would need a timeout of its own to notice.
+    if (!failure.isFromServer) this.#dropAll();
+    return failure;
+  }
+
+  /** Closes one connection at once. Its pending statements fail, which says nothing about the server. */
+  drop(client: Client): void {
+    this.#open.delete(client);
+    drop(client);
+  }
+
+  /** Closes all connections properly, or drops them if the server does not respond in time. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const probe of this.#probes) drop(probe);
+    const cancel = this.#clock.timer(GOODBYE_MS, () => this.#dropAll());
+    const streams = [...this.#open].map(({ connection }) => connection.stream).filter((stream) => !stream.closed);
+    const closed = streams.map((stream) => new Promise((resolve) => stream.once('close', resolve)));
+    await this.#pool?.end();
+    // The pool does not wait for idle connections. If the server hangs, they would keep the process alive.
+    await Promise.all(closed);
+    cancel();
+  }
+
+  async #fromPool(): Promise<PoolClient> {
+    // A doubt alone does not hold up reads on the connections that still work.
+    if (!this.#pool?.idleCount) await this.#findAddress();
+    this.#pool ??= this.#newPool();
+    if (this.#pool.idleCount === 0 && this.#pool.totalCount >= this.settings.poolSize) this.#counters.poolWaits++;
+    try {
+      return await this.#pool.connect();
+    } catch (error) {
+      throw this.#failedToConnect(error);
+    }
+  }
+
+  #newPool(): Pool {
+    const { settings } = this;
+    // Made in advance, because the pool could not report a certificate that cannot be read.
+    const configs = new Map(this.#addresses.map((address) => [address, clientConfig({ ...settings, ...address })]));
+    const currentConfig = () => configs.get(this.#address) as ClientConfig;
+    const open = this.#open;
+    const pool = new Pool({
+      Client: class extends clientClass(settings) {
+        constructor() {
+          super(currentConfig());
+          trackIn(open, this);
+        }
+      },
+      max: settings.poolSize,
+      idleTimeoutMillis: POOL_IDLE_MS,
+      connectionTimeoutMillis: currentConfig().connectionTimeoutMillis,
+      verify: (client, proceed) => {
+        this.#admit(client, settings).then((connection) => {
+          this.#pooled.set(client, connection);
+          proceed();
+        }, proceed);
+      },
+    });
+    return pool.on('error', () => this.#counters.readsDisconnected++);
+  }
+
+  async #admit(client: Client, settings: PostgresSettings): Promise<Connection> {
+    const local = await setUpSession(client, settings);
+    const server = await this.#identify(client);
+    if (!this.#open.has(client)) throw new PostgresFailure('lost', 'the primary has changed');
+    if (server) {
+      if (isNewer(server, this.#server) || isNewer(this.#server, server)) this.#dropAll(client);
+      this.#timeline = this.#server = server;
+    }
+    return { client, local };
+  }
+
+  /** @throws PostgresFailure if this primary must not be used */
+  async #identify(client: Client): Promise<ServerIdentity | undefined> {
+    if (this.settings.needsWritable) await refuseReadOnly(client);
+    const server = await identityOf(client);
+    if (!isReplaced(server, this.#timeline)) return server;
+    const timelines = `it is on timeline ${server?.number}, and a standby was promoted to ${this.#timeline?.number}`;
+    throw new PostgresFailure('lost', `the server is a former primary: ${timelines}`);
+  }
+
+  async #findAddress(): Promise<void> {
+    if (this.#isAddressInDoubt && this.#addresses.length > 1 && !this.#isClosed) {
+      this.#search ??= this.#searchHosts().finally(() => {
+        this.#search = undefined;
+      });
+      await this.#search;
+    }
+    if (this.#isClosed) throw new PostgresFailure('refused', 'the store is closed');
+  }
+
+  async #searchHosts(): Promise<void> {
+    const address = await findPrimary(this.#addresses, (one) => this.#probe(one), this.#clock);
+    if (address !== this.#address) this.#dropAll();
+    this.#address = address;
+    this.#isAddressInDoubt = false;
+  }
+
+  async #probe(address: Address): Promise<ServerIdentity | undefined> {
+    const settings = { ...this.settings, ...address };
+    const config = { ...clientConfig(settings), query_timeout: settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS };
+    const client = trackIn(this.#probes, new (clientClass(settings))(config));
+    try {
+      await client.connect();
+      await setUpSession(client, settings);
+      return await this.#identify(client);
+    } finally {
+      drop(client);
+    }
+  }
+
+  /** The open connections stay, because the server may only have reached its connection limit. */
+  #failedToConnect(error: unknown): PostgresFailure {
+    this.#isAddressInDoubt = true;
+    return failureOf(error);
+  }
+
+  #reconnect(): void {
+    this.#isAddressInDoubt = true;
+    this.#dropAll();
+  }
+
+  #dropAll(except?: Client): void {
+    for (const client of this.#open) if (client !== except) this.drop(client);
+  }
+}
+
+function trackIn(clients: Set<Client>, client: Client): Client {
+  clients.add(client);
+  // Without a listener, an error would end the process. Callers get it with the response that they wait for.
+  client.on('error', () => undefined);
+  // Deferred, so that the statements which fail with the connection are reported first.
+  client.once('end', () => setImmediate(() => clients.delete(client)));
+  return client;
+}
+
+function drop({ connection }: Client): void {
+  connection.stream.destroy();
+}

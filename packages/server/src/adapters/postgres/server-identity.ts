@@ -1,0 +1,50 @@
+import type { ClientBase } from 'pg';
+import type { Timeline } from '../../ports/store.ts';
+import { failureOf } from './failures.ts';
+
+/** A primary server, and its timeline. */
+export interface ServerIdentity extends Timeline {
+  readonly startedAtMs: number;
+}
+
+/**
+ * Any role may run this. The timeline comes from the name of the current WAL file, because `pg_control_checkpoint` shows a promotion only
+ * after the next checkpoint.
+ */
+const IDENTITY = `SELECT system_identifier::text, pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()),
+  extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text, extract(epoch FROM pg_catalog.now())::text
+  FROM pg_catalog.pg_control_system()`;
+const TIMELINE_DIGITS = 8;
+/** How some engines report a function that they do not support. */
+const UNSUPPORTED: ReadonlySet<string | undefined> = new Set(['0A000', 'XX000']);
+
+/** Returns `undefined` if the engine has no timelines, or hides them. @throws PostgresFailure */
+export async function identityOf(client: ClientBase): Promise<ServerIdentity | undefined> {
+  try {
+    const { rows } = await client.query<[string, string, string, string]>({ text: IDENTITY, rowMode: 'array' });
+    if (!rows[0]?.every(Boolean)) return undefined;
+    const [system, walFile, startedAt, now] = rows[0];
+    const number = Number.parseInt(walFile.slice(0, TIMELINE_DIGITS), 16);
+    return { system, number, startedAtMs: msOf(startedAt), seenAtMs: msOf(now) };
+  } catch (error) {
+    const failure = failureOf(error);
+    if (failure.kind === 'lost' && !UNSUPPORTED.has(failure.code)) throw failure;
+    return undefined;
+  }
+}
+
+function msOf(seconds: string): number {
+  return Math.round(1_000 * Number(seconds));
+}
+
+export function isNewer(one: Timeline | undefined, other: Timeline | undefined): boolean {
+  return one !== undefined && one.system === other?.system && one.number > other.number;
+}
+
+/**
+ * Whether `server` is a former primary that has kept running after a promotion. One that was started later does not count, because an
+ * operator may have restored it from a backup.
+ */
+export function isReplaced(server: ServerIdentity | undefined, by: Timeline | undefined): boolean {
+  return server !== undefined && by !== undefined && isNewer(by, server) && server.startedAtMs < by.seenAtMs;
+}

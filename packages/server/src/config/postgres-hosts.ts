@@ -1,0 +1,37 @@
+import { decodedPart, readPart, type UrlParameters } from './database-url.ts';
+import { integer } from './setting-kinds.ts';
+
+export interface PostgresHost {
+  /** A name, an IP address, or the directory of a Unix socket. */
+  readonly host: string;
+  readonly port: number;
+}
+
+const PORT = integer(1, 65_535);
+const PORT_DEFAULT = 5432;
+/** The hosts stand between the login, which ends at the last @, and the path. */
+const HOSTS = /^([^/?#]*\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s;
+/** libpq allows an empty host if the parameter `host` names one, as Cloud SQL does. `URL` needs a placeholder for it. */
+const NO_HOST = /^(?=(:\d+)?$)/;
+
+/** Splits `postgres://user@a:1,b:2/db` into one URL per host, because `URL` allows only one. Empty if any is malformed. */
+export function urlPerHost(text: string): readonly URL[] {
+  const [, login = text, hosts = '', rest = ''] = HOSTS.exec(text) ?? [];
+  const named = /[?&]host=/.test(rest) ? hosts.replace(NO_HOST, 'localhost') : hosts;
+  const urls = named.split(',').map((host) => URL.parse(login + host + rest));
+  return urls.every((url) => url !== null) ? urls : [];
+}
+
+/** As in libpq, the parameters `host` and `port` are lists that override the URL's, and a single port applies to all hosts. */
+export function hostsOf(urls: readonly URL[], parameters: UrlParameters): readonly [PostgresHost, ...PostgresHost[]] {
+  const names = parameters.get('host')?.split(',') ?? urls.map(({ hostname }) => decodedPart(hostname, 'the host'));
+  const ports = parameters.get('port')?.split(',') ?? urls.map(({ port }) => port);
+  if (ports.length > 1 && ports.length !== names.length)
+    throw new Error(`the URL has ${ports.length} ports: give one for all hosts, or one per host`);
+  const [first, ...others] = names.map((name, at) => {
+    const port = ports[at] ?? ports[0];
+    return { host: name.replace(/^\[(.*)\]$/, '$1'), port: port ? readPart('port', PORT, port) : PORT_DEFAULT };
+  });
+  if (!first || names.includes('')) throw new Error('the URL has no host: postgres://USER@HOST/DATABASE');
+  return [first, ...others];
+}

@@ -1,0 +1,25 @@
+import type { BackgroundTask } from '../../runtime/background-task.ts';
+import type { NodeContext } from '../context.ts';
+
+type Sources = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
+
+/** Lists risks in this node's setup, one phrase each. Unlike problems, they fail no health check, because the node works. */
+export function warningsOf({ catalog, self, store }: Sources): readonly string[] {
+  const holdsStrong = (): boolean =>
+    catalog.all().some(({ id, mode }) => mode === 'strong' && catalog.isPlacedIn(id, self.region));
+  const warnings = store.shared?.warnings ?? [];
+  return warnings.filter(({ isForStrongOnly }) => !isForStrongOnly || holdsStrong()).map(({ text }) => text);
+}
+
+/** Logs each warning when it appears. */
+export function warningLog(context: Sources & Pick<NodeContext, 'log'>): BackgroundTask {
+  let logged: readonly string[] = [];
+  return {
+    onTick: () => {
+      const warnings = warningsOf(context);
+      for (const reason of warnings)
+        if (!logged.includes(reason)) context.log.warn({ reason }, "this node's database setup needs attention");
+      logged = warnings;
+    },
+  };
+}
