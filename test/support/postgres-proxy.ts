@@ -18,8 +18,9 @@ export type Rewrite = (message: Buffer) => Buffer | undefined;
 /** A proxy in front of a PostgreSQL server. It parses the messages, so that it can break a connection at a commit. */
 export class PostgresProxy {
   readonly port: number;
+  /** Where new connections go. */
+  serverPort: number;
   readonly #server: Server;
-  readonly #serverPort: number;
   readonly #links = new Set<Link>();
   #isRefusing = false;
   #next: CommitFault[] = [];
@@ -27,7 +28,7 @@ export class PostgresProxy {
   private constructor(server: Server, port: number, serverPort: number, rewrite: Rewrite) {
     this.#server = server;
     this.port = port;
-    this.#serverPort = serverPort;
+    this.serverPort = serverPort;
     server.on('connection', (client: Socket) => this.#take(client, rewrite));
   }
 
@@ -92,7 +93,7 @@ export class PostgresProxy {
     }
     const link = new Link(
       client,
-      connect({ host: '127.0.0.1', port: this.#serverPort }),
+      connect({ host: '127.0.0.1', port: this.serverPort }),
       () => this.#next.shift(),
       () => this.refuse(),
     );

@@ -1,5 +1,6 @@
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Connections } from '@meridian/server/adapters/postgres/connections';
@@ -52,6 +53,24 @@ export class PostgresServer {
     await copyTemplate(TEMPLATE, join(root, 'data'), () => server.#makeTemplate());
     await server.#server.start();
     return server;
+  }
+
+  /** Restarts this server, and starts a copy of it as a streaming standby. `SELECT pg_promote()` promotes that. */
+  async startStandby(): Promise<PostgresServer> {
+    const root = await mkdtemp(join(tmpdir(), 'meridian-postgres-'));
+    await chmod(root, 0o755);
+    await this.stop();
+    // Unlike `fs.cp`, this keeps the owner.
+    execFileSync('cp', ['-Rp', join(this.#root, 'data'), root]);
+    await writeFile(join(root, 'data', 'standby.signal'), '');
+    await this.startAgain();
+    const standby = new PostgresServer(root, await freeBasePort(1), { primary_conninfo: this.url('postgres') });
+    await standby.#server.start();
+    await eventually(
+      async () => (await this.query("SELECT FROM pg_stat_replication WHERE state = 'streaming'")).length > 0,
+      { what: 'the standby' },
+    );
+    return standby;
   }
 
   async #makeTemplate(): Promise<void> {

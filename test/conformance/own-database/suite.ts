@@ -5,17 +5,26 @@ import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { expect, it, onTestFinished } from 'vitest';
 import { describeSharedNodes } from '../shared-nodes.ts';
 import { describeStore } from '../store.ts';
+import { createDistributed, describeCitus, hasCitus } from './citus.ts';
 import { dropSchemas, openIn, prefixOf } from './schemas.ts';
 
+const isCitus = await hasCitus();
 let schemas = 0;
 
-async function makeMedium() {
+async function newSchema() {
   const schema = `${prefixOf(String(process.env.CONFORMANCE_RUN))}${++schemas}`;
+  if (isCitus) await createDistributed(schema);
+  return schema;
+}
+
+async function makeMedium() {
+  const schema = await newSchema();
   return { open: () => openIn(schema), dispose: () => dropSchemas((name) => name === schema) };
 }
 
 describeStore('the database', makeMedium, { isExclusive: false, propertyRuns: 5 });
 describeSharedNodes('the database', makeMedium, (delayMs) => setTimeout(delayMs));
+if (isCitus) describeCitus(newSchema);
 
 it('is created and upgraded by two nodes at once', async () => {
   const { open, dispose } = await makeMedium();

@@ -15,6 +15,7 @@ import { MISTAKE_MUTATIONS } from './mistakes.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
 import { OFFER_MUTATIONS } from './offers.ts';
+import { PROMOTION_MUTATIONS } from './promotions.ts';
 import { READINESS_MUTATIONS } from './readiness.ts';
 import { REGION_MUTATIONS } from './region.ts';
 import { REGISTER_MUTATIONS } from './registers.ts';
@@ -35,6 +36,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...BACKUP_MUTATIONS,
   ...SLOW_BACKUP_MUTATIONS,
   ...SHARING_MUTATIONS,
+  ...PROMOTION_MUTATIONS,
   ...MIXED_MUTATIONS,
   ...LAW_MUTATIONS,
   ...WATCH_MUTATIONS,

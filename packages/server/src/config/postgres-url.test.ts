@@ -129,3 +129,31 @@ describe('the URL of a PostgreSQL database', () => {
     expect(message).not.toMatch(/hush|hu#sh|%zz|\n/);
   });
 });
+
+describe('a URL with several hosts', () => {
+  it.each([
+    ['m:a,b@c@one:1,two,[::1]:3/kv', 'one:1,two:5432,[::1]:3/kv'],
+    ['m@one,two:2/kv?target_session_attrs=primary', 'one:5432,two:2/kv'],
+    ['m@/kv?host=one,two&port=1,2', 'one:1,two:2/kv'],
+    ['m@one,two/kv?port=7', 'one:7,two:7/kv'],
+  ])('is read as libpq reads it: %s', (url, place) => {
+    expect(placeOf(parsePostgresUrl(`postgres://${url}`))).toBe(place);
+  });
+
+  it.each([
+    ['m@one,/kv', 'expected postgres://'],
+    ['m@/kv?host=one,', 'no host'],
+    ['m@one,two/kv?port=1,2,3', '3 ports'],
+    ['m@one,two/kv?target_session_attrs=standby', 'read-write'],
+  ])('is rejected: %s', (url, reason) => {
+    expect(() => parsePostgresUrl(`postgres://${url}`)).toThrow(reason);
+  });
+
+  it('uses TLS if any host is another machine', () => {
+    expect(parsePostgresUrl('postgres://m@localhost,two/kv').tls.mode).toBe('require');
+  });
+
+  it('names the same store in any order', () => {
+    expect(databaseOf('postgres://m@one,two/kv')).toBe(databaseOf('postgres://m@two,one:5432/kv'));
+  });
+});

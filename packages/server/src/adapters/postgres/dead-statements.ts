@@ -21,16 +21,18 @@ export type DeadStatements = Readonly<ReturnType<typeof deadStatementsFor>>;
  */
 export function deadStatementsFor(schema: string) {
   const table = `"${schema}".dead_rows`;
-  const insert = `INSERT INTO ${table} AS dead (key, dead_from, sequence)
-    SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)`;
+  const insert = `INSERT INTO ${table} AS dead (key, dead_from, sequence)`;
+  const given = 'SELECT * FROM unnest($1::bytea[], $2::bigint[], $3::bigint[]) AS given (key, dead_from, sequence)';
   const update = 'ON CONFLICT (key) DO UPDATE SET dead_from = excluded.dead_from, sequence = excluded.sequence';
   return {
     // An entry that is due within a minute is always updated, because `DeadRows` may be correcting it. `OFFSET 0` keeps this a search for
-    // each key: the plan for a join, made while the table was small, could read it whole.
+    // each key: the plan for a join, made while the table was small, could read it whole. Without `WITH`, Citus fails on `now()`.
     put: named(
       'dead_put',
-      `${insert} WHERE given.dead_from >= 0 OR NOT EXISTS (SELECT 1 FROM ${table} AS noted WHERE noted.key = given.key AND noted.dead_from
-        BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${HIDDEN}) AND given.dead_from OFFSET 0) ${update}`,
+      `WITH wanted AS MATERIALIZED (${given} WHERE given.dead_from >= 0
+        OR NOT EXISTS (SELECT 1 FROM ${table} AS noted WHERE noted.key = given.key AND noted.dead_from
+        BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${HIDDEN}) AND given.dead_from OFFSET 0))
+        ${insert} SELECT * FROM wanted ${update}`,
     ),
     askOlder: named(
       'dead_ask_older',
@@ -44,7 +46,10 @@ export function deadStatementsFor(schema: string) {
         WHERE dead.key = stale.key AND ${sequenceIn('dead')} = stale.sequence`,
     ),
     // A node may have written the key since its row was read.
-    addFound: named('dead_add_found', `${insert} ${update} WHERE ${sequenceIn('dead')} < ${sequenceIn('excluded')}`),
+    addFound: named(
+      'dead_add_found',
+      `${insert} ${given} ${update} WHERE ${sequenceIn('dead')} < ${sequenceIn('excluded')}`,
+    ),
     walkPlace: named(
       'dead_walk_place',
       `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${ONLY_FOR_OLDER}'`,

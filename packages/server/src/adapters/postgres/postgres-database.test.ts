@@ -156,11 +156,40 @@ describe('an open database', () => {
     const settings = `pg_is_in_recovery(),pg_catalog.set_config('statement_timeout', '600000', true)`;
     await write();
     await database.readState(LATEST);
-    expect(server.got(settings), 'for the migration, the write and the read').toHaveLength(3);
+    expect(server.got(settings), 'for the migration, the inspection, the write and the read').toHaveLength(4);
     expect(server.heard.filter(({ name, text }) => name !== '' || /^SET (?!LOCAL)/.test(text))).toEqual([]);
     server.on(settings, [['t']]);
     await expect(database.readState(LATEST)).rejects.toThrow('standby');
   });
+
+  it('pins the shard before it locks the store, once the server has Citus', async () => {
+    const { server, write } = await open();
+    await write();
+    expect(server.got(SQL.pin)).toEqual([]);
+    server.on(SAFEGUARDS, [['on', 'warning', 'on', 'on', 'on', '13.2']]);
+    await write();
+    const names = server.heard.map(({ name }) => name);
+    expect(names[names.lastIndexOf(SQL.lock.name) - 1]).toBe(SQL.pin.name);
+  });
+
+  it.each([
+    [true, 1_000, {}, /^$/],
+    [false, 1_000, {}, /citus_schema_distribute\('shop'\)/],
+    [true, 60_000, {}, /recover_2pc_interval/],
+    [true, -1, {}, /recover_2pc_interval/],
+    [true, 1_000, { hasStandbys: true }, /worker has only asynchronous standbys/],
+    [true, 1_000, { synchronousCommit: 'off' }, /can lose acknowledged writes/],
+  ])(
+    'checks Citus (distributed: %s, recovery: %i ms, worker: %j)',
+    async (isDistributed, citusRecoveryMs, worker, warning) => {
+      const setup = { hasStandbys: false, synchronousStandbys: '', citusRecoveryMs };
+      const server = usualServer().on('hasStandbys', [[JSON.stringify(setup)]]);
+      server.on('pg_dist_schema', isDistributed ? [[1]] : []);
+      server.on('run_command_on_shards', [[JSON.stringify({ ...setup, ...worker })]]);
+      const { database } = await open(server);
+      expect(database.warnings.map((one) => one.text).join()).toMatch(warning);
+    },
+  );
 
   it('counts few records, estimates many, and does without figures that the engine lacks', async () => {
     const { server, database } = await open();

@@ -7,6 +7,7 @@ import { CrashSafety } from './crash-safety.ts';
 import { DeadRows } from './dead-rows.ts';
 import { storeError } from './failures.ts';
 import { findOrCreateStore, type OpeningOptions } from './find-or-create-store.ts';
+import { Inspection } from './inspection.ts';
 import { newCounters, type PostgresCounters } from './metrics.ts';
 import { migrate } from './migrations.ts';
 import { PostgresReads } from './reads.ts';
@@ -61,6 +62,8 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const transactions = new PostgresTransactions(parts);
   const reads = new PostgresReads(parts);
   const deadRows = new DeadRows(reads, statements.dead);
+  const inspection = new Inspection(reads, settings.schema, clock);
+  await inspection.runIfDue();
   let closing: Promise<void> | undefined;
 
   const whileOpen = <Result>(ask: () => Promise<Result>): Promise<Result> =>
@@ -84,16 +87,22 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
       return connections.timeline;
     },
     followTimeline: (timeline) => connections.followTimeline(timeline),
-    warnings: [],
+    get warnings() {
+      return inspection.warnings;
+    },
     keyBytesMax: POSTGRES_KEY_BYTES_MAX,
     transact: (keys, decide, latest) => whileOpen(() => transactions.run(keys, decide, latest)),
     get: (keys, seen) => whileOpen(() => reads.get(keys, seen)),
     scan: (from, to, limits) => whileOpen(() => reads.scan(from, to, limits)),
     changes: (after, limits) => whileOpen(() => reads.changes(after, limits)),
     deadRows: (atMs, after, limits) => whileOpen(() => deadRows.page(atMs, after, limits)),
-    readState: (seen) => whileOpen(() => reads.readState(seen)),
+    readState: (seen) =>
+      whileOpen(() => {
+        void inspection.runIfDue();
+        return reads.readState(seen);
+      }),
     requireVersion: (version) => whileOpen(() => migrateTo(version)),
-    metrics: () => whileOpen(() => measureStore(reads, settings.schema)),
+    metrics: () => whileOpen(() => measureStore(reads, settings.schema, inspection.isDistributed)),
     close: () => {
       closing ??= closeAll();
       return closing;

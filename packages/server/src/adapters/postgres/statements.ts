@@ -15,14 +15,16 @@ export const BEGIN: Statement = { name: 'begin', text: 'BEGIN ISOLATION LEVEL RE
  *   have a commit. They are left as they are, because with all of them the server waits for its own disk.
  * - `client_min_messages`: a cancelled wait for standbys is reported only as a warning.
  *
- * It also returns whether the server itself protects its commits from a crash and from damage. No session can change that.
+ * It also returns whether the server itself protects its commits from a crash and from damage. No session can change that. The last
+ * cell says whether Citus is loaded.
  */
 export const SAFEGUARDS: Statement = {
   name: 'safeguards',
   text: `SELECT set_config('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'off' THEN 'on'
       ELSE current_setting('synchronous_commit') END, true),
     set_config('client_min_messages', 'warning', true),
-    current_setting('fsync', true), current_setting('full_page_writes', true), current_setting('data_checksums', true)`,
+    current_setting('fsync', true), current_setting('full_page_writes', true), current_setting('data_checksums', true),
+    current_setting('citus.version', true)`,
 };
 /**
  * Finds a row on Neon and Amazon Aurora. They keep committed changes outside the server, which therefore runs with \`fsync\` or
@@ -41,6 +43,9 @@ export type Statements = Readonly<ReturnType<typeof statementsFor>>;
 /** `schema` must be a plain identifier: it is not escaped. */
 export function statementsFor(schema: string) {
   return {
+    // Deletes nothing. A move of a Citus shard waits only for the shard's metadata lock, which writes take (`CitusBeginModifyScan` in its
+    // source) and `SELECT FOR UPDATE` does not. Without this, the row lock could stay behind on the old worker.
+    pin: named('pin', `DELETE FROM "${schema}".store WHERE one = 0`),
     lock: named('lock', `SELECT one FROM "${schema}".store WHERE one = 1 FOR UPDATE`),
     // Reads from the upper end of the index, so it never scans deleted rows that cannot be vacuumed yet.
     readState: named(

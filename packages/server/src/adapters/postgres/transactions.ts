@@ -10,6 +10,7 @@ import type {
   TransactionDecision,
 } from '../shared-store/shared-database.ts';
 import { byteaArray } from './binary-array.ts';
+import { isCitus } from './citus.ts';
 import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, isTimeout, PostgresFailure, storeError } from './failures.ts';
 import { bind, type StatementAnswer } from './pipeline.ts';
@@ -183,7 +184,7 @@ export class PostgresTransactions {
     const readRows = keys.length > 0 ? [bind(statements.rows, byteaArray(keys))] : [];
     const [begun, answers] = await allOf(
       session.together(() => [
-        session.run(...session.begin, bind(statements.lock)),
+        this.#lock(session),
         // Separate statements, so that they see what was committed while this transaction waited for the lock.
         session.run(...readRows, readState),
       ]),
@@ -198,6 +199,17 @@ export class PostgresTransactions {
       rows.set(row.key, row);
     }
     return { state: found.state, found, read: (key) => rows.get(key) };
+  }
+
+  /** Begins a transaction, and waits for the store's lock. */
+  async #lock(session: Session): Promise<readonly StatementAnswer[]> {
+    const { pin, lock } = this.#options.statements;
+    const isPinned = isCitus(session.safeguards);
+    const begun = await session.run(...session.begin, ...(isPinned ? [bind(pin)] : []), bind(lock));
+    // Behind a pooler, a connection outlives a restart of the server.
+    if (session.safeguards && !isPinned && isCitus(begun[1]))
+      throw new PostgresFailure('lost', 'the server has loaded Citus');
+    return begun;
   }
 
   async #commit(session: Session, found: FoundRow, changes: CommitChanges): Promise<SharedState> {
@@ -255,7 +267,7 @@ export class PostgresTransactions {
       const { known } = this.#stateRow;
       const [, answers] = await allOf(
         session.together(() => [
-          session.run(...session.begin, bind(statements.lock)),
+          this.#lock(session),
           session.run(bind(statements.readState, known.tag, version), bind(statements.findTransaction, version)),
         ]),
       );

@@ -23,7 +23,7 @@ import {
 } from './postgres-programs.ts';
 
 export const SUPERUSER = 'meridian';
-const READY = 'database system is ready to accept connections';
+const READY = 'database system is ready to accept';
 const START_MS = 60_000;
 const STOP_MS = 10_000;
 const LINES_KEPT = 5;

@@ -1,0 +1,36 @@
+// With schema-based sharding, Citus keeps each table of a store as one shard, and all of them on one worker. The tables on the coordinator
+// are empty, and the coordinator's settings say nothing about the worker's.
+
+import type { StatementAnswer } from './pipeline.ts';
+import type { PostgresReads } from './reads.ts';
+import { named } from './statement.ts';
+
+const CITUS_VERSION_CELL = 5;
+
+/** `safeguards` is the response to `SAFEGUARDS`. Citus must be loaded when a server starts, so this holds for the whole session. */
+export function isCitus(safeguards: StatementAnswer | undefined): boolean {
+  return Boolean(safeguards?.rows[0]?.[CITUS_VERSION_CELL]);
+}
+
+const IS_DISTRIBUTED = named(
+  'is_distributed',
+  'SELECT 1 FROM pg_catalog.pg_dist_schema JOIN pg_catalog.pg_namespace ON oid = schemaid WHERE nspname = $1',
+);
+const ON_WORKER = named(
+  'on_worker',
+  'SELECT result FROM pg_catalog.run_command_on_shards($1::regclass, $2) WHERE success',
+);
+
+/** Only for a database with the extension. */
+export async function isDistributed(reads: PostgresReads, schema: string): Promise<boolean> {
+  return (await reads.run(IS_DISTRIBUTED, schema)).length > 0;
+}
+
+/**
+ * Runs a query for one value on the worker that holds a distributed schema. `%L` in it stands for the name of the shard of `records`.
+ * Returns `undefined` if the worker fails.
+ */
+export async function askWorker(reads: PostgresReads, schema: string, query: string): Promise<string | undefined> {
+  const rows = await reads.run(ON_WORKER, `"${schema}".records`, query);
+  return rows[0]?.[0] as string | undefined;
+}

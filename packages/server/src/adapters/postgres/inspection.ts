@@ -1,0 +1,115 @@
+import type { Clock } from '../../ports/clock.ts';
+import type { DatabaseWarning } from '../../ports/store.ts';
+import { askWorker, isDistributed } from './citus.ts';
+import { PostgresFailure } from './failures.ts';
+import type { PostgresReads } from './reads.ts';
+import { named } from './statement.ts';
+
+const EVERY_MS = 10_000;
+/** An engine that rejects the query will probably always do so. */
+const AFTER_REJECTION_MS = 600_000;
+/** After a worker's crash, a prepared transaction keeps the store's lock until the next recovery. The default is a minute. */
+const RECOVERY_MS_MAX = 5_000;
+
+interface ServerSetup {
+  readonly hasStandbys: boolean;
+  readonly synchronousStandbys: string;
+  readonly synchronousCommit: string;
+  readonly fsync: string;
+  /** `citus.recover_2pc_interval`, where -1 means never. `null` if the database lacks the extension. */
+  readonly citusRecoveryMs: number | null;
+}
+
+/**
+ * Returns a `ServerSetup`. An ordinary role sees the rows of `pg_stat_replication`, but not their `sync_state`. Logical subscribers and
+ * backup tools are listed there too. An inactive physical slot belongs to a standby that is down.
+ */
+const SETUP = named(
+  'setup',
+  `SELECT json_build_object(
+    'hasStandbys', EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active)
+      OR EXISTS (SELECT FROM pg_stat_replication WHERE application_name !~ '^(pg_basebackup|pg_receivewal|barman_)'
+        AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid)),
+    'synchronousStandbys', current_setting('synchronous_standby_names'),
+    'synchronousCommit', current_setting('synchronous_commit'),
+    'fsync', current_setting('fsync'),
+    'citusRecoveryMs', (SELECT setting::int FROM pg_settings WHERE name = 'citus.recover_2pc_interval'
+      AND EXISTS (SELECT FROM pg_extension WHERE extname = 'citus')))`,
+);
+
+/** Checks the server's setup repeatedly, because operators and Patroni change it while nodes run. */
+export class Inspection {
+  warnings: readonly DatabaseWarning[] = [];
+  /** Whether the schema is on a Citus worker. */
+  isDistributed = false;
+  readonly #reads: PostgresReads;
+  readonly #schema: string;
+  readonly #clock: Clock;
+  #dueAtMs = Number.NEGATIVE_INFINITY;
+  #running: Promise<void> | undefined;
+
+  constructor(reads: PostgresReads, schema: string, clock: Clock) {
+    this.#reads = reads;
+    this.#schema = schema;
+    this.#clock = clock;
+  }
+
+  /** Has no timer, so that an unused database can scale to zero. Never rejects: after a failure, the last result stays. */
+  runIfDue(): Promise<void> | undefined {
+    if (this.#clock.monotonicMs() < this.#dueAtMs) return undefined;
+    this.#running ??= this.#inspect()
+      .then(() => EVERY_MS, pauseAfter)
+      .then((pauseMs) => {
+        this.#dueAtMs = this.#clock.monotonicMs() + pauseMs;
+        this.#running = undefined;
+      });
+    return this.#running;
+  }
+
+  async #inspect(): Promise<void> {
+    const server = setupIn((await this.#reads.run(SETUP))[0]?.[0]);
+    const { citusRecoveryMs } = server;
+    this.isDistributed = citusRecoveryMs !== null && (await isDistributed(this.#reads, this.#schema));
+    const ofCitus = citusRecoveryMs === null ? [] : await this.#citusWarnings(citusRecoveryMs);
+    this.warnings = [...standbyWarnings('database', server), ...ofCitus];
+  }
+
+  async #citusWarnings(recoveryMs: number): Promise<readonly DatabaseWarning[]> {
+    if (!this.isDistributed)
+      return [
+        {
+          text: `its schema is not distributed, so it stays on the Citus coordinator: run SELECT citus_schema_distribute('${this.#schema}')`,
+        },
+      ];
+    const worker = setupIn(await askWorker(this.#reads, this.#schema, SETUP.text));
+    const warnings = standbyWarnings('Citus worker', worker);
+    if (recoveryMs <= 0 || recoveryMs > RECOVERY_MS_MAX)
+      warnings.push({
+        text: 'its writes can stay blocked after a crash of a Citus worker: set citus.recover_2pc_interval to 1s',
+      });
+    if (worker.fsync === 'off' || worker.synchronousCommit === 'off')
+      warnings.push({
+        text: 'a crash of its Citus worker can lose acknowledged writes: turn on fsync and synchronous_commit there',
+      });
+    return warnings;
+  }
+}
+
+function setupIn(json: unknown): ServerSetup {
+  return JSON.parse(String(json)) as ServerSetup;
+}
+
+function pauseAfter({ cause }: Error): number {
+  return cause instanceof PostgresFailure && cause.kind === 'refused' ? AFTER_REJECTION_MS : EVERY_MS;
+}
+
+function standbyWarnings(server: string, setup: ServerSetup): DatabaseWarning[] {
+  const { hasStandbys, synchronousStandbys, synchronousCommit } = setup;
+  if (!hasStandbys || (synchronousStandbys !== '' && synchronousCommit !== 'local')) return [];
+  const remedy =
+    synchronousStandbys === ''
+      ? "set synchronous_standby_names, or Patroni's synchronous_mode"
+      : 'change synchronous_commit from local to on';
+  const text = `its ${server} has only asynchronous standbys, so a failover can break strong consistency: ${remedy}`;
+  return [{ text, isForStrongOnly: true }];
+}

@@ -1,0 +1,132 @@
+// @module-tag ci
+
+import type { StoreName } from '@meridian/core/base/ids';
+import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
+import { systemClock } from '@meridian/server/adapters/system/system-clock';
+import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
+import type { Timeline } from '@meridian/server/ports/store';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { PostgresServer } from '../../support/postgres.ts';
+import { PostgresProxy } from '../../support/postgres-proxy.ts';
+import { append, put, read } from '../../support/postgres-transactions.ts';
+import { systemRandom } from '../../support/system-random.ts';
+
+let first: PostgresServer;
+let second: PostgresServer;
+let proxy: PostgresProxy;
+const opened: { close(): Promise<void> }[] = [];
+
+beforeEach(async () => {
+  first = await PostgresServer.start();
+  await first.query(
+    "SET scram_iterations = 1; CREATE ROLE app LOGIN PASSWORD 'secret'; GRANT CREATE ON DATABASE postgres TO app",
+  );
+  second = await first.startStandby();
+  proxy = await PostgresProxy.start(first.port);
+});
+afterEach(async () => {
+  await Promise.all(opened.splice(0).map((database) => database.close()));
+  await Promise.all([proxy?.close(), first?.remove(), second?.remove()]);
+});
+
+/** As an ordinary role. */
+async function open(servers: readonly { port: number }[], parameters = '', limits = {}) {
+  const hosts = servers.map(({ port }) => `127.0.0.1:${port}`).join();
+  const database = await openPostgresDatabase({
+    settings: parsePostgresUrl(`postgres://app:secret@${hosts}/postgres${parameters}`),
+    storeName: 'us-1' as StoreName,
+    random: systemRandom,
+    clock: systemClock,
+    retryMs: 120_000,
+    ...limits,
+  });
+  opened.push(database);
+  return database;
+}
+
+async function makeSynchronous(): Promise<void> {
+  await first.query("ALTER SYSTEM SET synchronous_standby_names = '*'");
+  await first.query('SELECT pg_reload_conf()');
+  await expect.poll(() => first.query('SELECT sync_state FROM pg_stat_replication')).toEqual([{ sync_state: 'sync' }]);
+}
+
+const promote = () => second.query('SELECT pg_promote()');
+
+describe('a URL with several hosts', () => {
+  it('finds the primary, and follows a failover', async () => {
+    await makeSynchronous();
+    const database = await open([second, first], '?target_session_attrs=read-write');
+    await append(database, 'list', 'a');
+    await first.stop();
+    await promote();
+    await append(database, 'list', 'b');
+    expect(await read(database, 'list')).toBe('a b');
+  });
+
+  it('says why each host is unusable', async () => {
+    await first.query('ALTER ROLE app SET default_transaction_read_only = on');
+    await expect(open([first, second], '?target_session_attrs=read-write', { openMs: 0 })).rejects.toThrow(
+      `${first.port}: the server is read-only; 127.0.0.1:${second.port}: the server is a standby`,
+    );
+  });
+});
+
+describe('a former primary that still responds', () => {
+  beforeEach(makeSynchronous);
+
+  it('is left by the writer whose commit hangs, and by the one that waits for its lock', async () => {
+    const nodes = [await open([first, second]), await open([first, second])];
+    for (const node of nodes) await append(node, 'list', 'a');
+    await promote();
+    await Promise.all(nodes.map((node) => append(node, 'list', 'b')));
+    for (const node of nodes) expect(await read(node, 'list')).toBe('a a b b');
+  });
+
+  it('does not pass for a loss of commits, in a read or a transaction', async () => {
+    const [reader, writer] = [await open([proxy]), await open([proxy])];
+    await put(writer, 'key', 'old');
+    await promote();
+    proxy.serverPort = second.port;
+    const latest = await put(await open([proxy]), 'key', 'new');
+    expect(await reader.readState(latest)).toMatchObject({ hasSeen: true });
+    expect(
+      await writer.transact(
+        [],
+        () => undefined,
+        () => latest,
+      ),
+    ).toMatchObject({ hasSeen: true });
+  });
+
+  it('serves no more reads once a new connection has reached its successor', async () => {
+    await put(await open([first]), 'key', 'old');
+    const node = await open([proxy]);
+    expect(await read(node, 'key')).toBe('old');
+    await promote();
+    proxy.serverPort = second.port;
+    await put(node, 'key', 'new');
+    expect(await read(node, 'key')).toBe('new');
+  });
+
+  it('is rejected once another node has seen its successor, until an operator restarts it', async () => {
+    const node = await open([first], '', { retryMs: 2_000 });
+    await put(node, 'key', 'old');
+    await promote();
+    node.followTimeline((await open([second])).timeline as Timeline);
+    await expect(read(node, 'key')).rejects.toThrow('former primary: it is on timeline 1');
+    await first.stop();
+    await first.startAgain();
+    expect(await read(node, 'key')).toBe('old');
+  });
+});
+
+it('warns unless commits wait for a standby, or there is none', async () => {
+  const warnings = async (server = first) => (await open([server])).warnings.map(({ text }) => text);
+  expect(await warnings()).toEqual([expect.stringMatching(/only asynchronous standbys.*synchronous_mode/)]);
+  await makeSynchronous();
+  expect(await warnings()).toEqual([]);
+  await first.query('ALTER ROLE app SET synchronous_commit = local');
+  expect(await warnings()).toEqual([expect.stringContaining('synchronous_commit')]);
+  await promote();
+  expect(await warnings(second)).toEqual([]);
+});

@@ -1,0 +1,19 @@
+import { type Mutation, scenario } from './mutation.ts';
+
+const NODE = 'packages/server/src/node';
+
+/** Bugs in how the nodes of a shared store leave a former primary. */
+export const PROMOTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'timeline-not-told-before-write': {
+    rule: 'the other nodes of a store leave the former primary before a node writes to the new one',
+    edits: [
+      { file: `${NODE}/store/shared-store-nodes.ts`, find: 'followTimelineIn(context, request);', replacement: '' },
+    ],
+    foundBy: scenario('promotions', 'readerLeavesFormerPrimary'),
+  },
+  'timeline-not-in-pings': {
+    rule: 'a node that has missed a promotion learns of it from the next ping',
+    edits: [{ file: `${NODE}/heartbeat/own-state.ts`, find: '...timelineFields(context),', replacement: '' }],
+    foundBy: scenario('promotions', 'readerMissesPromotion'),
+  },
+};
