@@ -92,7 +92,9 @@ async function update({ service, namespace, prefix, options }: Place): Promise<v
 }
 
 async function increment({ service, namespace, prefix, options }: Place): Promise<void> {
-  const { counter } = await service.keyValues.edit(namespace, `${prefix}n`, { kind: 'increment', by: 7 }, options());
+  // Without the namespace's default TTL, which could end before the key is deleted.
+  const edit = { kind: 'increment', by: 7, ttlMs: null } as const;
+  const { counter } = await service.keyValues.edit(namespace, `${prefix}n`, edit, options());
   deepStrictEqual(counter, '7');
 }
 

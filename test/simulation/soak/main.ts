@@ -22,6 +22,7 @@ const KINDS = [
   'operators',
   'recoveries',
   'large-cluster+outages',
+  'promotions',
 ];
 /** These find a fault that one seed in a hundred has, with a probability of 95%. */
 const USUAL_SEEDS = 300;
