@@ -55,3 +55,18 @@ export class RedisClusterProcesses {
     );
   }
 }
+
+/** Adds a replica to a server of a cluster. The caller must stop it. */
+export async function startReplicaOf(primary: RedisServerProcess): Promise<RedisServerProcess> {
+  const options = { clusterPortOffset: BUS_PORT_OFFSET, settings: ['--cluster-replica-no-failover', 'yes'] };
+  const replica = await RedisServerProcess.start(options, await freeBasePort(1, BUS_PORT_OFFSET));
+  await primary.command('CONFIG', 'SET', 'repl-diskless-sync-delay', '0');
+  await replica.command('CLUSTER', 'MEET', '127.0.0.1', String(primary.port), String(primary.port + BUS_PORT_OFFSET));
+  const id = String(await primary.command('CLUSTER', 'MYID'));
+  await eventually(() => replica.command('CLUSTER', 'REPLICATE', id), { what: 'a replica that knows its primary' });
+  const hasJoined = async () =>
+    String(await replica.command('INFO', 'replication')).includes('master_link_status:up') &&
+    String(await replica.command('CLUSTER', 'INFO')).includes('cluster_state:ok');
+  await eventually(hasJoined, { what: 'a replica that has caught up' });
+  return replica;
+}

@@ -12,7 +12,7 @@ import { cacheKey, row, STORE } from '../../conformance/cache.ts';
 import { SimulatedDisk, SimulatedStore } from '../../simulation/ports/simulated-store.ts';
 import { eventually } from '../../support/eventually.ts';
 import { type RedisOptions, RedisServerProcess } from '../../support/redis.ts';
-import { RedisClusterProcesses } from '../../support/redis-cluster.ts';
+import { RedisClusterProcesses, startReplicaOf } from '../../support/redis-cluster.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 const KEYS = Array.from({ length: 20 }, (_, at) => cacheKey(`key ${at}`));
@@ -346,7 +346,52 @@ describe('a connection that the network dropped silently', () => {
   });
 });
 
+describe('a Redis that is no longer the primary', () => {
+  it.each([
+    ['READONLY', 'replica-serve-stale-data', 'yes'],
+    ['MASTERDOWN', 'replica-serve-stale-data', 'no'],
+    ['NOREPLICAS', 'min-replicas-to-write', '1'],
+  ])('is bypassed after its first %s, and gets one connection per probe', async (code, setting, value) => {
+    const [server, primary] = [await startRedis(), await startRedis({ password: 'prevents replication' })];
+    const { cached } = await openBench(server.url);
+    await server.command('CONFIG', 'SET', setting, value);
+    if (code !== 'NOREPLICAS') await server.command('REPLICAOF', '127.0.0.1', String(primary.port));
+    await server.command('CONFIG', 'RESETSTAT');
+    await readText(cached, KEYS[0] as RecordKey);
+    expect(cached.cacheMetrics.breaker).toBe('open');
+    await expect.poll(() => readText(cached, KEYS[0] as RecordKey).then(() => cached.cacheProblem)).toMatch(code);
+    const [, connections] = /total_connections_received:(\d+)/.exec(String(await server.command('INFO'))) ?? [];
+    expect(Number(connections)).toBeLessThanOrEqual(cached.cacheMetrics.errors + 1);
+    expect(cached.cacheMetrics).toMatchObject({ misses: 1, breakerOpened: 1 });
+  });
+});
+
 describe('a Redis Cluster that loses a server', () => {
+  it.each(['demoted', 'killed'])('moves to the replica of a primary that is %s', async (fate) => {
+    const cluster = await RedisClusterProcesses.start();
+    cleanUps.push(() => cluster.stop());
+    const primary = cluster.servers[0] as RedisServerProcess;
+    const replica = await startReplicaOf(primary);
+    cleanUps.push(() => replica.stop());
+    const { cached } = await openBench(cluster.url);
+    const cacheAll = async (text: string): Promise<void> => {
+      for (const key of KEYS) await put(cached, key, text);
+      const seen = new Set<string | undefined>();
+      const hits = async () => {
+        const before = cached.cacheMetrics.hits;
+        for (const key of KEYS) seen.add(await readText(cached, key));
+        return cached.cacheMetrics.hits - before;
+      };
+      await expect.poll(hits).toBe(KEYS.length);
+      expect([...seen]).toEqual([text]);
+    };
+    await cacheAll('old');
+    await replica.command('CLUSTER', 'FAILOVER', 'TAKEOVER');
+    if (fate === 'killed') await primary.kill();
+    else await expect.poll(() => primary.command('INFO', 'replication')).toMatch('role:slave');
+    await cacheAll('new');
+  });
+
   it('is probed at all of its servers', async () => {
     const cluster = await RedisClusterProcesses.start();
     cleanUps.push(() => cluster.stop());

@@ -52,6 +52,9 @@ export class CacheFailedError extends Error {
   override readonly name = 'CacheFailedError';
 }
 
+/** The server is no longer the primary. It may still answer reads, but nobody can update its entries. */
+export class CacheDemotedError extends CacheFailedError {}
+
 /**
  * A cache that the nodes of a store share. Entries belong to a store id. A store that lost data takes a new id, so its old entries
  * are never used again. `test/conformance/cache.ts` checks each adapter for these promises:

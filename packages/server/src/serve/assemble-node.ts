@@ -150,7 +150,12 @@ export async function assembleNode(options: NodeStart) {
   const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
   const tcp = openTcp({ ...place, peer: settings.peerListen ?? place.peer }, placement, clusterFile, secrets, tls, log);
   const wan = settings.wanLab ? simulateWan(tcp, region, placement, clusterFile) : undefined;
-  const { store, storeMetrics } = await openStore(place, placement.allStores().length > 1, settings, forStore);
+  const { store, storeMetrics, cacheProblem } = await openStore(
+    place,
+    placement.allStores().length > 1,
+    settings,
+    forStore,
+  );
   await leaveFormerCluster(store, node, placement.layout);
   const metrics = new Metrics({ node, region });
   const alerts = openAlerts(clusterFile, { node, region }, system);
@@ -188,6 +193,7 @@ export async function assembleNode(options: NodeStart) {
       alerts,
       clock: systemClock,
     }),
+    cacheProblem,
     meter: metrics.meter,
     watchLimits: { watchersMax: settings.watchersMax },
     dropRetentionMs: settings.dropRetentionSeconds * 1_000,

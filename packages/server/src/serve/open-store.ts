@@ -24,6 +24,7 @@ export interface OpenedStore {
   readonly store: Store;
   /** What the store's adapters count. */
   readonly storeMetrics: readonly AdapterMetric[];
+  readonly cacheProblem?: () => string | undefined;
 }
 
 type CacheSettings = RedisSettings & { readonly tls: ConnectionOptions };
@@ -147,5 +148,10 @@ async function addCache(opened: OpenedStore, settings: CacheSettings, system: Sy
   ]);
   const cache = new RedisCache({ ...settings, ...system });
   const store = new CachedStore({ ...settings, ...system, store: opened.store, cache });
-  return { store, storeMetrics: [...opened.storeMetrics, ...cacheMetrics(() => store.cacheMetrics)] };
+  return {
+    ...opened,
+    store,
+    cacheProblem: () => store.cacheProblem,
+    storeMetrics: [...opened.storeMetrics, ...cacheMetrics(() => store.cacheMetrics)],
+  };
 }

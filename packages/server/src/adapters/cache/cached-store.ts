@@ -127,6 +127,10 @@ export class CachedStore implements Store {
     return { ...counted, savedReads: counted.hits + joinedReads, breaker: state, breakerOpened: opened };
   }
 
+  get cacheProblem(): string | undefined {
+    return this.#cache.problem;
+  }
+
   async getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): Promise<RecentRecord> {
     const { id } = this.#store;
     if (this.#isClosed || id === this.#lostId || !this.#cache.breaker.isClosed || this.#isBehind) {

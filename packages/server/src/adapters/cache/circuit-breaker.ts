@@ -45,6 +45,11 @@ export class CircuitBreaker {
     return this.#state === 'closed';
   }
 
+  /** Whether a probe has confirmed the outage. A short overload can open the breaker too. */
+  get isOutage(): boolean {
+    return !this.isClosed && this.#failedProbes > 0;
+  }
+
   /** How often the breaker has opened. */
   get opened(): number {
     return this.#opened;
@@ -57,8 +62,12 @@ export class CircuitBreaker {
   failed(): void {
     this.#count();
     this.#failures += 1;
+    if (this.#failures >= FAILURES_TO_OPEN && this.#failures >= this.#calls * FAILED_SHARE_TO_OPEN) this.trip();
+  }
+
+  /** Opens the breaker without waiting for further failures. */
+  trip(): void {
     if (this.#state !== 'closed' || this.#isStopped) return;
-    if (this.#failures < FAILURES_TO_OPEN || this.#failures < this.#calls * FAILED_SHARE_TO_OPEN) return;
     this.#opened += 1;
     this.#failedProbes = 0;
     this.#open();

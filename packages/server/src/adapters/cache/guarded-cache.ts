@@ -1,5 +1,5 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import type { Cache, CacheFill, CacheLook, CacheWrite } from '../../ports/cache.ts';
+import { type Cache, CacheDemotedError, type CacheFill, type CacheLook, type CacheWrite } from '../../ports/cache.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { Batcher } from '../batcher.ts';
@@ -64,6 +64,13 @@ export class GuardedCache {
       onOpen: () => log.warn({ reason: this.#lastReason }, 'the cache does not answer; reads go to the store'),
       onClosed: () => log.info({}, 'the cache answers again'),
     });
+  }
+
+  /** A phrase for operators while the cache is out of use. */
+  get problem(): string | undefined {
+    return this.breaker.isOutage
+      ? `its cache is unavailable (${this.#lastReason}), so reads go to the database`
+      : undefined;
   }
 
   /** `undefined` if the cache was skipped, or did not answer in time. */
@@ -173,6 +180,8 @@ export class GuardedCache {
         (answer) => settle(answer, false),
         (error: unknown) => {
           this.#lastReason = (error as Error).message;
+          // Hits on a replica succeed, so its failures alone might never open the breaker.
+          if (error instanceof CacheDemotedError) this.breaker.trip();
           settle(undefined, false);
         },
       );

@@ -94,8 +94,8 @@ export class RedisCache implements Cache {
 
   async probe(): Promise<void> {
     this.#connection.replaceIfStalled();
-    // With one key, a cluster would stay unused for as long as the server of that key is down.
-    const place = `${this.#prefix}${FORM}:probe${this.#isCluster ? this.#tokens++ : ''}`;
+    // A new key makes each probe write, which a replica rejects. It also spreads the probes over the servers of a cluster.
+    const place = `${this.#prefix}${FORM}:probe:${this.#tokenBase}.${this.#tokens++}`;
     await this.#run(LOOK, [place], [String(LEASE_MS), 'probe']);
   }
 

@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { backoffMs } from '@meridian/core/base/backoff';
 import { ClientClosedError, ClientOfflineError, createClient, createCluster, RESP_TYPES } from '@redis/client';
-import { CacheFailedError } from '../../ports/cache.ts';
+import { CacheDemotedError, CacheFailedError } from '../../ports/cache.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 
 export interface RedisServer {
@@ -34,6 +34,11 @@ const COMMANDS_WAITING_MAX = 8_192;
 const DISCOVER_AGAIN_MS = 1_000;
 /** An answer that is this late will not come: the network may have dropped the connection without a sign. */
 const STALLED_MS = 5_000;
+/**
+ * The errors of a replica, and of a primary that its replicas have left. Before Redis 7, a script's error has the code
+ * in the middle, after a hyphen.
+ */
+const DEMOTED = /(?:^| -)(READONLY|MASTERDOWN|NOREPLICAS) /;
 
 /** The part of the library's clients that is used here. */
 interface Client {
@@ -65,14 +70,21 @@ export class RedisConnection {
 
   /**
    * @throws CacheFailedError. Of errors from Redis it contains only the first word, because the rest may quote what was sent.
+   * @throws CacheDemotedError, and reconnects, because the address may lead to a new primary by now. The caller must back off.
    */
   async send(firstKey: string | undefined, command: (string | Buffer)[]): Promise<unknown> {
     const number = this.#sent++;
     this.#waitingSinceMs.set(number, this.#clock.monotonicMs());
+    const client = this.#client;
     try {
-      return await this.#client.send(firstKey, command);
+      return await client.send(firstKey, command);
     } catch (error) {
-      throw new CacheFailedError(this.#problemOf(error));
+      // The client of a cluster follows a failover by itself.
+      const code = this.#servers.isCluster ? undefined : DEMOTED.exec((error as Error).message)?.[1];
+      if (code === undefined) throw new CacheFailedError(this.#problemOf(error));
+      this.#lastProblem = code;
+      if (client === this.#client) this.#replace();
+      throw new CacheDemotedError(code);
     } finally {
       this.#waitingSinceMs.delete(number);
     }
@@ -81,7 +93,11 @@ export class RedisConnection {
   /** Replaces the connection if an answer is so late that it will not come. */
   replaceIfStalled(): void {
     const [oldestMs] = this.#waitingSinceMs.values();
-    if (this.#isClosed || oldestMs === undefined || this.#clock.monotonicMs() - oldestMs < STALLED_MS) return;
+    if (oldestMs !== undefined && this.#clock.monotonicMs() - oldestMs >= STALLED_MS) this.#replace();
+  }
+
+  #replace(): void {
+    if (this.#isClosed) return;
     this.#cancelDiscovery();
     this.#client.destroy();
     this.#client = this.#open();

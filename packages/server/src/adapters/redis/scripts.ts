@@ -9,7 +9,8 @@ export interface CacheScript {
 /**
  * KEYS: the places to read. ARGV: TTL of a lease in ms; the lease to leave at places without a value. Returns the
  * value at each place. A place is empty for the caller if a full server without eviction has refused the lease, or if
- * it holds a value of another type from another program, which must not make the other keys fail.
+ * it holds a value of another type from another program, which must not make the other keys fail. Any other
+ * error is returned, because a server that takes no writes would otherwise look like an empty cache.
  */
 export const LOOK = script(`
 local found = {}
@@ -20,6 +21,7 @@ for at = 1, #KEYS do
     value = false
   elseif not value then
     local set = redis.pcall('SET', KEYS[at], ARGV[2], 'PX', ARGV[1])
+    if set.err and not string.find(set.err, 'OOM ', 1, true) then return set end
     value = not set.err and ARGV[2]
   end
   found[at] = value

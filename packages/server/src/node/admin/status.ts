@@ -143,7 +143,8 @@ export class Status implements StatusService {
     const figures = await this.storeMetrics();
     const peers = this.peersHealth();
     const { state, isStoreWorking } = this.#context.status;
-    const isWell = figures && state === 'serving' && peers.every(({ reachable }) => reachable);
+    const isWell =
+      figures && state === 'serving' && !this.#context.cacheProblem?.() && peers.every(({ reachable }) => reachable);
     return {
       status: isDraining ? 'stopping' : isWell ? 'ok' : 'degraded',
       state,

@@ -122,6 +122,8 @@ export interface NodeContext {
   readonly alertNews: AlertNews | undefined;
   /** Lists problems of the adapters for operators, such as a certificate that is about to expire. Each is a phrase, as in `problemsOf`. */
   readonly adapterProblems: () => readonly string[];
+  /** Why the store's cache is out of use, if it is. */
+  readonly cacheProblem: (() => string | undefined) | undefined;
   readonly unstreamed: () => Unstreamed;
   /** What this node may do, and why not. It is always current, and asking it changes nothing. */
   readonly status: NodeStatus;

@@ -166,6 +166,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       ...above.backupProblems(),
       ...above.earlyWriteProblems(),
     ],
+    cacheProblem: options.cacheProblem,
     unstreamed: above.unstreamed,
     askToWrite: gate.wait,
   };

@@ -49,6 +49,8 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly version: string;
   /** Lists problems of the adapters for operators, such as a certificate that is about to expire. */
   readonly adapterProblems?: () => readonly string[];
+  /** Why the store's cache is out of use, if it is. */
+  readonly cacheProblem?: (() => string | undefined) | undefined;
   /** Makes clusters and namespaces as release 0.5.0 did, with one copy in each region. The simulator plays old clusters with it. */
   readonly keepsOldDefaults?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */

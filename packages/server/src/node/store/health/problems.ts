@@ -6,6 +6,7 @@ import { slowParts } from './slow-parts.ts';
 export type ProblemSources = Pick<
   NodeContext,
   | 'adapterProblems'
+  | 'cacheProblem'
   | 'clusterClock'
   | 'links'
   | 'localStore'
@@ -25,6 +26,7 @@ export type ProblemSources = Pick<
 export function problemsOf(context: ProblemSources): readonly string[] {
   const { status, peers, clusterClock, metrics, adapterProblems } = context;
   const aheadMs = clusterClock.ownAheadMs();
+  const cacheProblem = context.cacheProblem?.();
   const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
   return [
     ...status.troubles.map((state) => reasonFor(state, named(namesIn(state, context)))),
@@ -38,6 +40,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
     ...(metrics.recordsDamaged + metrics.filesDamaged === 0
       ? []
       : ['its disk returns other bytes than were written: replace it soon']),
+    ...(cacheProblem ? [cacheProblem] : []),
     ...adapterProblems(),
   ];
 }
