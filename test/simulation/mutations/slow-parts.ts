@@ -13,6 +13,28 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('slow-parts'),
   },
+  'databases-never-stall': {
+    rule: 'writes avoid a database whose commits stall',
+    edits: [
+      {
+        file: 'packages/server/src/node/store/health/live-facts.ts',
+        find: ' && peers.otherStores().length === 0',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('stalled-databases', 'stalledDatabaseIsAvoidedUntilItRecovers'),
+  },
+  'stalled-database-withdraws': {
+    rule: 'a request that needs a stalled database waits for it',
+    edits: [
+      {
+        file: 'packages/server/src/node/store/health/live-facts.ts',
+        find: "if (store.shared && this.store === 'stalled') return false;",
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('stalled-databases', 'stalledDatabaseCompletesMajority'),
+  },
   'queues-serve-the-hopeless': {
     rule: 'a queue refuses those whose time is nearly over',
     edits: [

@@ -46,6 +46,8 @@ const IDLE_MS = 1_000;
 /** How long a client retries before it reports that the store failed. */
 const TIMEOUT_MS = 2_000;
 const RETRY_MS = 50;
+/** How long a client waits for a lock that a stalled commit holds: two lock timeouts of PostgreSQL. */
+const STALLED_LOCK_MS = 8_000;
 /** A standby that takes over lacks at most the commits of this time. */
 const LAG_MS = 200;
 
@@ -91,6 +93,7 @@ export class SimulatedServer {
   /** The name of the transaction that made each version. */
   #turns: string[] = [''];
   #turnsTaken = 0;
+  #stalledUntilMs = Number.NEGATIVE_INFINITY;
   /** The store's id when a standby without the last commits took over. Nodes change the id once they notice. */
   #idAtLoss: string | undefined;
   /** When a standby took over last. */
@@ -189,6 +192,15 @@ export class SimulatedServer {
     for (const server of [this, other]) server.#breakAll();
   }
 
+  /** No commit ends in this time, and the first one keeps the lock. Reads are still answered. */
+  stallCommits(forMs: number): void {
+    this.#stalledUntilMs = this.#clock.monotonicMs() + forMs;
+  }
+
+  get stallLeftMs(): number {
+    return Math.max(0, this.#stalledUntilMs - this.#clock.monotonicMs());
+  }
+
   stop(): void {
     this.isDown = true;
     this.#breakAll();
@@ -236,7 +248,7 @@ export class SimulatedServer {
       return;
     }
     turn.cancelIdle();
-    this.#clock.timer((SYNC_MS_MIN + share * SYNC_MS_SPREAD) * this.slowness, () => {
+    this.#clock.timer(this.stallLeftMs + (SYNC_MS_MIN + share * SYNC_MS_SPREAD) * this.slowness, () => {
       if (turn.isOver) {
         onDone(undefined);
         return;
@@ -377,7 +389,7 @@ export class SimulatedDatabase implements SharedDatabase {
     return new Promise((resolve) => {
       const turn = this.#server.lock(() => this.#clock.soon(() => settle(turn.isOver ? undefined : turn)));
       this.#turns.add(turn);
-      const cancelWait = this.#clock.timer(TIMEOUT_MS, () => {
+      const cancelWait = this.#clock.timer(this.#server.stallLeftMs > 0 ? STALLED_LOCK_MS : TIMEOUT_MS, () => {
         this.#turns.delete(turn);
         this.#server.release(turn);
         settle(undefined);

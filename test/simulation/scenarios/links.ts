@@ -256,7 +256,7 @@ export function stalledDiskIsAvoidedUntilItRecovers(): Promise<void> {
     await putAll();
     await cluster.time.sleep(2_250);
     ok((await putAll()).every(Boolean), 'writes at its neighbour fail');
-    ok((await problems()).includes('its disk takes seconds'), 'the node does not report its disk');
+    ok((await problems()).includes('takes seconds'), 'the node does not report its disk');
     // As beside a dead node, a write that needs it is refused before anything is written.
     deepStrictEqual(await codeOf(cluster.put('us-1', 'key', 'value', { ...LOCKS, in: 'pair' })), 'QUORUM_UNAVAILABLE');
     cluster.disk('us-2').slowness = 1;

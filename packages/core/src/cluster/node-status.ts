@@ -35,7 +35,7 @@ export interface NodeFacts {
   readonly isBootstrapped: boolean;
   /** The bootstrap of a new cluster would be over by now. */
   readonly isBootstrapLate: boolean;
-  /** Only the database of a shared store can be `unreachable`, and only the disk of an embedded one `stalled`. */
+  /** Only the database of a shared store can be `unreachable`. A `stalled` store answers reads, but takes seconds to commit. */
   readonly store: 'answering' | 'unreachable' | 'stalled';
   /** How the last write to its store ended. */
   readonly lastWrite: 'stored' | 'no-room' | 'failed';
@@ -143,7 +143,7 @@ const RULES = {
     // A slow answer is better than none.
     isReady: (facts) => !facts.hasStandIn,
     subject: 'store',
-    reason: 'its disk takes seconds for each sync',
+    reason: 'its disk or database takes seconds for each commit',
   },
   'disk-full': {
     when: (facts) => facts.lastWrite === 'no-room',
@@ -310,6 +310,11 @@ class NodeStatus {
   get isStoreOffered(): boolean {
     const { store } = this.#facts;
     return store !== 'unreachable' && !(store === 'stalled' && this.#facts.hasStandIn);
+  }
+
+  /** Whether its store answers reads, but takes seconds for a commit. */
+  get isStoreStalled(): boolean {
+    return this.#facts.store === 'stalled';
   }
 
   /** Whether its store takes writes without delay. */

@@ -190,3 +190,8 @@ export function claimsOf({ storeId: id, sequence, applied, promisedPastMs }: Pee
   if (id === undefined) return undefined;
   return { id, claims: new Map([...applied, [id, sequence]]), pastMs: promisedPastMs };
 }
+
+/** Such a peer still counts as serving, so that requests that need its store wait instead of being rejected. */
+export function hasStalledDatabase({ isStoreShared, state }: Peer): boolean {
+  return isStoreShared && state === 'stalled';
+}

@@ -5,6 +5,7 @@ import { AWAY, VERY_SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { compareRegions } from '../routing/by-grade.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
+import { isDatabaseStalled } from './stalled-database.ts';
 
 /**
  * In each region, one replica of a key is its **decider**: the first on the ring that is well. Whatever reads the key and then writes it goes
@@ -64,7 +65,7 @@ export function routeOf(context: DeciderContext, keys: readonly RecordKey[]): Ro
       .filter(({ store }) => lists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance })),
   );
-  const ownGrade = context.status.isStoreReachable ? peers.own.grade : AWAY;
+  const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.own.grade : AWAY;
   const ranked = holders
     .filter(({ store }) => store === self.store || peers.isStoreServing(store, holders.length === 1))
     .map(({ store, distance }) => {

@@ -18,6 +18,7 @@ it.each<[string, Partial<typeof BEHIND>, number, boolean]>([
     const diverted = new DivertedWrites(
       stub({
         clock,
+        status: {},
         store: { shared: {} },
         appliedSequences: { appliedOf: () => applied },
         peers: { isStoreServing: () => isServing, ofStore: () => ({ storeId }) },

@@ -1,10 +1,12 @@
 import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import type { WriteOutcome } from '../routing/outcomes.ts';
 import type { Deadline } from '../runtime/deadline.ts';
+import { storeAway } from '../runtime/errors.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
+import { isDatabaseStalled } from './stalled-database.ts';
 
-type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'clock' | 'peers' | 'status' | 'store'>;
 
 /** How long a write waits before it is diverted too. Without that pause, the database would never catch up with a busy client. */
 const WAIT_MS = 1_000;
@@ -13,7 +15,7 @@ const DIVERT_MS_MAX = 10_000;
 const LOOK_MS = 10;
 
 /**
- * The writes that this node has sent to other regions while its database was unavailable or full. When the database is back, this node
+ * The writes that this node has sent to other regions while its database was unavailable, stalled or full. When the database is back, this node
  * writes nothing to it until those writes have arrived there. Otherwise readers here would see a client's writes in the wrong order.
  */
 export class DivertedWrites {
@@ -21,6 +23,7 @@ export class DivertedWrites {
   readonly #last = new Map<StoreId, Sequence>();
   #arriving: Promise<void> | undefined;
   #givesUpAtMs: number | undefined;
+  #isAfterStall = false;
 
   constructor(context: Dependencies) {
     this.#context = context;
@@ -40,9 +43,15 @@ export class DivertedWrites {
     return this.#last.size > 0;
   }
 
+  /** Like `areMissing`, if a stall has diverted some of them. */
+  get areMissingAfterStall(): boolean {
+    return this.#isAfterStall && this.areMissing;
+  }
+
   /** Does nothing on a node with an embedded store, whose own writes always go to that store below level quorum. */
   note({ served: { store }, sequence }: WriteOutcome): void {
     if (!this.#context.store.shared) return;
+    this.#isAfterStall = isDatabaseStalled(this.#context) || this.areMissingAfterStall;
     if (sequence > (this.#last.get(store) ?? 0)) this.#last.set(store, sequence);
   }
 
@@ -56,6 +65,19 @@ export class DivertedWrites {
       .share(1 / 2)
       .race(this.#arriving, () => new Error('the diverted writes are late'))
       .catch(() => undefined);
+  }
+
+  /**
+   * Waits for the writes that have been diverted so far. Later ones do not count, because a slow database may never catch up with them.
+   * @throws STORE_UNAVAILABLE at the deadline
+   */
+  async untilArrived(deadline: Deadline): Promise<void> {
+    const { appliedSequences, clock } = this.#context;
+    const awaited = [...this.#last];
+    while (this.areMissing && awaited.some(([store, last]) => appliedSequences.appliedOf(store) < last)) {
+      if (deadline.isOver) throw storeAway();
+      await sleep(clock, LOOK_MS);
+    }
   }
 
   async #look(): Promise<void> {

@@ -6,6 +6,7 @@ import type { NodeContext } from '../store/context.ts';
 import { AbsentRecords } from './absent-records.ts';
 import type { AwaitedClaims } from './awaited-claims.ts';
 import { DecidedReads } from './decided-reads.ts';
+import { DivertedWrites } from './diverted-writes.ts';
 import { KeyTurns } from './key-turns.ts';
 import { ReadBeforeWrite } from './read-before-write.ts';
 import { RecordReads } from './record-reads.ts';
@@ -42,11 +43,12 @@ export interface Eventual {
 /** Builds the parts that read and write the records of eventual namespaces. */
 export function buildEventual(context: Dependencies, { awaitedClaims, view }: Needs): Eventual {
   const absentRecords = new AbsentRecords(context);
-  const recordReads = new RecordReads(context, absentRecords, (key, bytes) => view.ofBytes(key, bytes));
+  const diverted = new DivertedWrites(context);
+  const recordReads = new RecordReads(context, absentRecords, diverted, (key, bytes) => view.ofBytes(key, bytes));
   const turns = new KeyTurns(context);
   const decidedReads = new DecidedReads(context, recordReads, turns);
   const readBeforeWrite = new ReadBeforeWrite(context, recordReads, absentRecords);
-  const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, turns);
+  const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, turns, diverted);
   return {
     recordReads,
     decidedReads,

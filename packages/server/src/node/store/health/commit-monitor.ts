@@ -44,6 +44,12 @@ export class CommitMonitor {
     this.#ticksWithoutEnd = 0;
   }
 
+  /** Forgets a stall that had another cause than slow commits. */
+  excuse(): void {
+    this.#ticksWithoutEnd = 0;
+    this.#quickTicksLeft = 0;
+  }
+
   /** Returns whether this tick has shown anything about the disk. */
   onTick(): boolean {
     const hasWritten = this.#hasWritten;

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { manualClock, stub } from '../context.testing.ts';
 import { LiveFacts } from './live-facts.ts';
 
-const factsOf = (parts: object) => new LiveFacts(stub({ clock: manualClock(), store: {}, ...parts }));
+const factsOf = (parts: object) => new LiveFacts(stub({ clock: manualClock(), store: {}, localStore: {}, ...parts }));
 
 it.each([
   ['answering', 'stored', {}],

@@ -110,9 +110,11 @@ export class LiveFacts implements NodeFacts {
   }
 
   get store(): NodeFacts['store'] {
-    const { store, localStore } = this.#from;
+    const { store, localStore, peers } = this.#from;
     if (store.shared?.isAnswering === false) return 'unreachable';
-    return localStore.isStalled ? 'stalled' : 'answering';
+    if (!localStore.isStalled) return 'answering';
+    // Nothing can replace a cluster's only database, and probe writes would compete with clients for its lock.
+    return store.shared && peers.otherStores().length === 0 ? 'answering' : 'stalled';
   }
 
   get lastWrite(): NodeFacts['lastWrite'] {
@@ -123,6 +125,8 @@ export class LiveFacts implements NodeFacts {
 
   get hasStandIn(): boolean {
     const { store, peers } = this.#from;
+    // A stall affects all nodes of a database. If each withdrew in favour of the others, none would be left.
+    if (store.shared && this.store === 'stalled') return false;
     if (store.shared) return peers.sharingStore().some((peer) => peers.isLive(peer) && peer.isServing);
     const others = peers.otherStores();
     return 2 * others.filter(([name]) => peers.isStoreServing(name)).length > others.length + 1;

@@ -11,9 +11,13 @@ type Dependencies = Pick<NodeContext, 'localStore' | 'peers'>;
 const TOLD_FROM_MS = 5;
 
 /** Grades this node's disk and links. It is called with each tick, before the pings are sent. */
-export function gradeParts(context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log' | 'self'>): void {
+export function gradeParts(
+  context: Dependencies & Pick<NodeContext, 'clock' | 'links' | 'log' | 'self' | 'status'>,
+): void {
   const { clock, links, localStore, log, peers } = context;
   const [all, before] = [[...peers.all()], peers.own.grade];
+  // A database that was down or asleep is used again as soon as it answers.
+  if (!context.status.isStoreReachable) localStore.commits.excuse();
   const commitMs = localStore.commits.onTick() ? localStore.commits.commitMs : undefined;
   for (const peer of all) {
     const isWorking = peer.isUp && peers.isResponding(peer) && !peer.isLeaving;

@@ -51,8 +51,8 @@ export class WriteProbe {
     }
     if (this.#brokenAtMs === undefined) {
       this.#brokenAtMs = nowMs;
-      const reason =
-        localStore.failure ?? (status.isStoreReachable ? 'the disk is stalled' : 'the database does not answer');
+      const stalled = `the ${this.#context.store.shared ? 'database' : 'disk'} is stalled`;
+      const reason = localStore.failure ?? (status.isStoreReachable ? stalled : 'the database does not answer');
       log.warn({ reason }, 'the store takes no writes');
     }
   }
