@@ -225,7 +225,7 @@ export function aMoveLosesNoUpdate(): Promise<void> {
   return onCluster({ us: 2 }, async (cluster) => {
     const { network } = cluster.simulated;
     const { delayMs } = network;
-    network.delayMs = (from, to) => delayMs(from, to) + (to === 'us-2' ? 25 : 0);
+    network.delayMs = (from, to) => delayMs(from, to) + (to === 'us-2' ? 25 : 5);
     await withoutLostUpdate(cluster, ['us-1', 'us-2'], 'default', async () => {
       await beginChange(cluster, layoutOf({ us: 5 }).regions);
       await untilStable(cluster);
