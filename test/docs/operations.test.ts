@@ -48,7 +48,7 @@ describe('docs/operations', () => {
       read(`docs/operations/${page}`),
     );
     const urls = pages.flatMap((page) => wordsAfter(page, /"(postgres:\/\/[^"]{4,})"/g));
-    expect(urls.map((url) => parsePostgresUrl(url).host)).toHaveLength(4);
+    expect(urls.map((url) => parsePostgresUrl(url).host)).toHaveLength(5);
     const rows = [...read('docs/operations/postgres.md').matchAll(/^\| ((?:`[a-z_]+`(?:, )?)+) \| (\S+)/gm)];
     const told = new Map(
       rows.flatMap(([, names = '', fallback = '']) => wordsAfter(names, /`(\w+)`/g).map((name) => [name, fallback])),

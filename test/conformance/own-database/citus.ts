@@ -34,6 +34,12 @@ async function moveToAnotherWorker(client: Client, schema: string): Promise<void
   const [{ nodename, nodeport, level }] = rows;
   const mode = level === 'logical' ? 'force_logical' : 'block_writes';
   await client.query('SET lock_timeout = 0; SET idle_in_transaction_session_timeout = 0');
+  // A shard cannot return to a worker until its old copy there is dropped, which running statements can delay.
+  const orphans = async () => {
+    await client.query('CALL citus_cleanup_orphaned_resources()');
+    return (await client.query('SELECT FROM pg_dist_cleanup WHERE starts_with(object_name, $1)', [schema])).rowCount;
+  };
+  await expect.poll(orphans, { interval: 200, timeout: 60_000 }).toBe(0);
   await client.query('SELECT citus_schema_move($1::regnamespace, $2, $3::int, $4)', [schema, nodename, nodeport, mode]);
 }
 
