@@ -83,8 +83,12 @@ export function describeCitus(newSchema: () => Promise<string>): void {
         isMoving = false;
         await Promise.all(writers);
       }
-      console.log(`${acknowledged.length} writes were acknowledged during ${MOVES} moves.`);
-      expect(failures).toEqual([]);
+      console.log(
+        `${acknowledged.length} writes were acknowledged during ${MOVES} moves, and ${failures.length} failed.`,
+      );
+      // Citus blocks writes at the end of a move. If that outlasts their timeout, they may fail, but without any effect.
+      for (const failure of failures)
+        expect(failure).toMatchObject({ isDoubtful: false, message: expect.stringContaining('timeout') });
       expect(acknowledged.length).toBeGreaterThan(MOVES);
       expect(new Set(acknowledged).size, 'distinct results').toBe(acknowledged.length);
       expect(Number(text(await first.get(COUNTER)))).toBe(acknowledged.length);
