@@ -227,7 +227,7 @@ module.exports = {
       'console-imports-client',
       CONSOLE,
       {
-        folders: [CONSOLE, CLIENT, `${CORE}/cluster/access/(grants|permissions)`, '^node_modules/preact/'],
+        folders: [CONSOLE, CLIENT, `${CORE}/cluster/access/(grants|permissions)`, `${CORE}/base/(glob|replica-states)`, '^node_modules/preact/'],
       },
       'the console runs in browsers, and uses a node only through the client package',
     ),

@@ -17,6 +17,7 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   MachineFigures: ['getMachine'],
   ErasureStatus: ['getErasure'],
   NodeHistory: ['getHistory'],
+  KeyInspection: ['inspectKey'],
   RingAnswer: ['getRing'],
   AcceptedLoss: ['acceptLoss'],
   LoneStart: ['startAlone'],

@@ -86,6 +86,7 @@ export async function callsOnNamespaces(client: MeridianClient): Promise<void> {
   expect((await client.sync({ namespace: name })).partitionsCompared).toBeGreaterThan(0);
   const { changes } = await client.changes(name, 0);
   expect(await client.replicate(changes.map(({ record }) => record))).toMatchObject({ ignored: 1 });
+  expect((await client.inspectKey('a//b', { namespace: name })).replicas).toHaveLength(3);
   expect((await client.ring('a//b', { namespace: name })).preferenceList).toHaveLength(3);
   expect((await client.dropNamespace(name)).restorableUntil).toEqual(expect.any(String));
   const isDropped = async () => (await client.droppedNamespaces()).some((dropped) => dropped.id === id);

@@ -124,6 +124,7 @@ export const RANGE = namesOf<ListRange>({
   limit: true,
   values: true,
   conflicts: true,
+  sizes: true,
   cursor: true,
 });
 /** Other clients split these over two arguments in their own ways, and call the size of a page `batchSize` or `count`. */

@@ -298,6 +298,44 @@ export interface NodeHistory {
   }[];
 }
 
+export interface KeyInspection {
+  readonly key: string;
+  readonly namespace: string;
+  readonly mode: 'eventual' | 'strong';
+  readonly partition: number;
+  readonly replicas: readonly {
+    readonly store: string;
+    readonly region: string;
+    /** Compared with the replicas that responded. */
+    readonly state: 'current' | 'behind' | 'concurrent' | 'unreachable';
+    readonly problem: string | null;
+    readonly copy: {
+      /** By store id, the sequence number of the latest write that this copy includes. Empty for a strong key. */
+      readonly clock: Readonly<Record<string, number>>;
+      readonly version: number | null;
+      /** Whether a strong key has a later write whose outcome this replica does not know yet. */
+      readonly hasPendingWrite: boolean;
+      /** 0 if the key is missing, deleted or expired. Above 1 if it has siblings. */
+      readonly valueCount: number;
+      /** At most 8, winner first. */
+      readonly values: readonly {
+        /** The first 1024 bytes of the value. */
+        readonly preview: string;
+        /** The encoding of `preview`. */
+        readonly encoding: 'utf8' | 'base64';
+        readonly isTruncated: boolean;
+        /** The size of the whole value. */
+        readonly bytes: number;
+        readonly contentType: string;
+        readonly region: string | null;
+        /** For display, and to choose among concurrent values. */
+        readonly time: string;
+        readonly expiresAt: string | null;
+      }[];
+    } | null;
+  }[];
+}
+
 export interface RingAnswer {
   readonly key: string;
   readonly namespace: string;

@@ -360,6 +360,16 @@ export class ClusterClient {
     return this.#requests.withList<Api.LayoutChange>(answer, 'waitingFor');
   }
 
+  /** Compares the replicas of a key, without repairing them. Needs the permissions `read` and `monitor`, and a node of 0.9.0 or later. */
+  async inspectKey(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.KeyInspection> {
+    const namespace = this.#requests.namespaceOf(optionsOf('inspectKey', options, RING));
+    const query = { key: taken('key', key, TEXT), namespace: taken('namespace', namespace, TEXT) };
+    return this.#requests.withList<Api.KeyInspection>(
+      await this.#requests.ask('GET', path`/admin/inspect`, undefined, { query }),
+      'replicas',
+    );
+  }
+
   /** Shows which stores hold the replicas of a key, and why. */
   async ring(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RingAnswer> {
     const namespace = this.#requests.namespaceOf(optionsOf('ring', options, RING));

@@ -28,7 +28,7 @@ const fetch: typeof globalThis.fetch = async (input, { body } = {}) => {
   const from = Number(url.searchParams.get('cursor') ?? 0);
   const to = from + Number(url.searchParams.get('limit') ?? 100);
   const page = { items: KEYS.slice(from, to).map((key) => ({ key })), cursor: to < KEYS.length ? `${to}` : undefined };
-  const others = { context: 'c', results: [], deleted: 0, token: 't', preferenceList: [] };
+  const others = { context: 'c', results: [], deleted: 0, token: 't', preferenceList: [], replicas: [] };
   const entry = { key: 'k', value: 1, context: 'c', time: IN_2100, region: 'us', conflict: false, expiresAt: null };
   const answer = url.pathname.endsWith('/kv/k') ? entry : { value: 1, ...page, ...others };
   return Response.json(answer, { headers: { 'meridian-region': 'us', 'meridian-context': 'c', etag: '"v1.1"' } });
@@ -73,6 +73,7 @@ const ABOUT_KEYS: readonly Call[] = [
   ['ledger', 'k'],
   ['restore', 'k', 'id'],
   ['ring', 'k'],
+  ['inspectKey', 'k'],
 ];
 const LASTING: readonly Call[] = [
   ['watch', 'k'],

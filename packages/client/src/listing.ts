@@ -9,7 +9,7 @@ const PAGE_SIZE_MAX = 1_000;
 
 /** What a call of `list` or `listPage` asks for. */
 export interface Listing {
-  readonly range: Pick<ListRange, 'prefix' | 'start' | 'end' | 'reverse' | 'values' | 'conflicts'>;
+  readonly range: Pick<ListRange, 'prefix' | 'start' | 'end' | 'reverse' | 'values' | 'conflicts' | 'sizes'>;
   readonly options: ReadOptions;
   readonly cursor: string | undefined;
   readonly pageSize: number | undefined;
@@ -44,6 +44,7 @@ export function listingOf(method: string, range: ListRange | undefined, options:
       end: given('end'),
       reverse: given('reverse'),
       values: given('values'),
+      sizes: given('sizes') || undefined,
       conflicts: given('conflicts') || undefined,
     },
     options: {

@@ -44,7 +44,18 @@ const OPTIONS: Arguments = {
   ...each(orNone(TEXT), 'key', 'publicKey'),
   ...each(orNone(HEADER), 'context', 'ifMatch', 'ifNoneMatch', 'token'),
   ...each(orNone(HEADER, null), 'valueContext', 'overlap', 'idempotencyKey'),
-  ...each(orNone(FLAG, null), 'create', 'whole', 'reverse', 'values', 'conflicts', 'dryRun', 'forUpdate', 'readOnly'),
+  ...each(
+    orNone(FLAG, null),
+    'create',
+    'whole',
+    'reverse',
+    'values',
+    'conflicts',
+    'sizes',
+    'dryRun',
+    'forUpdate',
+    'readOnly',
+  ),
   ...each(orNone(FLAG, null), 'purge', 'replace', 'repeated', 'takeOver'),
   ...each(orNone(WORK, null, false), 'merge', 'onProgress', 'onError'),
   maxInFlight: orNone(LIMIT, null),
@@ -105,7 +116,9 @@ const WITHOUT_ARGUMENTS =
 /** The arguments before the options. A call is here twice if it takes options in two places. */
 const CALLS: readonly (readonly [method: string, Arguments])[] = [
   ['constructor', {}],
-  ...['get', 'read', 'getRaw', 'delete', 'ring', 'tx.get', 'tx.delete'].map((method) => [method, { key }] as const),
+  ...['get', 'read', 'getRaw', 'delete', 'ring', 'inspectKey', 'tx.get', 'tx.delete'].map(
+    (method) => [method, { key }] as const,
+  ),
   ...['put', 'create', 'tx.put'].map((method) => [method, { key, value }] as const),
   ...['putText', 'createText'].map((method) => [method, { key, json: JSON_TEXT }] as const),
   ...['putRaw', 'createRaw'].map((method) => [method, RAW] as const),

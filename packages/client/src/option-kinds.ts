@@ -85,6 +85,7 @@ const KINDS = {
   reverse: optional(FLAG),
   values: optional(FLAG),
   conflicts: optional(FLAG),
+  sizes: optional(FLAG),
   pageSize: optional(LIMIT),
   batchSize: optional(LIMIT),
   count: optional(LIMIT),

@@ -70,6 +70,7 @@ export const LATER_CALLS: readonly Call[] = [
   { name: 'a listing', trips: { eventual: 0, strong: 1 }, shortPages: BATCH.length + 1, make: list },
   { name: 'an update', trips: { eventual: 0, strong: 2 }, forwards: 2, make: update },
   { name: DELETE, trips: { eventual: 0, strong: 2 }, make: remove },
+  { name: 'an inspection', trips: { eventual: 1, strong: 1 }, make: inspect },
 ];
 
 async function readInSession({ service: { keyValues }, namespace, prefix, options }: Place): Promise<void> {
@@ -159,4 +160,16 @@ async function publish({ service, namespace, prefix, isPlacedHere, options }: Pl
 
 async function remove({ service, namespace, prefix, options }: Place): Promise<void> {
   ok((await service.keyValues.delete(namespace, `${prefix}n`, undefined, options())).existed, 'it has found no value');
+}
+
+async function inspect({ service, namespace, prefix, options }: Place): Promise<void> {
+  const { replicas } = await service.inspection.inspect(namespace, `${prefix}a`, options());
+  ok(
+    replicas.some(({ state }) => state === 'current'),
+    'no replica is current',
+  );
+  for (const { store, state, copy } of replicas) {
+    const value = copy?.values.map(({ start }) => Buffer.from(start)).join();
+    deepStrictEqual(state, value === 'a' ? 'current' : 'behind', `${store} has ${value}, and is ${state}`);
+  }
 }

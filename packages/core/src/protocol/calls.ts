@@ -64,6 +64,7 @@ export const SUBSCRIBERS = 25;
 export const READ_STEP = 26;
 export const WRITE_STEP = 27;
 export const RENEW_LEASES = 28;
+export const DESCRIBE = 29;
 
 /** Reads one key from a replica, once its store has the writes of the session token. Result: `readResult`. */
 const read = tuple({ kind: only(READ) }, { key: recordKey }, { session: nullable(vector) });
@@ -322,6 +323,9 @@ const writeStep = tuple(
 );
 export const WRITE_STEP_FIELD = writeStep.field;
 
+/** Asks for a summary of a store's copy of a key, for operators. Result: `describeResult`. */
+const describe = tuple({ kind: only(DESCRIBE) }, { key: recordKey });
+
 export const allCalls = [
   read,
   merge,
@@ -352,6 +356,7 @@ export const allCalls = [
   readStep,
   writeStep,
   renewLeases,
+  describe,
 ] as const;
 export type Call = ValueOf<(typeof allCalls)[number]>;
 export type CallKind = Call[typeof KIND];
@@ -565,6 +570,26 @@ export const cutResult = tuple({ isDone: flag }, { remark: nullable(text(32)) })
 /** Has only the names that have subscriptions. */
 export const subscribersResult = list(tuple({ name: text(1024) }, { count: whole }), 10_000);
 
+export const DESCRIBED_VALUES_MAX = 8;
+const describedValue = tuple(
+  // The first bytes of the value.
+  { start: bytes },
+  { length: whole },
+  { contentType: text(255) },
+  { writer: storeId },
+  { timeMs: whole },
+  { expiresAtMs: nullable(whole) },
+);
+export const describeResult = tuple(
+  // That of a register has one entry, with its version.
+  { vector },
+  // Whether a register has a later proposal or an intent, which may already be committed.
+  { hasPendingWrite: flag },
+  { valueCount: whole },
+  { values: list(describedValue, DESCRIBED_VALUES_MAX) },
+);
+
+export type DescribeResult = ValueOf<typeof describeResult>;
 export type SubscribersCall = ValueOf<typeof subscribers>;
 export type SubscribersResult = ValueOf<typeof subscribersResult>;
 export type TransactCall = ValueOf<typeof transact>;

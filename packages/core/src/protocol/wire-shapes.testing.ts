@@ -5,6 +5,7 @@ import {
   backupResult,
   changeResult,
   consultResult,
+  describeResult,
   digestsResult,
   editedChangeResult,
   editedWriteResult,
@@ -37,7 +38,7 @@ import {
 } from './calls.ts';
 import { announcedVersions, sentDetails } from './extra-fields.ts';
 import { messageOf } from './messages.ts';
-import { PROTOCOL_VERSION, REMOVAL_SCOPES_SINCE, SHORT_RENEWALS_SINCE } from './protocol.ts';
+import { DESCRIBE_SINCE, PROTOCOL_VERSION, REMOVAL_SCOPES_SINCE, SHORT_RENEWALS_SINCE } from './protocol.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
 export function wireShapes(version = PROTOCOL_VERSION): string {
@@ -79,6 +80,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     readStepResult,
     writeStepResult,
     ...(version >= SHORT_RENEWALS_SINCE ? [renewLeasesResult] : []),
+    ...(version >= DESCRIBE_SINCE ? [describeResult] : []),
   ]
     .map(({ name }) => name)
     .join('\n');

@@ -7,7 +7,7 @@ const TASKS: Readonly<Record<string, readonly string[]>> = {
   'Read and write keys:': ['get', 'put', 'delete', 'list', 'watch', 'increment', 'merge', 'touch', 'transaction'],
   'Manage data:': ['namespace', 'import', 'export', 'backup', 'erase', 'redis-check'],
   'Set up a cluster:': ['init', 'add-node', 'render', 'secret', 'serve'],
-  'Operate a cluster:': ['status', 'doctor', 'layout', 'upgrade', 'bench'],
+  'Operate a cluster:': ['status', 'inspect', 'doctor', 'layout', 'upgrade', 'bench'],
   'Control access:': ['token', 'role'],
 };
 

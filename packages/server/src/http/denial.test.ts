@@ -253,6 +253,10 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'GET /admin/busy-keys': [{ path: '/admin/busy-keys', tells: false }],
   'GET /admin/machine': [{ path: '/admin/machine', tells: false }],
   'POST /admin/test-alert': [{ path: '/admin/test-alert', body: {}, tells: false }],
+  'GET /admin/inspect': [
+    { path: '/admin/inspect?key=hidden-key&namespace=vault' },
+    { path: '/admin/inspect?key=hidden-key' },
+  ],
   'GET /admin/ring': [
     { path: '/admin/ring?key=hidden-key&namespace=vault' },
     { path: '/admin/ring?key=hidden-key', tells: false },

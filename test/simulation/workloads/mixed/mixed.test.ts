@@ -14,6 +14,7 @@ const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 12, 14, 15];
 const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   access: 'Tokens and roles are no keys. `http/denial.test.ts` tries every call with narrow rights.',
   status: 'It only reports.',
+  inspection: 'It only reports. The end of every run and `scenarios/inspections.ts` judge it.',
   slowRequests: 'It only reports.',
   namespaces: 'It changes no key. The run creates its namespaces with it, and `namespace-moves.ts` changes them.',
   drops: 'It hides whole namespaces, whatever their keys hold. `drops.ts` does that.',

@@ -27,6 +27,21 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
     .action(async (flags) => (await import('./status.ts')).status(flags, dependencies));
   addSettings(root.commands.find((command) => command.name() === 'status') as Command, ['namespace']);
 
+  const inspect = root
+    .command('inspect')
+    .summary("compare a key's replicas")
+    .description(
+      "Shows each replica's value, vector clock or version, and TTL, and whether it is current, behind, concurrent or unreachable. Repairs nothing, and works during a network partition.",
+    )
+    .argument('<KEY>', 'the key to inspect');
+  addClientOptions(inspect)
+    .addHelpText(
+      'after',
+      examples('meridian inspect cart:7', 'meridian inspect cart:7 --endpoint http://127.0.0.1:8003 --json'),
+    )
+    .action(async (key, flags) => (await import('./inspect.ts')).inspect(key, flags, dependencies));
+  addSettings(inspect, ['namespace']);
+
   addClientOptions(
     root
       .command('doctor')

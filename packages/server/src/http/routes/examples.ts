@@ -96,6 +96,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   syncRegions: { body: { namespace: 'default' } },
 
   getMetrics: { parameters: { format: 'summary' } },
+  inspectKey: { parameters: { key: 'example:cart:ada' } },
   getRing: { parameters: { key: 'example:cart:ada' } },
   rebalance: { body: { dryRun: true } },
   // With an `If-Match` here, one click would remove the other stores of a larger demo.

@@ -5,6 +5,7 @@ import { backupRoutes } from './admin-backups.ts';
 import { diagnosisRoutes } from './admin-diagnosis.ts';
 import { erasureRoutes } from './admin-erasure.ts';
 import { historyRoute } from './admin-history.ts';
+import { inspectRoute } from './admin-inspect.ts';
 import { layoutRoutes } from './admin-layout.ts';
 import { rebalanceRoutes } from './admin-rebalance.ts';
 import { restoreRoutes } from './admin-restore.ts';
@@ -53,6 +54,7 @@ export function declareRoutes(app: App, http: HttpContext): void {
   healthRoutes(app, http);
   metricsRoutes(app, http);
   adminRoutes(app, http);
+  inspectRoute(app, http);
   historyRoute(app, http);
   diagnosisRoutes(app, http);
   erasureRoutes(app, http);

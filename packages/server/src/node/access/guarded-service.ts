@@ -12,6 +12,7 @@ import { ACCESS_RIGHTS } from '../service/access.ts';
 import { BACKUP_RIGHTS, RESTORE_RIGHTS } from '../service/backups.ts';
 import { CHANNEL_RIGHTS } from '../service/channels.ts';
 import { ERASURE_RIGHTS } from '../service/erasure.ts';
+import { INSPECTION_RIGHTS } from '../service/inspection.ts';
 import { KEY_VALUE_RIGHTS, LISTING_RIGHTS, SESSION_RIGHTS } from '../service/key-values.ts';
 import { LAYOUT_RIGHTS } from '../service/layout.ts';
 import { DROP_RIGHTS, LEDGER_RIGHTS, NAMESPACE_RIGHTS } from '../service/namespaces.ts';
@@ -55,6 +56,7 @@ export const RIGHTS: { readonly [Name in ServicePart]: Rights<Service[Name]> } =
   storeComparison: COMPARISON_RIGHTS,
   changeFeed: CHANGE_RIGHTS,
   status: STATUS_RIGHTS,
+  inspection: INSPECTION_RIGHTS,
   slowRequests: SLOW_REQUEST_RIGHTS,
   demand: DEMAND_RIGHTS,
   upgrade: UPGRADE_RIGHTS,

@@ -14,6 +14,7 @@ const NEEDS_DATA = {
   ledger: true,
   recordImport: true,
   backupRestore: true,
+  inspection: true,
   tokens: false,
   namespaces: false,
   drops: false,

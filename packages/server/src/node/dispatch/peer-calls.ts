@@ -29,14 +29,14 @@ const KEYS = asked.REGISTER_FIELD.keys;
 
 /**
  * Whether a call must be refused if its caller follows an incompatible layout. Calls that spread the layout itself are always answered,
- * because they must reach nodes that follow another one. So are calls about status, backups and subscribers.
+ * because they must reach nodes that follow another one. So are calls about status, inspections, backups and subscribers.
  */
 function dependsOnLayout(call: asked.Call): boolean {
   if (call[KIND] === asked.MERGE) {
     const rows = call[asked.MERGE_FIELD.rows];
     return rows.length === 0 || !rows.every(([key]) => isInCatalog(key));
   }
-  if (call[KIND] === asked.SUBSCRIBERS) return false;
+  if (call[KIND] === asked.SUBSCRIBERS || call[KIND] === asked.DESCRIBE) return false;
   return (
     call[KIND] !== asked.FETCH &&
     call[KIND] !== asked.STATUS &&

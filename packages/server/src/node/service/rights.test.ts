@@ -63,6 +63,7 @@ describe('a call on keys', () => {
     ['transactions.run', ['read', 'delete'], { operations: [...doing('get'), ...doing('delete')] }],
     ['transactions.run', ['read', 'write'], { operations: doing('edit') }],
     ['ledger.list', ['read'], key],
+    ['inspection.inspect', ['read', 'monitor'], key],
     ['status.ring', ['monitor'], key],
     ['watches.readWhenChanged', ['read'], key],
     ['watches.open', ['read'], { scope: { text: key, isPrefix: false } }],

@@ -5,6 +5,7 @@ import type { AccessService } from './access.ts';
 import type { BackupService, RestoreService } from './backups.ts';
 import type { ChannelService } from './channels.ts';
 import type { ErasureService } from './erasure.ts';
+import type { InspectionService } from './inspection.ts';
 import type { KeyValueService, ListingService, SessionService } from './key-values.ts';
 import type { LayoutService } from './layout.ts';
 import type { DropService, LedgerService, NamespaceService } from './namespaces.ts';
@@ -36,6 +37,7 @@ export interface Service {
   readonly storeComparison: ComparisonService;
   readonly changeFeed: ChangeService;
   readonly status: StatusService;
+  readonly inspection: InspectionService;
   readonly slowRequests: SlowRequestService;
   readonly demand: DemandService;
   readonly upgrade: UpgradeService;

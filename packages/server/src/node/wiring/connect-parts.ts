@@ -140,6 +140,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
       ...watches.calls,
       ...channels.calls,
       ...front.service.status.calls,
+      ...front.unguarded.inspection.calls,
     },
   );
   const peerMessages = new PeerMessages(

@@ -1,26 +1,16 @@
-import { type Coroutine, Pace, STEP_LENGTH } from '@meridian/core/base/coroutine';
+import type { Coroutine } from '@meridian/core/base/coroutine';
+import { Matcher, partsOf, startOf } from '@meridian/core/base/glob';
 import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
 import { refusal } from '../replies.ts';
 import { utf8StartOf } from '../values.ts';
 
-/** A pattern of `SCAN` and `KEYS`, with `*`, `?`, `[a-c]`, `[^a]` and `\`. It compares bytes, so patterns and names are binary text. */
+/** A pattern of `SCAN` and `KEYS`. Patterns and names are binary text. */
 export interface Glob {
   /** The text that all matching keys begin with. */
   readonly prefix: string;
   /** Those of the names that match. */
   readonly matching: (names: readonly string[]) => Coroutine<readonly string[]>;
 }
-
-const ANY_TEXT = Symbol('any text');
-/** The bytes from one to another, with both. */
-type Range = readonly [from: number, to: number];
-/** One character, a choice of them, or `*`. */
-type Part = string | { readonly ranges: readonly Range[]; readonly isNegated: boolean } | typeof ANY_TEXT;
-
-const ANY_ONE: Part = { ranges: [], isNegated: true };
-const PART = /\*+|\?|\[(\^?)((?:\\.|[^\]])*)\]?|\\?(.)/gs;
-const CHOICE = /\\(.)|(.)-(.)|(.)/gs;
-const BYTES = 256;
 
 /** @throws RedisError */
 export function checkPattern(pattern: string): string {
@@ -31,128 +21,17 @@ export function checkPattern(pattern: string): string {
 
 /** @throws RedisError */
 export function globOf(pattern: string): Glob {
-  const parts = partsOf(pattern);
+  const parts = partsOf(checkPattern(pattern));
   return { prefix: utf8StartOf(startOf(parts)), matching: (names) => new Matcher(parts).matching(names) };
 }
 
 /** For names that come one by one, such as those of channels. `start` is binary text. @throws RedisError */
 export function nameMatcherOf(pattern: string): { start: string; matches: (name: string) => boolean } {
-  const parts = partsOf(pattern);
+  const parts = partsOf(checkPattern(pattern));
   let matcher: Matcher | undefined;
   const matches = (name: string): boolean => {
     matcher ??= new Matcher(parts);
     return matcher.matches(name);
   };
   return { start: startOf(parts), matches };
-}
-
-function partsOf(pattern: string): readonly Part[] {
-  return Array.from(checkPattern(pattern).matchAll(PART), ([whole, not, choices, plain]): Part => {
-    if (plain !== undefined) return plain;
-    if (choices !== undefined) return { ranges: rangesOf(choices), isNegated: not === '^' };
-    return whole === '?' ? ANY_ONE : ANY_TEXT;
-  });
-}
-
-function startOf(parts: readonly Part[]): string {
-  const plainCount = parts.findIndex((part) => typeof part !== 'string');
-  return ((plainCount < 0 ? parts : parts.slice(0, plainCount)) as string[]).join('');
-}
-
-function rangesOf(choices: string): readonly Range[] {
-  return Array.from(choices.matchAll(CHOICE), ([, escaped, from, to, plain = '']) => {
-    const [one, other] = [(escaped ?? from ?? plain).charCodeAt(0), (escaped ?? to ?? plain).charCodeAt(0)];
-    return [Math.min(one, other), Math.max(one, other)];
-  });
-}
-
-/**
- * Follows all ways through a pattern at once, with one bit for each (the shift-and method of Baeza-Yates and Gonnet, 1992). So it reads
- * each byte of a name once. To go back after a mismatch would take the length of the name times that of the pattern.
- *
- * Bit `n` of the state says that the bytes so far can end after `n` characters of the pattern.
- */
-class Matcher {
-  /** How many characters the pattern has, without its stars. */
-  readonly #length: number;
-  readonly #words: number;
-  /** For each byte, the bits that it leads to from the bit before. */
-  readonly #follows: Int32Array;
-  /** The bits at which a `*` takes any byte. */
-  readonly #stays: Int32Array;
-  readonly #state: Int32Array;
-
-  constructor(parts: readonly Part[]) {
-    this.#length = parts.filter((part) => part !== ANY_TEXT).length;
-    const words = (this.#length >>> 5) + 1;
-    this.#words = words;
-    this.#follows = new Int32Array(BYTES * words);
-    this.#stays = new Int32Array(words);
-    this.#state = new Int32Array(words);
-    const negated = new Int32Array(words);
-    let bit = 0;
-    for (const part of parts) {
-      if (part === ANY_TEXT) setBit(this.#stays, 0, bit);
-      else if (typeof part === 'string') setBit(this.#follows, part.charCodeAt(0) * words, ++bit);
-      else {
-        bit += 1;
-        if (part.isNegated) setBit(negated, 0, bit);
-        for (const [from, to] of part.ranges)
-          for (let byte = from; byte <= to; byte++) setBit(this.#follows, byte * words, bit);
-      }
-    }
-    for (let at = 0; at < this.#follows.length; at++) this.#follows[at]! ^= negated[at % words]!;
-  }
-
-  *matching(names: readonly string[]): Coroutine<readonly string[]> {
-    const found: string[] = [];
-    const pace = new Pace();
-    const stepLength = Math.ceil(STEP_LENGTH / this.#words);
-    const isOpenEnded = hasBit(this.#stays, this.#length);
-    for (const name of names) {
-      this.#state.fill(0)[0] = 1;
-      let isUndecided = name.length >= this.#length;
-      for (let at = 0; isUndecided && at < name.length; at += stepLength) {
-        const end = Math.min(name.length, at + stepLength);
-        isUndecided = this.#read(name, at, end, isOpenEnded);
-        if (pace.isDue((end - at) * this.#words)) yield;
-      }
-      if (hasBit(this.#state, this.#length)) found.push(name);
-      if (pace.isDue(0)) yield;
-    }
-    return found;
-  }
-
-  matches(name: string): boolean {
-    this.#state.fill(0)[0] = 1;
-    if (name.length >= this.#length) this.#read(name, 0, name.length, hasBit(this.#stays, this.#length));
-    return hasBit(this.#state, this.#length);
-  }
-
-  /** Returns whether further bytes can change the result. */
-  #read(name: string, from: number, to: number, isOpenEnded: boolean): boolean {
-    const [state, follows, stays, words] = [this.#state, this.#follows, this.#stays, this.#words];
-    for (let at = from; at < to; at++) {
-      const row = (name.charCodeAt(at) % BYTES) * words;
-      let carry = 0;
-      let any = 0;
-      for (let word = 0; word < words; word++) {
-        const before = state[word]!;
-        const after = (((before << 1) | carry) & follows[row + word]!) | (before & stays[word]!);
-        state[word] = after;
-        carry = before >>> 31;
-        any |= after;
-      }
-      if (any === 0 || (isOpenEnded && hasBit(state, this.#length))) return false;
-    }
-    return true;
-  }
-}
-
-function setBit(words: Int32Array, from: number, bit: number): void {
-  words[from + (bit >>> 5)]! |= 1 << (bit & 31);
-}
-
-function hasBit(words: Int32Array, bit: number): boolean {
-  return (words[bit >>> 5]! & (1 << (bit & 31))) !== 0;
 }

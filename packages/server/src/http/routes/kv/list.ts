@@ -35,6 +35,7 @@ const ListQuery = strictObject({
     }),
   ),
   values: Type.Optional(Type.Boolean({ default: true, description: '`false` returns the keys without their values.' })),
+  sizes: Type.Optional(Type.Boolean({ description: '`true` adds `bytes` to each key. Needs the permission `read`.' })),
   conflicts: Type.Optional(
     Type.Boolean({
       description:
@@ -46,6 +47,7 @@ const ListQuery = strictObject({
 const BareItem = model('ListedKey', {
   key: Type.String(),
   contentType: Type.Optional(Type.String({ description: 'Omitted if the value is JSON.' })),
+  bytes: Type.Optional(Type.Integer({ description: 'With `sizes=true`, the size of the winning value.' })),
   context: Type.String(),
   time: Time,
   region: nullable(Type.String()),
@@ -94,6 +96,7 @@ async function list(http: HttpContext, request: FastifyRequest, reply: FastifyRe
     limit: query.limit ?? LIST_LIMIT_DEFAULT,
     cursor: query.cursor,
     withBodies: query.values ?? true,
+    withSizes: query.sizes,
     isOnlyConflicts: query.conflicts,
   };
   const answer = await serviceOf(http, request).listing.list(
@@ -102,5 +105,5 @@ async function list(http: HttpContext, request: FastifyRequest, reply: FastifyRe
     readOptionsOf(http, request, reply.raw),
   );
   const headers = `${commonHeaders(request.id, JSON_TYPE)}${keyHeaders(request, answer)}Vary: Accept-Encoding\r\n`;
-  await sendRead(http, reply.raw, headers, renderList(answer.items, answer.cursor, range.withBodies));
+  await sendRead(http, reply.raw, headers, renderList(answer.items, answer.cursor, range.withBodies, range.withSizes));
 }

@@ -403,7 +403,8 @@ function add(progress: ListingProgress, key: RecordKey, { context, version, valu
   const kept = progress.withBodies ? values : values.map(withoutBody);
   for (const value of kept) progress.bytes += value.plainBytes ?? value.body.length;
   if (kept[0]?.overruled) progress.bytes += JSON.stringify(kept[0].overruled).length;
-  progress.items.push({ key: plainKeyOf(key), context, version, values: kept });
+  const bytes = values[0]?.plainBytes ?? values[0]?.body.length;
+  progress.items.push({ key: plainKeyOf(key), context, version, values: kept, bytes });
   return isFull(progress);
 }
 

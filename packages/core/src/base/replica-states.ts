@@ -1,0 +1,36 @@
+/** How a replica's copy of a key compares with those of the other replicas that responded. */
+export type ReplicaState = 'current' | 'behind' | 'concurrent' | 'unreachable';
+
+export interface ComparedCopy {
+  /** The vector clock of an eventual key: the latest write of each store that the copy includes. Empty without a record. */
+  readonly clock: Readonly<Record<string, number>>;
+  /** The version of a strong key. 0 without a record. */
+  readonly version: number | null;
+  /** The number of live values. */
+  readonly valueCount: number;
+}
+
+/** Adds its state to each replica. One without a copy has not responded. */
+export function withStates<Replica extends { readonly copy: ComparedCopy | null }>(
+  replicas: readonly Replica[],
+): (Replica & { readonly state: ReplicaState })[] {
+  const copies = replicas.flatMap(({ copy }) => copy ?? []);
+  return replicas.map((replica) => ({
+    ...replica,
+    state: replica.copy ? stateOf(replica.copy, copies) : 'unreachable',
+  }));
+}
+
+function stateOf(copy: ComparedCopy, all: readonly ComparedCopy[]): ReplicaState {
+  const lacked = all.filter((other) => !includes(copy, other));
+  // Each replica removes the record of a deleted or expired key at a time of its own.
+  const isRemoved =
+    !copy.version && Object.keys(copy.clock).length === 0 && all.every(({ valueCount }) => valueCount === 0);
+  if (lacked.length === 0 || isRemoved) return 'current';
+  return lacked.some((other) => includes(other, copy)) ? 'behind' : 'concurrent';
+}
+
+function includes(copy: ComparedCopy, other: ComparedCopy): boolean {
+  const hasWrites = Object.entries(other.clock).every(([store, sequence]) => (copy.clock[store] ?? 0) >= sequence);
+  return hasWrites && (copy.version ?? 0) >= (other.version ?? 0);
+}

@@ -1,0 +1,140 @@
+import { namespaceIdOf, type RecordKey, recordKey, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { withStates } from '@meridian/core/base/replica-states';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import {
+  DESCRIBE,
+  DESCRIBED_VALUES_MAX,
+  type DescribeResult,
+  describeResult,
+  FETCH,
+  fetchResult,
+} from '@meridian/core/protocol/calls';
+import { DESCRIBE_SINCE } from '@meridian/core/protocol/protocol';
+import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
+import { EMPTY_RECORD } from '@meridian/core/record/entries/record';
+import { shownValues } from '@meridian/core/record/view/whole-values';
+import { decodeStored, isReadable } from '@meridian/core/replication/stored-record';
+import { CallFailed } from '../cluster/calls.ts';
+import type { CallHandlers } from '../cluster/handlers.ts';
+import { seenValue, showingOf, type ValueReader } from '../kv/seen-values.ts';
+import type { Namespaces } from '../namespaces/namespaces.ts';
+import { publicReason } from '../runtime/public-reason.ts';
+import { within } from '../runtime/timing.ts';
+import {
+  type InspectedCopy,
+  type InspectionService,
+  type KeyInspection,
+  PREVIEW_BYTES_MAX,
+} from '../service/inspection.ts';
+import type { SeenValue } from '../service/key-values.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { NodeContext } from '../store/context.ts';
+import { damagedRecord } from '../store/store-errors.ts';
+
+type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
+
+/** An operator wants the other replicas' responses promptly, especially during a network partition. */
+const WAIT_MS_MAX = 2_000;
+const NO_RECORD: DescribeResult = [[], false, 0, []];
+
+/** Compares the replicas of a key. It reads their stores directly, because an ordinary read would merge and repair them. */
+export class Inspection implements InspectionService {
+  readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeOwn(key) };
+  readonly #context: Dependencies;
+  readonly #namespaces: Namespaces;
+
+  constructor(context: Dependencies, namespaces: Namespaces) {
+    this.#context = context;
+    this.#namespaces = namespaces;
+  }
+
+  async inspect(namespaceName: string, plainKey: string, options: RequestOptions): Promise<KeyInspection> {
+    const { catalog } = this.#context;
+    const namespace = await this.#namespaces.find(namespaceName, options);
+    const key = recordKey(namespace.id, plainKey);
+    const replicas = catalog.holders(key).map(async ({ store, region }) => {
+      try {
+        return { store, region, problem: null, copy: this.#copyOf(namespace, await this.#ask(store, key, options)) };
+      } catch (error) {
+        return {
+          store,
+          region,
+          problem: error instanceof CallFailed ? error.message : publicReason(error),
+          copy: null,
+        };
+      }
+    });
+    const partition = catalog.partitionIn(namespace, key);
+    return {
+      key: plainKey,
+      namespace: namespace.name,
+      mode: namespace.mode,
+      partition,
+      replicas: withStates(await Promise.all(replicas)),
+    };
+  }
+
+  async #ask(store: StoreName, key: RecordKey, { requestId, timeoutMs }: RequestOptions): Promise<DescribeResult> {
+    const { calls, clock, peers, self } = this.#context;
+    const waitMs = Math.min(WAIT_MS_MAX, timeoutMs);
+    const silence = () => new CallFailed(`${self.node} cannot reach it`, false);
+    if (store === self.store) return within(clock, waitMs, this.#describeOwn(key), silence);
+    const peer = peers.ofStore(store);
+    if (!peer || !peers.isLive(peer)) throw silence();
+    if ((peer.protocol ?? 0) >= DESCRIBE_SINCE)
+      return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
+    const rows = await calls.call(peer.node, requestId, waitMs, [FETCH, [key]], fetchResult);
+    return this.#describe(key, new Map(rows).get(key));
+  }
+
+  async #describeOwn(key: RecordKey): Promise<DescribeResult> {
+    return this.#describe(key, await this.#context.localStore.readBytes(key));
+  }
+
+  async #describe(key: RecordKey, row: Uint8Array | undefined): Promise<DescribeResult> {
+    const { catalog, valueCompressor } = this.#context;
+    const namespace = catalog.byId(namespaceIdOf(key));
+    if (!row || !namespace || namespace === 'dropped') return NO_RECORD;
+    if (!isReadable(row)) throw damagedRecord(key);
+    const record = decodeStored(row) ?? EMPTY_RECORD;
+    const live = shownValues(record, showingOf(this.#context, namespace, record));
+    const values = [];
+    // One at a time, and only a copy of its start is kept, because each may have megabytes.
+    for (const value of live.slice(0, DESCRIBED_VALUES_MAX)) {
+      const writer = value.writer ?? value.dot.store;
+      const [plain] = await valueCompressor.decompress([seenValue(this.#context, value, writer)]);
+      const { body, contentType, timeMs, expiresAtMs } = plain as SeenValue;
+      values.push([
+        new Uint8Array(body.subarray(0, PREVIEW_BYTES_MAX)),
+        body.length,
+        contentType,
+        writer,
+        timeMs,
+        expiresAtMs,
+      ] as const);
+    }
+    return [vectorEntries(record.vector), isPending(row), live.length, values];
+  }
+
+  #copyOf({ mode }: Namespace, [entries, hasPendingWrite, valueCount, values]: DescribeResult): InspectedCopy {
+    const vector = vectorOf(entries);
+    return {
+      clock: mode === 'strong' ? {} : Object.fromEntries(vector),
+      version: mode === 'strong' ? Math.max(0, ...vector.values()) : null,
+      hasPendingWrite,
+      valueCount,
+      values: values.map(([start, bytes, contentType, writer, timeMs, expiresAtMs]) => {
+        const region = this.#context.placement.regionOfWriter(storeNameOf(writer)) ?? null;
+        return { start, bytes, contentType, region, timeMs, expiresAtMs };
+      }),
+    };
+  }
+}
+
+function isPending(row: Uint8Array): boolean {
+  if (!isRegisterBytes(row)) return false;
+  const { accepted, committed } = decodeRegister(row);
+  const latest = (accepted ?? committed)?.value;
+  return latest?.version !== committed?.value?.version || latest?.markers?.intent?.next !== undefined;
+}
