@@ -6,15 +6,23 @@ export function endpointOf({ origin, pathname }: Pick<Location, 'origin' | 'path
   return origin + pathname.replace(/\/console\/?$/, '');
 }
 
-/** Talks to the node that served the page. The token stays in this object: never in a URL, in a cookie or in storage. */
+/** Talks to one node. The token stays in this object: never in a URL, in a cookie or in storage. */
 export class Connection {
   readonly endpoint: string;
   readonly token: string | undefined;
   readonly #clients = new Map<string, MeridianClient>();
+  readonly #others = new Map<string, Connection>();
 
   constructor(endpoint: string, token?: string) {
     this.endpoint = endpoint;
     this.token = token;
+  }
+
+  /** A connection to another node, with the same token. */
+  to(endpoint: string): Connection {
+    const other = this.#others.get(endpoint) ?? new Connection(endpoint, this.token);
+    this.#others.set(endpoint, other);
+    return other;
   }
 
   /** One client for each namespace, so that each keeps its session. */

@@ -5,13 +5,15 @@ export type View = (typeof VIEWS)[number];
 export interface Place {
   readonly view?: View | undefined;
   readonly namespace?: string | undefined;
-  /** What the listed keys begin with. */
+  /** The region whose keys are shown, if not that of the node that served the page. */
+  readonly region?: string | undefined;
+  /** What the listed keys begin with, or a pattern with `*`. */
   readonly prefix?: string | undefined;
   /** The open key. */
   readonly key?: string | undefined;
 }
 
-const PARTS = ['namespace', 'prefix', 'key'] as const;
+const PARTS = ['namespace', 'region', 'prefix', 'key'] as const;
 
 /** Returns a URL fragment such as `#Keys?namespace=default&key=cart:7`. */
 export function fragmentOf(place: Place): string {
@@ -27,6 +29,7 @@ export function placeOf(fragment: string): Place {
   return {
     view: VIEWS.find((view) => view === name),
     namespace: parts.get('namespace') || undefined,
+    region: parts.get('region') || undefined,
     prefix: parts.get('prefix') ?? undefined,
     key: parts.get('key') || undefined,
   };

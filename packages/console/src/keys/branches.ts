@@ -1,4 +1,4 @@
-import type { ListPage } from '@meridian/client/types';
+import type { ListedKey, ListPage } from '@meridian/client/types';
 
 /** A key, or a folder: all keys that begin with `path`, which then ends in a separator. */
 export interface Branch {
@@ -7,6 +7,8 @@ export interface Branch {
   readonly keys?: { readonly count: number; readonly isExact: boolean };
   /** Whether the key has concurrent values. For a folder, whether any of its listed keys has. */
   readonly conflict: boolean;
+  readonly bytes?: number | undefined;
+  readonly expiresAt?: string | null | undefined;
 }
 
 /** The position at which a listing resumes. */
@@ -50,13 +52,33 @@ export async function branchesPage(
   return { items, next };
 }
 
+/** Lists keys without folders. With `matches`, it reads on until it has found enough. */
+export async function matchesPage(
+  ask: (position: Position) => Promise<ListPage>,
+  matches: ((key: string) => boolean) | undefined,
+  from: Position = {},
+): Promise<Branches> {
+  const items: Branch[] = [];
+  let next: Position | undefined = from;
+  for (let left = matches ? REQUESTS_MAX : 1; next && left > 0 && items.length < FOUND_ENOUGH; left--) {
+    const page = await ask(next);
+    items.push(...page.items.filter(({ key }) => matches?.(key) ?? true).map(leafOf));
+    next = page.cursor === undefined ? undefined : { cursor: page.cursor };
+  }
+  return { items, next };
+}
+
+function leafOf({ key, conflict = false, bytes, expiresAt }: ListedKey): Branch {
+  return { path: key, conflict, bytes, expiresAt };
+}
+
 /** Groups a page of keys into folders. A folder with a single key is shown as that key, which saves the user a click. */
 function branchesIn({ items, cursor }: ListPage, prefix: string): readonly Branch[] {
   const groups = [...Map.groupBy(items, ({ key }) => folderOf(key, prefix) ?? key)];
   return groups.map(([path, keys], at) => {
     const conflict = keys.some((listed) => listed.conflict === true);
     const isExact = cursor === undefined || at < groups.length - 1 || folderOf(path, prefix) === undefined;
-    if (isExact && keys.length === 1) return { path: keys[0]?.key ?? path, conflict };
+    if (isExact && keys.length === 1) return leafOf(keys[0] as ListedKey);
     return { path, keys: { count: keys.length, isExact }, conflict };
   });
 }

@@ -1,10 +1,11 @@
 import type { MeridianClient } from '@meridian/client/client';
-import { countText } from '@meridian/client/reports/figures';
+import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
 import { type Branch, folderOf } from './branches.ts';
 import type { Liveness } from './follow-changes.ts';
+import { TimeLeft } from './ttl.tsx';
 import type { Changes } from './use-changes.ts';
 import { type Listing, useListing } from './use-listing.ts';
 
@@ -14,6 +15,7 @@ interface Tree {
   readonly changes: Changes;
   /** How many changes this page has made. They must show even without a watch. */
   readonly ownChanges: number;
+  readonly withSizes: boolean;
   readonly selected: string | undefined;
   readonly linkTo: (key: string) => string;
 }
@@ -65,6 +67,8 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
               >
                 <bdi>{nameOf(branch.path)}</bdi>
                 {branch.conflict && <span class="badge warn">conflict</span>}
+                {branch.expiresAt && <TimeLeft expiresAt={branch.expiresAt} />}
+                {branch.bytes !== undefined && <span class="count whole">{bytesText(branch.bytes)}</span>}
               </a>
             </li>
           ),
@@ -117,7 +121,7 @@ function Folder({ tree, branch: { path, keys, conflict }, name, isChanged, isAlo
 }
 
 function Inside({ tree, path }: { readonly tree: Tree; readonly path: string }): VNode {
-  const listing = useListing(tree.client, path, false, tree.changes);
+  const listing = useListing(tree.client, { prefix: path, withSizes: tree.withSizes }, tree.changes);
   return (
     <div class="inside">
       <KeyList tree={tree} listing={listing} prefix={path} isInner={true} />

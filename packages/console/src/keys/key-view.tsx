@@ -8,6 +8,7 @@ import { failureText } from '../failure.ts';
 import { type Repeated, useRepeated } from '../use-repeated.ts';
 import { type Combination, lastExpiryOf } from './combine.ts';
 import { Editor } from './editor.tsx';
+import { NewKey } from './new-key.tsx';
 import { CombinationNote, Siblings } from './siblings.tsx';
 import { Ttl } from './ttl.tsx';
 import { WATCHED_EVERY_MS } from './use-changes.ts';
@@ -67,6 +68,9 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
       </h2>
       {!found && <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Reading…'}</p>}
       {found && !entry && <p class="hint">This key has no value.</p>}
+      {found && !entry && !draft && may('write') && (
+        <NewKey client={client} name={name} onCreated={(key) => void refresh().then(() => onChange(key))} />
+      )}
       {overruledSentences(entry?.overruled, momentText).map((sentence) => (
         <p key={sentence} class="warning">
           {sentence}

@@ -1,6 +1,6 @@
 import type { NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { fragmentOf, type Place } from '../place.ts';
 import type { Rights } from '../rights.ts';
@@ -9,6 +9,9 @@ import { KeyList, LivenessNote } from './key-list.tsx';
 import { KeyView } from './key-view.tsx';
 import { NewKey } from './new-key.tsx';
 import { PrefixDeletion } from './prefix-deletion.tsx';
+import { type Region, RegionSwitch, useRegions } from './regions.tsx';
+import { Replicas } from './replicas.tsx';
+import { searchOf } from './search.ts';
 import { useChanges } from './use-changes.ts';
 import { useListing } from './use-listing.ts';
 
@@ -20,14 +23,32 @@ interface KeysProps {
   readonly go: Go;
 }
 
-export function Keys({ connection, namespaces, rights, place, go }: KeysProps): VNode {
-  const { namespace, prefix = rights.prefixIn(namespace) } = place;
-  const [isSearch, setIsSearch] = useState(false);
+export function Keys(props: KeysProps): VNode {
+  const { place, rights } = props;
+  const regions = useRegions(props.connection, rights.mayOnCluster('monitor'));
+  if (place.region !== undefined && !regions) return <p class="hint">Loading…</p>;
+  const connection = regions?.find(({ name }) => name === place.region)?.connection ?? props.connection;
+  return <RegionKeys key={connection.endpoint} {...props} connection={connection} regions={regions ?? []} />;
+}
+
+function RegionKeys({
+  connection,
+  regions,
+  namespaces,
+  rights,
+  place,
+  go,
+}: KeysProps & { readonly regions: readonly Region[] }): VNode {
+  const { namespace, prefix: searched = rights.prefixIn(namespace) } = place;
+  const { prefix, matches } = useMemo(() => searchOf(searched), [searched]);
+  const mayRead = rights.may('read', namespace, prefix);
+  const [isOnlyConflicts, setIsOnlyConflicts] = useState(false);
   const [wantsNew, setWantsNew] = useState(false);
   const [ownChanges, setOwnChanges] = useState(0);
   const client = connection.client(namespace);
-  const changes = useChanges(client, prefix, rights.may('read', namespace, prefix));
-  const listing = useListing(client, prefix, isSearch, changes);
+  const changes = useChanges(client, prefix, mayRead);
+  const listing = useListing(client, { prefix, matches, isOnlyConflicts, withSizes: mayRead }, changes);
+  const region = regions.find((one) => one.connection === connection)?.name ?? listing.region;
   /** What is beside the list: a key, or the form for a new one. */
   const open = place.key === undefined ? (wantsNew ? 'new' : undefined) : { key: place.key };
   const show = (key?: string, isNew = false): void => {
@@ -41,17 +62,18 @@ export function Keys({ connection, namespaces, rights, place, go }: KeysProps): 
     setOwnChanges((count) => count + 1);
   };
   const linkTo = (key: string): string => fragmentOf({ ...place, key });
-  // A list of conflicts shows only some of the keys that would be deleted.
-  const isWholeList = prefix !== '' && !isSearch && (listing.value?.items.length ?? 0) > 0;
+  // A list of conflicts or matches shows only some of the keys that would be deleted.
+  const isWholeList = prefix !== '' && !isOnlyConflicts && !matches && (listing.value?.items.length ?? 0) > 0;
   const mayDeleteAll = isWholeList && rights.may('delete', namespace, prefix);
   return (
     <div class={open ? 'keys opened' : 'keys'}>
+      <RegionSwitch regions={regions} current={region} place={place} />
       <form class="find" onSubmit={(event) => event.preventDefault()}>
         <label>
           Namespace
           <select
             value={namespace}
-            onChange={({ currentTarget }) => go({ view: 'Keys', namespace: currentTarget.value })}
+            onChange={({ currentTarget }) => go({ view: 'Keys', region: place.region, namespace: currentTarget.value })}
           >
             {!namespaces.some(({ name }) => name === namespace) && <option>{namespace}</option>}
             {namespaces.map(({ name }) => (
@@ -63,7 +85,8 @@ export function Keys({ connection, namespaces, rights, place, go }: KeysProps): 
           Prefix
           <input
             type="search"
-            value={prefix}
+            value={searched}
+            placeholder="cart: or cart:*:items"
             spellcheck={false}
             autocomplete="off"
             onInput={({ currentTarget }) => go({ ...place, prefix: currentTarget.value }, 'replace')}
@@ -73,8 +96,8 @@ export function Keys({ connection, namespaces, rights, place, go }: KeysProps): 
           <label class="check">
             <input
               type="checkbox"
-              checked={isSearch}
-              onChange={({ currentTarget }) => setIsSearch(currentTarget.checked)}
+              checked={isOnlyConflicts}
+              onChange={({ currentTarget }) => setIsOnlyConflicts(currentTarget.checked)}
             />
             Only conflicts
           </label>
@@ -90,7 +113,7 @@ export function Keys({ connection, namespaces, rights, place, go }: KeysProps): 
       <div class="columns">
         <div class="list">
           <KeyList
-            tree={{ client, changes, ownChanges, selected: place.key, linkTo }}
+            tree={{ client, changes, ownChanges, withSizes: mayRead, selected: place.key, linkTo }}
             listing={listing}
             prefix={prefix}
           />
@@ -116,10 +139,17 @@ export function Keys({ connection, namespaces, rights, place, go }: KeysProps): 
               onChange={changed}
             />
           )}
+          {typeof open === 'object' && mayInspect(rights, namespace, open.key) && (
+            <Replicas client={client} name={open.key} others={regions.filter(({ name }) => name !== region)} />
+          )}
         </div>
       </div>
     </div>
   );
+}
+
+function mayInspect(rights: Rights, namespace: string, key: string): boolean {
+  return rights.may('read', namespace, key) && rights.may('monitor', namespace, key);
 }
 
 /** A strong namespace has no concurrent writes. */

@@ -7,12 +7,15 @@ import { jsonProblem } from './value-text.ts';
 
 interface NewKeyProps {
   readonly client: MeridianClient;
+  /** The name that the form begins with. */
+  readonly name?: string;
   readonly onCreated: (key: string) => void;
 }
 
-export function NewKey({ client, onCreated }: NewKeyProps): VNode {
-  const [key, setKey] = useState('');
+export function NewKey({ client, name = '', onCreated }: NewKeyProps): VNode {
+  const [key, setKey] = useState(name);
   const [text, setText] = useState('');
+  const [ttl, setTtl] = useState('');
   const [isJson, setIsJson] = useState(true);
   const [failure, setFailure] = useState('');
   const create = async (): Promise<void> => {
@@ -21,9 +24,10 @@ export function NewKey({ client, onCreated }: NewKeyProps): VNode {
       setFailure(problem);
       return;
     }
+    const options = ttl === '' ? {} : { ttlSeconds: Number(ttl) };
     await (isJson
-      ? client.create(key, parseExact(text))
-      : client.createRaw(key, new TextEncoder().encode(text), 'text/plain; charset=utf-8')
+      ? client.create(key, parseExact(text), options)
+      : client.createRaw(key, new TextEncoder().encode(text), 'text/plain; charset=utf-8', options)
     ).then(
       () => onCreated(key),
       (error: unknown) => setFailure(failureText(error)),
@@ -64,6 +68,16 @@ export function NewKey({ client, onCreated }: NewKeyProps): VNode {
         value={text}
         onInput={({ currentTarget }) => setText(currentTarget.value)}
       />
+      <label>
+        TTL in seconds
+        <input
+          type="number"
+          min={1}
+          placeholder="the namespace's default"
+          value={ttl}
+          onInput={({ currentTarget }) => setTtl(currentTarget.value)}
+        />
+      </label>
       {failure !== '' && <p class="failure">{failure}</p>}
       <p class="buttons">
         <button type="submit" class="main">

@@ -1,4 +1,5 @@
-import { durationText, momentText } from '@meridian/client/reports/figures';
+import { momentText } from '@meridian/client/reports/figures';
+import { ttlText } from '@meridian/client/reports/inspection';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 
@@ -34,17 +35,25 @@ export function Ttl({ expiresAt, onChange }: TtlProps): VNode {
   );
 }
 
-function Countdown({ expiresAt }: { readonly expiresAt: string }): VNode {
+/** Redraws the component every second. */
+function useNowMs(): number {
   const [, setTicks] = useState(0);
   useEffect(() => {
     const timer = setInterval(() => setTicks((ticks) => ticks + 1), 1_000);
     return () => clearInterval(timer);
   }, []);
-  const seconds = Math.round((Date.parse(expiresAt) - Date.now()) / 1_000);
-  const left = seconds < 60 ? `${seconds} s` : durationText(1_000 * seconds);
+  return Date.now();
+}
+
+export function TimeLeft({ expiresAt }: { readonly expiresAt: string }): VNode {
+  return <span class="count whole">TTL {ttlText(expiresAt, useNowMs())}</span>;
+}
+
+function Countdown({ expiresAt }: { readonly expiresAt: string }): VNode {
+  const nowMs = useNowMs();
   return (
     <span>
-      Expires {seconds > 0 && `in ${left}, `}at {momentText(expiresAt)}.
+      Expires {Date.parse(expiresAt) > nowMs && `in ${ttlText(expiresAt, nowMs)}, `}at {momentText(expiresAt)}.
     </span>
   );
 }

@@ -10,7 +10,11 @@ function listing(isSearch: boolean, liveness: Liveness) {
   );
   const client = { listPage } as unknown as MeridianClient;
   const recent = new Map<string, number>();
-  return { listPage, recent, ...mounted(() => useListing(client, 'k', isSearch, { liveness, recent })) };
+  return {
+    listPage,
+    recent,
+    ...mounted(() => useListing(client, { prefix: 'k', isOnlyConflicts: isSearch }, { liveness, recent })),
+  };
 }
 
 it('shows one more page of conflicts on demand, until there is none', async () => {

@@ -1,32 +1,51 @@
 import type { MeridianClient } from '@meridian/client/client';
-import type { ListPage } from '@meridian/client/types';
 import { useCallback, useEffect, useMemo, useRef } from 'preact/hooks';
 import { type Repeated, useRepeated } from '../use-repeated.ts';
-import { type Branches, branchesPage, type Position } from './branches.ts';
+import { type Branches, branchesPage, matchesPage, type Position } from './branches.ts';
+import type { Search } from './search.ts';
 import { type Changes, WATCHED_EVERY_MS } from './use-changes.ts';
 
 /** The pauses are for each page that is shown: without a watch, and at least after a change. */
 const LIST = { pageSize: 200, everyMs: 3_000, pauseMs: 1_000 };
-/** A search for conflicts makes the node read far more keys than it lists. */
+/** A search reads far more keys than it shows. */
 const SEARCH = { pageSize: 200, everyMs: 10_000, pauseMs: 10_000 };
 
 export interface Listing extends Repeated<Branches> {
+  /** The region that served it. */
+  readonly region: string | undefined;
   /** Shows one more page. */
   readonly more: () => Promise<void>;
 }
 
+export interface ListingQuery extends Search {
+  readonly isOnlyConflicts?: boolean;
+  /** Needs the permission to read. */
+  readonly withSizes?: boolean;
+}
+
 /**
- * The keys and folders directly below `prefix`, or with `isSearch` all keys in conflict below it. All pages are listed again after a
+ * The keys and folders directly below `prefix`, or all keys below it that match or are in conflict. All pages are listed again after a
  * change, because keys move from one page to the next.
  */
-export function useListing(client: MeridianClient, prefix: string, isSearch: boolean, changes: Changes): Listing {
-  const { pageSize, everyMs, pauseMs } = isSearch ? SEARCH : LIST;
-  const shown = useMemo(() => ({ pages: 1 }), [client, prefix, isSearch]);
+export function useListing(client: MeridianClient, query: ListingQuery, changes: Changes): Listing {
+  const { prefix, matches, isOnlyConflicts: conflicts, withSizes: sizes } = query;
+  const { pageSize, everyMs, pauseMs } = conflicts || matches ? SEARCH : LIST;
+  const shown = useMemo<{ pages: number; region?: string | undefined }>(
+    () => ({ pages: 1 }),
+    [client, prefix, matches, conflicts],
+  );
   const ask = useCallback(() => {
-    const list = ({ start, cursor }: Position) =>
-      client.listPage({ prefix, start, pageSize, values: false, conflicts: isSearch }, cursor);
-    return firstPages((from) => (isSearch ? conflictsIn(list, from) : branchesPage(list, prefix, from)), shown.pages);
-  }, [client, prefix, isSearch, pageSize, shown]);
+    const list = async ({ start, cursor }: Position) => {
+      const page = await client.listPage({ prefix, start, pageSize, values: false, conflicts, sizes }, cursor);
+      shown.region = page.region;
+      // An overruled delete counts as a conflict too.
+      return conflicts ? { ...page, items: page.items.map((item) => ({ ...item, conflict: true })) } : page;
+    };
+    return firstPages(
+      (from) => (conflicts || matches ? matchesPage(list, matches, from) : branchesPage(list, prefix, from)),
+      shown.pages,
+    );
+  }, [shown, sizes]);
   const isLive = changes.liveness === 'live';
   const listing = useRepeated(ask, Math.max(isLive ? WATCHED_EVERY_MS : 0, everyMs * shown.pages));
   const { refresh, refreshSoon } = listing;
@@ -41,15 +60,7 @@ export function useListing(client: MeridianClient, prefix: string, isSearch: boo
     shown.pages++;
     return refresh();
   };
-  return { ...listing, more };
-}
-
-async function conflictsIn(list: (position: Position) => Promise<ListPage>, from?: Position): Promise<Branches> {
-  const { items, cursor } = await list({ cursor: from?.cursor });
-  return {
-    items: items.map(({ key }) => ({ path: key, conflict: true })),
-    next: cursor === undefined ? undefined : { cursor },
-  };
+  return { ...listing, more, region: shown.region };
 }
 
 async function firstPages(ask: (from?: Position) => Promise<Branches>, count: number): Promise<Branches> {

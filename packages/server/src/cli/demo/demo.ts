@@ -43,6 +43,7 @@ interface RegionFlags extends DemoFlags {
   readonly redis: readonly string[];
   readonly console: 'on' | 'off';
   readonly allowedHosts: readonly string[];
+  readonly corsOrigins: readonly string[];
 }
 
 const PORTS_WAIT_MS = 3_000;
@@ -70,7 +71,12 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
     redisListen,
     console,
     allowedHosts = LOOPBACK_HOSTS,
-  } = settingsFor(['regions', 'basePort', 'dataDir', 'redisListen', 'console', 'allowedHosts'], flags, dependencies);
+    corsOrigins: givenOrigins = [],
+  } = settingsFor(
+    ['regions', 'basePort', 'dataDir', 'redisListen', 'console', 'allowedHosts', 'corsOrigins'],
+    flags,
+    dependencies,
+  );
   const folder = resolve(dependencies.folder, dataDir);
   const places = regions.map(placeOf);
   makeFolder(folder, '--data-dir');
@@ -94,7 +100,8 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
       await startDatabases(databases, dependencies);
       const names = file.regions.flatMap(({ nodes }) => nodes.map(({ name }) => name));
       const protection = settings.isSecure ? await protect(folder, names) : UNPROTECTED;
-      await runRegions(file, folder, protection, { ...flags, redis, console, allowedHosts }, dependencies);
+      const corsOrigins = [...givenOrigins, ...originsOf(file, settings.isSecure)];
+      await runRegions(file, folder, protection, { ...flags, redis, console, allowedHosts, corsOrigins }, dependencies);
     } finally {
       // The databases stop last, because the nodes still write to them while they stop.
       await Promise.all(databases.map((database) => database.stop()));
@@ -102,6 +109,12 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
   } finally {
     lock.free();
   }
+}
+
+/** Each node's console may use the other nodes, so that one page shows both sides of a network partition. */
+function originsOf({ regions }: ClusterFile, isSecure: boolean): readonly string[] {
+  const addresses = regions.flatMap(({ nodes }) => nodes.flatMap(({ http }) => [http, `localhost:${portOf(http)}`]));
+  return addresses.map((address) => new URL(`${isSecure ? 'https' : 'http'}://${address}`).origin);
 }
 
 /** Deletes databases of an earlier demo whose folder was deleted. Their password was in that folder. */
@@ -230,6 +243,8 @@ function regionProcess(
       flags.console,
       '--allowed-hosts',
       flags.allowedHosts.join(','),
+      '--cors-origins',
+      flags.corsOrigins.join(','),
       ...protection.flagsOf(node),
     ],
     env: childEnvironment(dependencies.env),

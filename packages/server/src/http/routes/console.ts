@@ -17,6 +17,9 @@ export const CONSOLE_PATH = '/console/';
 /** Where bin/bundle-server.mjs puts the page: beside the bundled program, or two folders above the sources. */
 const FILES = ['console/index.html', '../../../dist/console/index.html'];
 
+/** Needs no escaping in HTML or in a policy. This also leaves out `*`. */
+const PLAIN_ORIGIN = /^https?:\/\/[\w.:-]+$/;
+
 interface Page {
   /** Headers of the page, compressed or not. */
   readonly headers: string;
@@ -34,7 +37,7 @@ export function consoleRoute(app: App, http: HttpContext): void {
     url: CONSOLE_PATH,
     schema: { hide: true, querystring: NoQuery },
     handler: routeHandler(http, (_, request, reply) => {
-      page ??= readPage();
+      page ??= readPage(http.corsOrigins.filter((origin) => PLAIN_ORIGIN.test(origin)));
       // Over plain HTTP, browsers accept no better compression than gzip.
       const isGzipped = wantedCodings(request.headers['accept-encoding'] ?? '').codings.includes('gzip');
       const headers = `${page.headers}ETag: "${page.etag}${isGzipped ? '-gzip' : ''}"\r\nX-Request-Id: ${request.id}\r\n`;
@@ -51,14 +54,16 @@ export function consoleRoute(app: App, http: HttpContext): void {
   });
 }
 
-function readPage(): Page {
-  const html = FILES.map((file) => textOf(join(import.meta.dirname, file))).find((text) => text !== undefined);
-  if (html === undefined)
+/** The page may also talk to other nodes, if the operator has listed them among the trusted `origins`. */
+function readPage(origins: readonly string[]): Page {
+  const built = FILES.map((file) => textOf(join(import.meta.dirname, file))).find((text) => text !== undefined);
+  if (built === undefined)
     throw new MeridianError('NO_SUCH_PATH', 'The console is not built. Run "npm run build" in the folder of Meridian.');
+  const html = built.replace('data-origins=""', `data-origins="${origins.join(' ')}"`);
   const etag = hashOf(html).slice(0, 22);
   return {
     headers: [
-      headerLine('Content-Security-Policy', policyOf(html)),
+      headerLine('Content-Security-Policy', policyOf(html, origins)),
       // The browser asks each time whether the page has changed, which an upgrade does.
       headerLine('Cache-Control', 'no-cache'),
       'Vary: Accept-Encoding\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n',
@@ -69,8 +74,8 @@ function readPage(): Page {
   };
 }
 
-/** Allows the script and the style of the page itself, and requests to this node. */
-function policyOf(html: string): string {
+/** Allows the script and the style of the page itself, and requests to this node and to `origins`. */
+function policyOf(html: string, origins: readonly string[]): string {
   const own = (element: string): string => {
     const [, text = ''] = new RegExp(`<${element}[^>]*>(.*?)</${element}>`, 's').exec(html) ?? [];
     return `'sha256-${hashOf(text)}'`;
@@ -79,7 +84,7 @@ function policyOf(html: string): string {
     "default-src 'none'",
     `script-src ${own('script')}`,
     `style-src ${own('style')}`,
-    "connect-src 'self'",
+    ["connect-src 'self'", ...origins].join(' '),
     'img-src data:',
     "base-uri 'none'",
     "form-action 'none'",

@@ -1,0 +1,66 @@
+import type { VNode } from 'preact';
+import { useCallback } from 'preact/hooks';
+import type { Connection } from '../connection.ts';
+import { fragmentOf, type Place } from '../place.ts';
+import { useRepeated } from '../use-repeated.ts';
+
+const EVERY_MS = 30_000;
+
+export interface Region {
+  readonly name: string;
+  /** The address of one of its nodes. */
+  readonly origin: string;
+  /** Set if this page may talk to that node. */
+  readonly connection: Connection | undefined;
+}
+
+/** Returns `undefined` while the regions load, and none without the permission `monitor`. */
+export function useRegions(connection: Connection, mayMonitor: boolean): readonly Region[] | undefined {
+  const ask = useCallback(async () => (mayMonitor ? regionsOf(connection) : []), [connection, mayMonitor]);
+  const { value, error } = useRepeated(ask, EVERY_MS);
+  return value ?? (error === undefined ? undefined : []);
+}
+
+async function regionsOf(connection: Connection): Promise<readonly Region[]> {
+  const [health, regions] = await Promise.all([connection.client().health(), connection.client().regions()]);
+  // The node lists its `--cors-origins` in the page. The token goes to no other address.
+  const trusted = document.body.dataset.origins?.split(' ') ?? [];
+  return regions.map(({ name, nodes }) => {
+    const node = nodes.find(({ reachable }) => reachable) ?? nodes[0];
+    const { origin } = new URL(`${location.protocol}//${node?.http}`);
+    const other = trusted.includes(origin) && trusted.includes(location.origin) ? connection.to(origin) : undefined;
+    return { name, origin, connection: name === health.region ? connection : other };
+  });
+}
+
+interface RegionSwitchProps {
+  readonly regions: readonly Region[];
+  /** The region that is read and written. */
+  readonly current: string | undefined;
+  readonly place: Place;
+}
+
+/** A region that this page may not talk to is opened in its own console. */
+export function RegionSwitch({ regions, current, place }: RegionSwitchProps): VNode {
+  return (
+    <nav class="regions" aria-label="Region">
+      <span class="hint">Reading and writing in</span>
+      {regions.length === 0 && <b>{current ?? '…'}</b>}
+      {regions.map(({ name, origin, connection }) => (
+        <a
+          key={name}
+          aria-current={name === current}
+          href={
+            connection
+              ? fragmentOf({ ...place, region: name })
+              : `${origin}/console/${fragmentOf({ ...place, region: undefined })}`
+          }
+          title={connection ? undefined : `Opens the console at ${origin}`}
+        >
+          {name}
+          {!connection && ' ↗'}
+        </a>
+      ))}
+    </nav>
+  );
+}

@@ -1,0 +1,120 @@
+import type { MeridianClient } from '@meridian/client/client';
+import { bytesText, plural } from '@meridian/client/reports/figures';
+import {
+  absenceText,
+  type Copy,
+  clockEntries,
+  PENDING_TEXT,
+  type Replica,
+  ttlText,
+  verdictOf,
+} from '@meridian/client/reports/inspection';
+import type { KeyInspection } from '@meridian/client/types';
+import { withStates } from '@meridian/core/base/replica-states';
+import type { VNode } from 'preact';
+import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+import { failureText } from '../failure.ts';
+import { useRepeated } from '../use-repeated.ts';
+import type { Region } from './regions.tsx';
+import { SHOWN_MAX } from './value-text.ts';
+
+/** Each replica reads the whole value, so a large one is inspected less often. */
+const [EVERY_MS, LARGE_EVERY_MS] = [2_000, 15_000];
+/** Longer than a node waits for the replicas that it cannot reach. */
+const OTHER_REGION_MS = 3_000;
+const BADGES = { current: 'good', behind: 'warn', concurrent: 'warn', unreachable: 'bad' } as const;
+
+interface ReplicasProps {
+  readonly client: MeridianClient;
+  readonly name: string;
+  /** The regions other than the client's. */
+  readonly others: readonly Region[];
+}
+
+/** Each replica's copy of a key, side by side. */
+export function Replicas({ client, name, others }: ReplicasProps): VNode {
+  const regions = useRef(others);
+  regions.current = others;
+  const [everyMs, setEveryMs] = useState(EVERY_MS);
+  const ask = useCallback(async () => completed(await client.inspectKey(name), regions.current), [client, name]);
+  const { value: found, error } = useRepeated(ask, everyMs);
+  const isLarge = found?.replicas.some(({ copy }) => copy?.values.some(({ bytes }) => bytes > SHOWN_MAX));
+  useEffect(() => setEveryMs(isLarge ? LARGE_EVERY_MS : EVERY_MS), [isLarge]);
+  return (
+    <aside class="inspection" aria-label="Replicas">
+      <h2>Replicas {found && <span class="hint">of partition {found.partition}</span>}</h2>
+      {error !== undefined && <p class="failure">{failureText(error)}</p>}
+      {error === undefined && <p class="hint">{found ? verdictOf(found.replicas) : 'Asking the replicas…'}</p>}
+      <ul class={error === undefined ? 'replicas' : 'replicas old'}>
+        {found?.replicas.map(({ store, region, state, problem, copy }) => (
+          <li key={store} aria-label={store}>
+            <h3>
+              {region} <span class={`badge ${BADGES[state]}`}>{state}</span>
+            </h3>
+            <p class="hint">{store}</p>
+            {copy && <Contents copy={copy} all={found.replicas} />}
+            {problem !== null && <p class="hint">{copy ? `Asked directly, because ${problem}.` : problem}</p>}
+          </li>
+        ))}
+      </ul>
+    </aside>
+  );
+}
+
+/** During a network partition, the browser may still reach the other side. */
+async function completed(found: KeyInspection, regions: readonly Region[]): Promise<KeyInspection> {
+  const missing = regions.filter(({ name }) => found.replicas.some(({ region, copy }) => region === name && !copy));
+  const asked = missing.map(({ connection }) =>
+    Promise.race([
+      connection
+        ?.client(found.namespace)
+        .inspectKey(found.key)
+        .catch(() => undefined),
+      new Promise<undefined>((resolve) => setTimeout(resolve, OTHER_REGION_MS)),
+    ]),
+  );
+  const all = [found, ...(await Promise.all(asked))].flatMap((one) => one?.replicas ?? []);
+  const copyAt = (store: string) => all.find((replica) => replica.store === store && replica.copy)?.copy ?? null;
+  return {
+    ...found,
+    replicas: withStates(found.replicas.map((replica) => ({ ...replica, copy: copyAt(replica.store) }))),
+  };
+}
+
+function Contents({ copy, all }: { readonly copy: Copy; readonly all: readonly Replica[] }): VNode {
+  const clock = clockEntries(copy, all);
+  const omitted = copy.valueCount - copy.values.length;
+  return (
+    <>
+      {Boolean(copy.version) && <p>Version {copy.version}</p>}
+      {clock.length > 0 && (
+        <table class="clock">
+          <caption>Vector clock</caption>
+          <tbody>
+            {clock.map(({ name, sequence, isAhead }) => (
+              <tr key={name} class={isAhead ? 'ahead' : undefined}>
+                <td>{name}</td>
+                <td class="figure">{sequence}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {copy.valueCount === 0 && <p class="hint">{absenceText(copy)}</p>}
+      {copy.values.map(({ preview, encoding, isTruncated, bytes, expiresAt }, at) => (
+        <div key={at}>
+          <samp>
+            {preview}
+            {isTruncated && '…'}
+          </samp>
+          <p class="hint">
+            {bytesText(bytes)}
+            {encoding === 'base64' && ', as base64'} · TTL: {ttlText(expiresAt, Date.now())}
+          </p>
+        </div>
+      ))}
+      {omitted > 0 && <p class="hint">and {plural(omitted, 'more sibling')}</p>}
+      {copy.hasPendingWrite && <p class="hint">{PENDING_TEXT}</p>}
+    </>
+  );
+}

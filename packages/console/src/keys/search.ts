@@ -1,0 +1,24 @@
+import { Matcher, partsOf, startOf } from '@meridian/core/base/glob';
+
+export interface Search {
+  /** What all matching keys begin with. */
+  readonly prefix: string;
+  /** Absent if all keys with the prefix match. */
+  readonly matches?: ((key: string) => boolean) | undefined;
+}
+
+/** A text with `*` is a pattern, as in Redis's `SCAN`. Any other is a prefix, in which `?` and `[` are ordinary characters. */
+export function searchOf(text: string): Search {
+  if (!text.includes('*')) return { prefix: text };
+  const parts = partsOf(binaryOf(text));
+  const start = startOf(parts);
+  const prefix = new TextDecoder().decode(Uint8Array.from(start, (byte) => byte.charCodeAt(0)));
+  const rest = parts.slice(start.length);
+  if (rest.every((part) => typeof part === 'symbol')) return { prefix };
+  const matcher = new Matcher(parts);
+  return { prefix, matches: (key) => matcher.matches(binaryOf(key)) };
+}
+
+function binaryOf(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
+}
