@@ -28,6 +28,8 @@ export interface MixOptions {
   readonly mix: Mix;
   readonly regions: number;
   readonly shape?: ShapeName;
+  /** See `WorldOptions`. */
+  readonly storeUrl?: string;
   /** How long to inject faults. */
   readonly seconds: number;
   readonly seed: number;
@@ -81,6 +83,7 @@ export async function runMix(options: MixOptions): Promise<MixResult> {
   const world = await World.start({
     shape,
     regions,
+    storeUrl: options.storeUrl,
     rttMs,
     say,
     executable: released,

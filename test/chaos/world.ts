@@ -17,6 +17,8 @@ type NodeState = 'up' | 'paused' | 'down';
 export interface WorldOptions {
   readonly shape: ShapeName;
   readonly regions: number;
+  /** A store in a database that the caller runs. The first region then has two nodes that share it. */
+  readonly storeUrl?: string | undefined;
   readonly rttMs: number;
   /** Called with a description of each fault. */
   readonly say: (text: string) => void;
@@ -95,13 +97,14 @@ export class World {
   }
 
   /** Starts all regions, and waits until they are connected. */
-  static async start({ shape, regions, rttMs, say, executable, canJoin, hasRedisPorts }: WorldOptions): Promise<World> {
-    const shapes = regionsOf(shape, regions);
+  static async start(options: WorldOptions): Promise<World> {
+    const { shape, regions, storeUrl, rttMs, say, executable, canJoin, hasRedisPorts } = options;
+    const shapes = regionsOf(shape, regions, storeUrl);
     const onPostgres = shapes.filter(({ engine }) => engine === 'postgres');
     const databases = new Map(
       await Promise.all(onPostgres.map(async (one) => [one.region, await RegionDatabase.start(one)] as const)),
     );
-    const nodesOf = (one: RegionShape) => databases.get(one.region)?.storesOf(one) ?? one.nodes;
+    const nodesOf = (one: RegionShape) => databases.get(one.region)?.storesOf(one) ?? one.stores ?? one.nodes;
     const joining = canJoin ? [`${shapes[0]?.region}-joining`] : [];
     const cluster = await newCluster(
       Object.fromEntries(shapes.map((one, at) => [one.region, [...nodesOf(one), ...(at === 0 ? joining : [])]])),

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { rmdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { filledOnce } from './cache-folder.ts';
-import { unpackDebianProgram } from './debian-packages.ts';
+import { unpackDebianPackages, unpackDebianProgram } from './debian-packages.ts';
 import { MissingError } from './missing-error.ts';
 import { isOffline, requireDownload, requireLaterTier, requireLinux } from './requirements.ts';
 
@@ -107,6 +107,19 @@ export function condaProgram(packageName: string, program: string): string {
  */
 export function pythonWithRedisClients(): string {
   return join(condaPrograms('django', 'django-redis', 'limits', 'redis-py'), 'python');
+}
+
+/**
+ * Returns a folder with Debian's Patroni and PostgreSQL, as `unpackDebianPackages` leaves them. The embedded PostgreSQL
+ * lacks `pg_basebackup` and `pg_rewind`.
+ * @throws MissingError if they need a download, and there is no apt
+ */
+export function patroniPackages(): string {
+  return filledOnce('debian-patroni', (folder) => {
+    if (!canRun('apt-get'))
+      throw new MissingError('Patroni is missing. The tests get it with apt, on Debian or Ubuntu.');
+    unpackDebianPackages(folder, ['patroni', 'python3-etcd', 'postgresql']);
+  });
 }
 
 function condaPrograms(...packages: readonly string[]): string {

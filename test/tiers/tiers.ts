@@ -19,6 +19,7 @@ export const RELEASE_PARTS: Readonly<Record<string, string>> = {
   operations: 'setting up, changing and monitoring a cluster, and its deployments',
   clients: 'libraries and applications for Redis, other languages and runtimes, imports and recipes',
   containers: 'the image and compose.yaml in Docker, and the unit under systemd',
+  patroni: 'deploy/patroni: the conformance suite, and failovers under load',
 };
 
 export const TAGS = [

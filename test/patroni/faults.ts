@@ -1,0 +1,80 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from 'vitest';
+import { NAMESPACES } from '../chaos/workload.ts';
+import type { World } from '../chaos/world.ts';
+import { ask } from '../support/http.ts';
+import type { PatroniCluster, Role, Roles } from './patroni-cluster.ts';
+import { Writer } from './writer.ts';
+
+export interface Fault {
+  readonly name: string;
+  /** The role to which Patroni must promote another member. */
+  readonly role: Role;
+  readonly inject: (roles: Roles, cluster: PatroniCluster) => Promise<void> | void;
+}
+
+export const FAULTS: readonly Fault[] = [
+  { name: 'switchover', role: 'primary', inject: (roles, cluster) => cluster.switchOver(roles) },
+  { name: 'killed primary', role: 'primary', inject: ({ primary }) => primary.machine.signal('SIGKILL') },
+  { name: 'frozen primary', role: 'primary', inject: ({ primary }) => primary.machine.signal('SIGSTOP') },
+  { name: 'frozen standby', role: 'sync', inject: ({ sync }) => sync.machine.signal('SIGSTOP') },
+  // PostgreSQL keeps running and serving reads, beside the new primary.
+  { name: 'killed Patroni', role: 'primary', inject: ({ primary }) => primary.machine.kill('patroni') },
+];
+
+/** How soon after a promotion writes must resume. */
+const RESUME_MS_MAX = 15_000;
+/** Longer than that, so that a failure shows how late they were. */
+const GIVE_UP_MS = 60_000;
+/** How long the load runs before the fault, before the member returns, and afterwards. */
+const STEADY_MS = 3_000;
+
+/** Injects and heals a fault, and prints the longest pause of any node and namespace. */
+export async function expectRecovery(cluster: PatroniCluster, world: World, fault: Fault): Promise<void> {
+  const writers = world.nodes.flatMap((node) =>
+    Object.entries(NAMESPACES).map(
+      ([mode, name]) => new Writer(`${node}, ${mode}`, `${world.url(node)}/namespaces/${name}/kv/${node}-`),
+    ),
+  );
+  try {
+    await expectShortPauses(cluster, writers, fault);
+  } catch (error) {
+    // The histories are still checked, and the logs saved.
+    expect.soft(error, String(error)).toBeUndefined();
+    return;
+  } finally {
+    await Promise.all(writers.map((writer) => writer.stop()));
+  }
+  const lost = await Promise.all(writers.map((writer) => writer.lostWrites()));
+  expect.soft(lost.flat(), 'lost writes').toEqual([]);
+  for (const node of world.nodes) {
+    const health = async () => (await ask(`${world.url(node)}/health`)).body;
+    await expect.poll(health, { timeout: GIVE_UP_MS, interval: 500 }).toMatchObject({ status: 'ok' });
+  }
+}
+
+async function expectShortPauses(cluster: PatroniCluster, writers: readonly Writer[], fault: Fault): Promise<void> {
+  const writeSteadily = async () => {
+    await sleep(STEADY_MS);
+    await Promise.all(writers.map((writer) => writer.waitForWrite(GIVE_UP_MS)));
+  };
+  await writeSteadily();
+  const roles = await cluster.heal();
+  const faultMs = performance.now();
+  const promotion = cluster.waitForSuccessor(fault.role, roles[fault.role]).then(() => performance.now());
+  const [promotedMs] = await Promise.all([promotion, fault.inject(roles, cluster)]);
+  // Writes must resume while the member is still faulty.
+  await writeSteadily();
+  await cluster.heal();
+  await writeSteadily();
+  const pauseMs = (fromMs: number) => Math.max(...writers.map((writer) => writer.longestPauseMs(fromMs)));
+  process.stdout.write(
+    `${fault.name}: promotion after ${seconds(promotedMs - faultMs)}, longest pause ${seconds(pauseMs(faultMs))}, ` +
+      `longest since the promotion ${seconds(pauseMs(promotedMs))}\n`,
+  );
+  expect.soft(pauseMs(promotedMs), 'the longest pause since the promotion').toBeLessThan(RESUME_MS_MAX);
+}
+
+function seconds(durationMs: number): string {
+  return `${(durationMs / 1_000).toFixed(1)} s`;
+}
