@@ -68,19 +68,35 @@ describe('the console of the demo', () => {
   });
   afterAll(() => demo?.remove());
 
-  it('cuts and heals a link between two other regions, and shows it', async () => {
+  it('cuts and heals a link between two other regions, and shows the relay', async () => {
     const page = await open(demo.urls['us-east']);
     await page.getByText('3 regions are connected and up to date.', { exact: true }).waitFor();
     await page.getByText('no access control').waitFor();
     expect(await page.getByRole('row', { name: /us-east-1/ }).innerText()).not.toContain('MiB');
     await button(page, 'Cut the link between eu-central and ap-northeast').press('Enter');
-    await page.getByText('eu-central and ap-northeast cannot reach each other.').waitFor();
+    await page
+      .getByText('The link between eu-central and ap-northeast is down. Traffic goes through us-east.')
+      .waitFor();
+    await page.locator('.link', { hasText: 'via us-east' }).waitFor();
+    await expect.poll(() => page.locator('.link.relay').count()).toBe(2);
+    await demo.client('eu-central').put('relayed', 1);
+    await eventually(() => demo.client('ap-northeast').get('relayed'), { what: 'the relayed write' });
     // One of the two may have heard of it later than the other.
     await expect
-      .poll(async () => (await demo.client('ap-northeast').wan()).split)
+      .poll(async () => (await demo.client('ap-northeast').wan()).cut)
       .toEqual([['eu-central', 'ap-northeast']]);
     await button(page, 'Heal the link between eu-central and ap-northeast').press('Enter');
     await page.getByText('3 regions are connected and up to date.', { exact: true }).waitFor();
+  });
+
+  it('isolates a region with a click, and reconnects it with the keyboard', async () => {
+    const page = await open(demo.urls['us-east']);
+    await button(page, 'Isolate ap-northeast').click();
+    await page.getByText('ap-northeast is cut off from all other regions.').waitFor();
+    await demo.client('ap-northeast').put('isolated', 1);
+    await button(page, 'Reconnect ap-northeast').press('Space');
+    await eventually(() => demo.client('us-east').get('isolated'), { what: 'the write of the isolated region' });
+    await demo.waitUntilConnected();
   });
 
   it('says that a region does not answer, and what still works', async () => {

@@ -9,8 +9,8 @@ export interface Link {
    */
   readonly state: 'up' | 'cut' | 'silent' | 'unknown';
   readonly rttMs: number | null;
-  /** Whether the demo has cut it. */
-  readonly isSplit: boolean;
+  /** Whether the demo has cut it, or partitioned its regions. */
+  readonly isCutByDemo: boolean;
   /** Whether bulk data has to wait for it, in either direction. */
   readonly isFull: boolean;
   /** The region that carries its traffic while the direct link is down. */
@@ -43,19 +43,33 @@ export function linksOf(regions: readonly RegionStatus[], here: string, wan?: Wa
       const away = one.name === here ? other : other.name === here ? one : undefined;
       const isPair = (pair: readonly string[]): boolean => pair.includes(one.name) && pair.includes(other.name);
       const emulatedMs = wan?.rtt[`${one.name}|${other.name}`] ?? wan?.rtt[`${other.name}|${one.name}`];
-      const isSplit = wan?.split.some(isPair) ?? false;
+      const isCutByDemo = [...(wan?.split ?? []), ...(wan?.cut ?? [])].some(isPair);
       const seen = away ? (away.reachable ? 'up' : 'cut') : stateBetween(one, other);
-      const mayBeDown = !isSplit && (silent.has(one) || silent.has(other));
+      const mayBeDown = !isCutByDemo && (silent.has(one) || silent.has(other));
       const troubled = [...troubledLinks(one, other), ...troubledLinks(other, one)];
       return {
         ends: [one, other] as const,
         state: seen === 'cut' && mayBeDown ? 'silent' : seen,
         rttMs: away?.rttMs ?? emulatedMs ?? null,
-        isSplit,
+        isCutByDemo,
         isFull: troubled.some(({ fullForSeconds }) => fullForSeconds > 0),
         via: regions.find(({ nodes }) => nodes.some(({ name }) => troubled.some(({ via }) => via === name)))?.name,
       };
     }),
+  );
+}
+
+/** Whether the direct link is down, and a third region carries its traffic. */
+export function isRelayed({ state, via, ends }: Link): boolean {
+  return state === 'up' && via !== undefined && ends.every(({ name }) => name !== via);
+}
+
+/** Whether a link carries the traffic of another one. */
+export function isRelaying({ ends, state }: Link, links: readonly Link[]): boolean {
+  const isEnd = (region: string | undefined): boolean => ends.some(({ name }) => name === region);
+  return (
+    state === 'up' &&
+    links.some((link) => isRelayed(link) && isEnd(link.via) && link.ends.some(({ name }) => isEnd(name)))
   );
 }
 

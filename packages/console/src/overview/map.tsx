@@ -3,9 +3,10 @@ import type { RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { LAND } from './land.ts';
-import type { Link } from './links.ts';
+import { isRelayed, isRelaying, type Link } from './links.ts';
+import { MapPart } from './map-part.tsx';
 import { bendOf, inCircle, middleOf, type Point, pointOf, STRETCH, viewOf } from './projection.ts';
-import { RegionMarks } from './region-marks.tsx';
+import { type Isolation, RegionMarks } from './region-marks.tsx';
 
 interface MapProps {
   readonly regions: readonly RegionStatus[];
@@ -13,16 +14,17 @@ interface MapProps {
   readonly here: string;
   /** Cuts or heals a link. Only in the demo. */
   readonly onToggle?: ((link: Link) => void) | undefined;
+  readonly isolation?: Isolation | undefined;
 }
 
 const WIDTH_FIRST = 900;
 /** Of a wide and of a narrow page. */
 const [SHAPE_WIDE, SHAPE_NARROW] = [0.44, 0.7];
 const NARROW = 560;
-/** With more regions, only the links of this region and those that are cut are drawn. */
+/** With more regions, only the links of this region and those that are cut or relaying are drawn. */
 const REGIONS_WITH_ALL_LINKS = 6;
 
-export function WorldMap({ regions: given, links: between, here, onToggle }: MapProps): VNode {
+export function WorldMap({ regions: given, links: between, here, onToggle, isolation }: MapProps): VNode {
   const isKnown = given.every(({ latitude }) => latitude !== 0);
   const regions = isKnown ? given : inCircle(given);
   const placed = (end: RegionStatus): RegionStatus => regions.find(({ name }) => name === end.name) ?? end;
@@ -42,8 +44,9 @@ export function WorldMap({ regions: given, links: between, here, onToggle }: Map
   const { scale, height, left, top } = view;
   const points = regions.map((region) => pointOf(region, view));
   const isCrowded = regions.length > REGIONS_WITH_ALL_LINKS;
-  const isShown = ({ ends, state }: Link): boolean =>
-    !isCrowded || state === 'cut' || ends.some(({ name }) => name === here);
+  const isBroken = (link: Link): boolean => link.state === 'cut' || isRelayed(link);
+  const isShown = (link: Link): boolean =>
+    !isCrowded || isBroken(link) || isRelaying(link, links) || link.ends.some(({ name }) => name === here);
   // Cut links are drawn last, above the others.
   const shown = links
     .filter(isShown)
@@ -65,11 +68,12 @@ export function WorldMap({ regions: given, links: between, here, onToggle }: Map
             link={link}
             points={[pointOf(link.ends[0], view), pointOf(link.ends[1], view)]}
             all={points}
-            hasLabel={!isCrowded || link.state === 'cut'}
+            hasLabel={!isCrowded || isBroken(link)}
+            isRelay={isRelaying(link, links)}
             onToggle={onToggle}
           />
         ))}
-        <RegionMarks regions={regions} here={here} view={view} width={width} />
+        <RegionMarks regions={regions} here={here} view={view} width={width} isolation={isolation} />
       </svg>
     </figure>
   );
@@ -81,16 +85,24 @@ interface LinkProps {
   /** Where all regions are. */
   readonly all: readonly Point[];
   readonly hasLabel: boolean;
+  readonly isRelay: boolean;
   readonly onToggle: MapProps['onToggle'];
 }
 
-function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkProps): VNode {
+function LinkLine({ link, points: [one, other], all, hasLabel, isRelay, onToggle }: LinkProps): VNode {
   const bend = bendOf(one, other, all);
   const middle = middleOf(one, bend, other);
   const curve = `M${one.x} ${one.y}Q${bend.x} ${bend.y} ${other.x} ${other.y}`;
-  const label = labelOf(link);
-  const drawn = (
-    <>
+  const label = [labelOf(link), isRelay && 'relay'].filter(Boolean).join(', ');
+  const look = ['link', link.state, link.isFull && 'full', link.via && 'detoured', isRelay && 'relay'];
+  const names = link.ends.map(({ name }) => name).join(' and ');
+  const name = `${link.isCutByDemo ? 'Heal' : 'Cut'} the link between ${names}`;
+  return (
+    <MapPart
+      look={look.filter(Boolean).join(' ')}
+      title={`${names}: ${label}`}
+      action={onToggle && { name, run: () => onToggle(link) }}
+    >
       <path class="reach" d={curve} />
       <path class="line" d={curve} />
       {hasLabel && label !== '' && (
@@ -98,35 +110,7 @@ function LinkLine({ link, points: [one, other], all, hasLabel, onToggle }: LinkP
           {label}
         </text>
       )}
-    </>
-  );
-  const look = `link ${link.state}${link.isFull ? ' full' : ''}${link.via ? ' detoured' : ''}`;
-  const names = link.ends.map(({ name }) => name).join(' and ');
-  if (!onToggle)
-    return (
-      <g class={look}>
-        <title>{`${names}: ${label}`}</title>
-        {drawn}
-      </g>
-    );
-  const act = `${link.isSplit ? 'Heal' : 'Cut'} the link between ${names}`;
-  return (
-    // biome-ignore lint/a11y/useSemanticElements: SVG has no buttons
-    <g
-      class={`${look} active`}
-      role="button"
-      tabindex={0}
-      aria-label={act}
-      onClick={() => onToggle(link)}
-      onKeyDown={(event) => {
-        if (event.key !== 'Enter' && event.key !== ' ') return;
-        event.preventDefault();
-        onToggle(link);
-      }}
-    >
-      <title>{act}</title>
-      {drawn}
-    </g>
+    </MapPart>
   );
 }
 

@@ -8,11 +8,12 @@ import { Charts } from '../history/charts.tsx';
 import { Events } from '../history/events.tsx';
 import { useRepeated } from '../use-repeated.ts';
 import { type Ability, abilitiesOf } from './abilities.ts';
-import { type Link, linksOf } from './links.ts';
+import { linksOf } from './links.ts';
 import { WorldMap } from './map.tsx';
 import { Namespaces } from './namespaces.tsx';
 import { Nodes } from './nodes.tsx';
 import { type Summary, summaryOf } from './summary.ts';
+import { isIsolated, linkToggled, regionToggled } from './wan-changes.ts';
 
 const EVERY_MS = 1_000;
 const HISTORY_EVERY_MS = 4_000;
@@ -48,12 +49,12 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const summary: Summary = error
     ? { tone: 'bad', text: failureText(error), detail: 'Showing the last known state.' }
     : summaryOf(regions, links, health, notes.length > 0);
-  const toggle = async (link: Link): Promise<void> => {
+  const toggle = async (changeOf: (current: WanStatus) => WanChange): Promise<void> => {
     setFailure('');
     const client = connection.client();
     try {
       // What the page shows can be a second old.
-      await client.wan(toggled(link, await client.wan()));
+      await client.wan(changeOf(await client.wan()));
       await refresh();
     } catch (thrown) {
       setFailure(failureText(thrown));
@@ -69,9 +70,19 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
           regions={regions}
           links={links}
           here={health.region}
-          onToggle={wan && ((link) => void toggle(link))}
+          onToggle={wan && (({ ends }) => void toggle((now) => linkToggled([ends[0].name, ends[1].name], now)))}
+          isolation={
+            wan && regions.length > 1
+              ? {
+                  isIsolated: (region) => isIsolated(region, wan),
+                  onToggle: (region) => void toggle((now) => regionToggled(region, now)),
+                }
+              : undefined
+          }
         />
-        {wan && <p class="hint">This is a demo: click a link to cut it, and again to heal it.</p>}
+        {wan && (
+          <p class="hint">This is a demo: click a link to cut it, or a region to isolate it. Click again to heal.</p>
+        )}
         {failure !== '' && <p class="failure">{failure}</p>}
         {history && <Charts history={history} />}
         <Nodes regions={regions} node={health.node} />
@@ -151,17 +162,4 @@ async function askCluster(connection: Connection, mayCut: boolean): Promise<Clus
 /** Only nodes of the demo emulate links. */
 function unlessRefused(error: unknown): undefined {
   if (!isRefused(error)) throw error;
-}
-
-/** Healing ends all splits and cuts, so the others are made again. */
-function toggled({ ends, isSplit }: Link, { split, cut = [] }: WanStatus): WanChange {
-  const pair = [ends[0].name, ends[1].name] as const;
-  if (!isSplit) return { split: [pair], everywhere: true };
-  const others = split.filter((one) => !pair.every((name) => one.includes(name)));
-  return {
-    heal: true,
-    everywhere: true,
-    ...(others.length > 0 ? { split: others } : {}),
-    ...(cut.length > 0 ? { cut } : {}),
-  };
 }

@@ -5,13 +5,21 @@ import type { VNode } from 'preact';
 import type { WantedLabel } from './labels.ts';
 import { placeLabels } from './labels.ts';
 import { isSilent } from './links.ts';
+import { MapPart } from './map-part.tsx';
 import { pointOf, type Viewport } from './projection.ts';
+
+/** Isolates and reconnects regions. Only in the demo. */
+export interface Isolation {
+  readonly isIsolated: (region: string) => boolean;
+  readonly onToggle: (region: string) => void;
+}
 
 interface RegionMarksProps {
   readonly regions: readonly RegionStatus[];
   readonly here: string;
   readonly view: Viewport;
   readonly width: number;
+  readonly isolation: Isolation | undefined;
 }
 
 interface Mark extends WantedLabel {
@@ -22,7 +30,7 @@ interface Mark extends WantedLabel {
 /** How wide a character of a name and of a note is, about. */
 const [NAME_WIDTH, NOTE_WIDTH] = [7.8, 6.6];
 
-export function RegionMarks({ regions, here, view, width }: RegionMarksProps): VNode {
+export function RegionMarks({ regions, here, view, width, isolation }: RegionMarksProps): VNode {
   const marks = regions.map((region): Mark => {
     const note = noteOf(region, here);
     const textWidth = Math.max(region.name.length * NAME_WIDTH, note.length * NOTE_WIDTH);
@@ -36,9 +44,13 @@ export function RegionMarks({ regions, here, view, width }: RegionMarksProps): V
     <>
       {marks.map(({ name, state, note, point }) => {
         const label = labels.get(name);
+        const action = isolation && {
+          name: `${isolation.isIsolated(name) ? 'Reconnect' : 'Isolate'} ${name}`,
+          run: () => isolation.onToggle(name),
+        };
         return (
-          <g key={name} class={`region ${state}`}>
-            <title>{`${name}: ${note}`}</title>
+          <MapPart key={name} look={`region ${state}`} title={`${name}: ${note}`} action={action}>
+            {action && <circle class="halo" cx={point.x} cy={point.y} r={16} />}
             <circle cx={point.x} cy={point.y} r={6} />
             {label && (
               <>
@@ -50,7 +62,7 @@ export function RegionMarks({ regions, here, view, width }: RegionMarksProps): V
                 </text>
               </>
             )}
-          </g>
+          </MapPart>
         );
       })}
     </>

@@ -83,7 +83,7 @@ describe('the summary', () => {
 it('links of the demo have the emulated round trip, and say whether they were cut', () => {
   const wan = { rtt: { 'ap|eu': 233 }, split: [['ap', 'eu']] } as unknown as WanStatus;
   const link = linksOf([region('us'), region('eu'), region('ap')], 'us', wan)[2];
-  expect([link?.rttMs, link?.isSplit]).toEqual([233, true]);
+  expect([link?.rttMs, link?.isCutByDemo]).toEqual([233, true]);
 });
 
 it('a node is not taken for cut off because another node serves its store', () => {

@@ -1,6 +1,6 @@
 import { durationText } from '@meridian/client/reports/figures';
 import type { Health, RegionStatus } from '@meridian/client/types';
-import { isSilent, type Link } from './links.ts';
+import { isRelayed, isSilent, type Link } from './links.ts';
 
 export interface Summary {
   readonly tone: 'good' | 'warn' | 'bad';
@@ -30,6 +30,8 @@ export function summaryOf(
   const down = regions.flatMap(({ nodes }) => nodes.filter(({ reachable }) => !reachable)).map(({ name }) => name);
   if (down.length > 0) return { tone: 'warn', text: noAnswerText(down), detail };
   if (isLate) return { tone: 'warn', text: `All regions are connected, but ${behind.name} is behind.`, detail };
+  const relayed = links.filter(isRelayed);
+  if (relayed.length > 0) return { tone: 'warn', text: relayText(relayed), detail };
   return { tone: 'good', text: wellText(regions, hasNotes), detail };
 }
 
@@ -52,6 +54,11 @@ function brokenText(
     text: `${noAnswerText(silent)} ${cutText(cut, links)}`.trim(),
     doubt: `${listText(silent)} ${silent.length === 1 ? 'is' : 'are'} down, or cut off from all other regions.`,
   };
+}
+
+function relayText([first, ...more]: readonly Link[]): string {
+  if (!first || more.length > 0) return `${more.length + 1} links are down. Other regions relay their traffic.`;
+  return `The link between ${first.ends[0].name} and ${first.ends[1].name} is down. Traffic goes through ${first.via}.`;
 }
 
 function noAnswerText(names: readonly string[]): string {

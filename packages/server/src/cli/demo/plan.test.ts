@@ -113,7 +113,7 @@ describe('a demo that is ready', () => {
     const file = prepareDemo(settings());
     const all = { hasWan: true, hasConsole: true, redis: ['a:1', 'a:2'] };
     expect(welcomeLines(file, UNPROTECTED, all, { self: [], folder: dataDir }, PLAIN).join('\n')).toMatch(
-      /:7001\/console\/.*:7002 +\d+ ms.*a:1 a:2.*:7002\/kv\/hello.*bin\/meridian wan split us-east eu-west --endpoint \S+:7001/s,
+      /:7001\/console\/.*:7002 +\d+ ms.*a:1 a:2.*:7002\/kv\/hello.*bin\/meridian wan cut us-east eu-west --endpoint \S+:7001/s,
     );
     const installed = { self: ['/node_modules/meridian/main.js'], folder: dataDir };
     expect(welcomeLines(file, UNPROTECTED, NOTHING, installed, PLAIN).join('\n')).not.toMatch(

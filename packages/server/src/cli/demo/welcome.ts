@@ -97,8 +97,12 @@ function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonl
   ];
   if (hasWan && second)
     steps.push(
-      ['cut a link, then restore it', `${command} wan split ${first?.name} ${second.name}${endpoint}`],
-      ['', `${command} wan heal${endpoint}`],
+      [
+        file.regions.length > 2 ? 'cut a link, so that another region relays' : 'cut a link',
+        `${command} wan cut ${first?.name} ${second.name}${endpoint}`,
+      ],
+      ['isolate a region', `${command} wan split ${last?.name}${endpoint}`],
+      ['restore all links', `${command} wan heal${endpoint}`],
     );
   steps.push(['read about the API', `${firstUrl}/docs`]);
   return steps;

@@ -1,0 +1,38 @@
+import type { ComponentChildren, VNode } from 'preact';
+
+interface MapPartProps {
+  readonly look: string;
+  readonly title: string;
+  /** Makes the part a button. */
+  readonly action: { readonly name: string; readonly run: () => void } | undefined;
+  readonly children: ComponentChildren;
+}
+
+/** A link or a region on the map. */
+export function MapPart({ look, title, action, children }: MapPartProps): VNode {
+  if (!action)
+    return (
+      <g class={look}>
+        <title>{title}</title>
+        {children}
+      </g>
+    );
+  return (
+    // biome-ignore lint/a11y/useSemanticElements: SVG has no buttons
+    <g
+      class={`${look} active`}
+      role="button"
+      tabindex={0}
+      aria-label={action.name}
+      onClick={action.run}
+      onKeyDown={(event) => {
+        if (event.key !== 'Enter' && event.key !== ' ') return;
+        event.preventDefault();
+        action.run();
+      }}
+    >
+      <title>{action.name}</title>
+      {children}
+    </g>
+  );
+}

@@ -1,0 +1,35 @@
+import type { WanChange, WanStatus } from '@meridian/client/types';
+
+type Faults = Pick<WanStatus, 'regions' | 'split' | 'cut'>;
+type Pair = readonly [string, string];
+
+/** Whether the demo has partitioned a region from all others. */
+export function isIsolated(region: string, { regions, split }: Faults): boolean {
+  return regions.every((other) => other === region || split.some((pair) => isSame(pair, [region, other])));
+}
+
+/** Cuts a direct link like `meridian wan cut`, or heals it if it is cut or partitioned. */
+export function linkToggled(link: Pair, { split, cut = [] }: Faults): WanChange {
+  const isOther = (pair: Pair): boolean => !isSame(pair, link);
+  if ([...split, ...cut].every(isOther)) return { cut: [link], everywhere: true };
+  return healedExcept(split.filter(isOther), cut.filter(isOther));
+}
+
+/** Isolates a region like `meridian wan split`, or reconnects it. Other isolated regions stay so, unless all are isolated. */
+export function regionToggled(region: string, faults: Faults): WanChange {
+  const others = faults.regions.filter((other) => other !== region);
+  if (!isIsolated(region, faults)) return { split: others.map((other) => [region, other]), everywhere: true };
+  const connected = others.filter((other) => !isIsolated(other, faults));
+  const joined = connected.length > 0 ? connected : others;
+  const stays = (pair: Pair): boolean => !joined.some((other) => isSame(pair, [region, other]));
+  return healedExcept(faults.split.filter(stays), (faults.cut ?? []).filter(stays));
+}
+
+/** Healing ends all splits and cuts, so those that stay are made again. */
+function healedExcept(split: readonly Pair[], cut: readonly Pair[]): WanChange {
+  return { heal: true, everywhere: true, ...(split.length > 0 ? { split } : {}), ...(cut.length > 0 ? { cut } : {}) };
+}
+
+function isSame(one: Pair, other: Pair): boolean {
+  return one.every((region) => other.includes(region));
+}
