@@ -63,6 +63,18 @@ describe('a URL with several hosts', () => {
     expect(await read(database, 'list')).toBe('a b');
   });
 
+  it('leaves a former primary that still commits, and does not return after its restart', async () => {
+    const database = await open([first, second], '', { retryMs: 2_000 });
+    await expect.poll(() => second.query('SELECT version FROM meridian.turns')).toHaveLength(1);
+    await promote();
+    await expect.poll(() => database.readState(database.state).then(() => database.timeline?.number)).toBe(2);
+    await put(database, 'key', 'new');
+    await Promise.all([first.stop().then(() => first.startAgain()), second.stop()]);
+    await expect(read(database, 'key')).rejects.toThrow('former primary');
+    await second.startAgain();
+    expect(await read(database, 'key')).toBe('new');
+  });
+
   it('says why each host is unusable', async () => {
     await first.query('ALTER ROLE app SET default_transaction_read_only = on');
     await expect(open([first, second], '?target_session_attrs=read-write', { openMs: 0 })).rejects.toThrow(

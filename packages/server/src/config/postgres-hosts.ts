@@ -17,6 +17,8 @@ const NO_HOST = /^(?=(:\d+)?$)/;
 /** Splits `postgres://user@a:1,b:2/db` into one URL per host, because `URL` allows only one. Empty if any is malformed. */
 export function urlPerHost(text: string): readonly URL[] {
   const [, login = text, hosts = '', rest = ''] = HOSTS.exec(text) ?? [];
+  if (hosts.includes(', ') || /^[^?]*,\s*postgres(ql)?:\/\//.test(text))
+    throw new Error('list several hosts in one URL, without spaces: postgres://USER@HOST1,HOST2/DATABASE');
   const named = /[?&]host=/.test(rest) ? hosts.replace(NO_HOST, 'localhost') : hosts;
   const urls = named.split(',').map((host) => URL.parse(login + host + rest));
   return urls.every((url) => url !== null) ? urls : [];

@@ -142,6 +142,8 @@ describe('a URL with several hosts', () => {
 
   it.each([
     ['m@one,/kv', 'expected postgres://'],
+    ['m@one, two/kv', 'in one URL'],
+    ['m@one/kv,postgres://m@two/kv', 'in one URL'],
     ['m@/kv?host=one,', 'no host'],
     ['m@one,two/kv?port=1,2,3', '3 ports'],
     ['m@one,two/kv?target_session_attrs=standby', 'read-write'],

@@ -1,6 +1,8 @@
 // With schema-based sharding, Citus keeps each table of a store as one shard, and all of them on one worker. The tables on the coordinator
 // are empty, and the coordinator's settings say nothing about the worker's.
 
+import type { Client } from 'pg';
+import { PostgresFailure } from './failures.ts';
 import type { StatementAnswer } from './pipeline.ts';
 import type { PostgresReads } from './reads.ts';
 import { named } from './statement.ts';
@@ -33,4 +35,24 @@ export async function isDistributed(reads: PostgresReads, schema: string): Promi
 export async function askWorker(reads: PostgresReads, schema: string, query: string): Promise<string | undefined> {
   const rows = await reads.run(ON_WORKER, `"${schema}".records`, query);
   return rows[0]?.[0] as string | undefined;
+}
+
+const INSUFFICIENT_PRIVILEGE = '42501';
+const ROLE_ADVICE =
+  'Citus does not copy a role to its workers if the role is older than the extension, or was created in another database. ' +
+  'As a superuser, connect to this database and run: ALTER DATABASE <database> OWNER TO <role>';
+
+/** Names the usual cause if a migration has failed on Citus because of its role. That ends the client's transaction. */
+export async function withAdviceOnRole(client: Client, failure: PostgresFailure): Promise<PostgresFailure> {
+  if (failure.code !== INSUFFICIENT_PRIVILEGE && !/role ".*" does not exist/.test(failure.message)) return failure;
+  const hasCitus = await client
+    .query('ROLLBACK')
+    .then(() => client.query("SELECT 1 FROM pg_catalog.pg_extension WHERE extname = 'citus'"))
+    .then(
+      ({ rows }) => rows.length > 0,
+      () => false,
+    );
+  return hasCitus
+    ? new PostgresFailure('refused', `${failure.message}. ${ROLE_ADVICE}`, INSUFFICIENT_PRIVILEGE)
+    : failure;
 }

@@ -1,5 +1,6 @@
 import { type Client, type ClientConfig, Pool, type PoolClient } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
 import type { Timeline, TransactionRef } from '../../ports/store.ts';
 import { clientClass } from './channel-binding.ts';
 import { clientConfig } from './client-config.ts';
@@ -7,11 +8,12 @@ import { failureOf, PostgresFailure } from './failures.ts';
 import { findPrimary } from './find-primary.ts';
 import type { PostgresCounters } from './metrics.ts';
 import type { BoundStatement } from './pipeline.ts';
-import { identityOf, isNewer, isReplaced, type ServerIdentity } from './server-identity.ts';
-import { refuseReadOnly, setUpSession } from './session-settings.ts';
+import { identityOf, isNewer, type ServerIdentity } from './server-identity.ts';
+import { ensurePrimary, refuseReadOnly, setUpSession } from './session-settings.ts';
 import {
   type Address,
   addressesOf,
+  addressText,
   CONNECT_TIMEOUT_MS,
   GOODBYE_MS,
   POOL_IDLE_MS,
@@ -20,6 +22,8 @@ import {
 
 /** One loss makes at most one transaction per node of the store go missing. */
 const MISSING_KEPT = 256;
+/** Each look opens a connection to every other host. */
+const LOOK_EVERY_MS = 5_000;
 
 export interface Connection {
   readonly client: Client;
@@ -31,6 +35,7 @@ export interface ConnectionsOptions {
   readonly settings: PostgresSettings;
   readonly clock: Clock;
   readonly counters: PostgresCounters;
+  readonly log?: Pick<Log, 'warn'> | undefined;
 }
 
 /**
@@ -41,6 +46,7 @@ export class Connections {
   readonly settings: PostgresSettings;
   readonly #clock: Clock;
   readonly #counters: PostgresCounters;
+  readonly #log: ConnectionsOptions['log'];
   readonly #addresses: readonly Address[];
   readonly #open = new Set<Client>();
   readonly #probes = new Set<Client>();
@@ -54,12 +60,14 @@ export class Connections {
   /** The server of the latest connection. */
   #server: ServerIdentity | undefined;
   #timeline: Timeline | undefined;
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
-  constructor({ settings, clock, counters }: ConnectionsOptions) {
+  constructor({ settings, clock, counters, log }: ConnectionsOptions) {
     this.settings = settings;
     this.#clock = clock;
     this.#counters = counters;
+    this.#log = log;
     this.#addresses = addressesOf(settings);
     this.#address = this.#addresses[0] as Address;
   }
@@ -70,9 +78,21 @@ export class Connections {
   }
 
   followTimeline(timeline: Timeline): void {
-    if (!isReplaced(this.#server, timeline) || !isNewer(timeline, this.#timeline)) return;
+    if (!this.#isReplaced(this.#server, timeline) || !isNewer(timeline, this.#timeline)) return;
     this.#timeline = timeline;
     this.#reconnect();
+  }
+
+  /** Without a synchronous standby, a former primary goes on committing, so no failure reveals that another host was promoted. */
+  lookForPromotionIfDue(): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.#server || nowMs - this.#lookedAtMs < LOOK_EVERY_MS) return;
+    this.#lookedAtMs = nowMs;
+    for (const address of this.#addresses.filter((one) => one !== this.#address))
+      this.#probe(address).then(
+        (server) => server && this.followTimeline(server),
+        () => undefined,
+      );
   }
 
   /**
@@ -187,7 +207,13 @@ export class Connections {
     const server = await this.#identify(client);
     if (!this.#open.has(client)) throw new PostgresFailure('lost', 'the primary has changed');
     if (server) {
-      if (isNewer(server, this.#server) || isNewer(this.#server, server)) this.#dropAll(client);
+      if (isNewer(server, this.#server) || isNewer(this.#server, server)) {
+        this.#log?.warn(
+          { server: addressText(this.#address), timeline: server.number },
+          'the database has a new primary',
+        );
+        this.#dropAll(client);
+      }
       this.#timeline = this.#server = server;
     }
     return { client, local };
@@ -197,9 +223,18 @@ export class Connections {
   async #identify(client: Client): Promise<ServerIdentity | undefined> {
     if (this.settings.needsWritable) await refuseReadOnly(client);
     const server = await identityOf(client);
-    if (!isReplaced(server, this.#timeline)) return server;
+    if (!this.#isReplaced(server, this.#timeline)) return server;
     const timelines = `it is on timeline ${server?.number}, and a standby was promoted to ${this.#timeline?.number}`;
     throw new PostgresFailure('lost', `the server is a former primary: ${timelines}`);
+  }
+
+  /**
+   * Whether `server` is a former primary. Behind a single address, one that was started after the promotion does not count, because an
+   * operator has pointed the address to it, as after a restore. In a list of hosts, it may just have rebooted.
+   */
+  #isReplaced(server: ServerIdentity | undefined, by: Timeline | undefined): boolean {
+    if (!server || !by || !isNewer(by, server)) return false;
+    return this.#addresses.length > 1 || server.startedAtMs < by.seenAtMs;
   }
 
   async #findAddress(): Promise<void> {
@@ -225,7 +260,7 @@ export class Connections {
     const client = trackIn(this.#probes, new (clientClass(settings))(config));
     try {
       await client.connect();
-      await setUpSession(client, settings);
+      await ensurePrimary(client);
       return await this.#identify(client);
     } finally {
       drop(client);

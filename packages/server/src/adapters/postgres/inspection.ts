@@ -54,7 +54,7 @@ export class Inspection {
     this.#clock = clock;
   }
 
-  /** Has no timer, so that an unused database can scale to zero. Never rejects: after a failure, the last result stays. */
+  /** Never rejects: after a failure, the last result stays. */
   runIfDue(): Promise<void> | undefined {
     if (this.#clock.monotonicMs() < this.#dueAtMs) return undefined;
     this.#running ??= this.#inspect()

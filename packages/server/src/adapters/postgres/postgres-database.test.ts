@@ -120,6 +120,12 @@ describe('opening a database', () => {
     await expect.poll(() => server.sockets.size).toBe(0);
   });
 
+  it('blames Citus for a missing privilege only if it is installed', async () => {
+    const denying = () => usualServer().on('information_schema', { error: '42501' });
+    await expect(open(denying())).rejects.toThrow(/42501\)$/);
+    await expect(open(denying().on('pg_extension', [[1]]))).rejects.toThrow('older than the extension');
+  });
+
   it('refuses a schema whose name needs quotes', async () => {
     await expect(open(usualServer(), { schema: 'a"b' })).rejects.toThrow(RangeError);
   });

@@ -21,7 +21,7 @@ import { PostgresTransactions } from './transactions.ts';
 export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety' | 'connections'> {
   readonly settings: PostgresSettings;
   readonly clock: Clock;
-  /** Gets a warning if the server's settings let a crash destroy committed data. */
+  /** Gets a warning if the primary changes, or the server's settings let a crash destroy committed data. */
   readonly log?: Pick<Log, 'warn'>;
   /** How long a transaction or a read is retried after a temporary failure. */
   readonly retryMs?: number;
@@ -50,7 +50,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const crashSafety = new CrashSafety(log);
   const whileOpening = new Retries({ clock, random, withinMs: openMs });
   const counters = newCounters();
-  const connections = new Connections({ settings, clock, counters });
+  const connections = new Connections({ settings, clock, counters, log });
   const opening = await findOrCreateStore({ ...options, connections, crashSafety }, statements, whileOpening).catch(
     async (error: unknown) => {
       await connections.close();
@@ -98,7 +98,9 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     deadRows: (atMs, after, limits) => whileOpen(() => deadRows.page(atMs, after, limits)),
     readState: (seen) =>
       whileOpen(() => {
+        // The store polls its state while it is in use, so these need no timer that would keep an idle database awake.
         void inspection.runIfDue();
+        connections.lookForPromotionIfDue();
         return reads.readState(seen);
       }),
     requireVersion: (version) => whileOpen(() => migrateTo(version)),

@@ -40,11 +40,3 @@ function msOf(seconds: string): number {
 export function isNewer(one: Timeline | undefined, other: Timeline | undefined): boolean {
   return one !== undefined && one.system === other?.system && one.number > other.number;
 }
-
-/**
- * Whether `server` is a former primary that has kept running after a promotion. One that was started later does not count, because an
- * operator may have restored it from a backup.
- */
-export function isReplaced(server: ServerIdentity | undefined, by: Timeline | undefined): boolean {
-  return server !== undefined && by !== undefined && isNewer(by, server) && server.startedAtMs < by.seenAtMs;
-}

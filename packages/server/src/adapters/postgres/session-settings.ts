@@ -44,6 +44,12 @@ export function refuseStandby({ rows }: Pick<StatementAnswer, 'rows'>): void {
   if (rows[0]?.[0] === 't' || rows[0]?.[0] === true) throw standbyFailure();
 }
 
+/** @throws PostgresFailure if the server is a standby */
+export async function ensurePrimary(client: ClientBase): Promise<void> {
+  const answer = await client.query({ text: `SELECT ${IS_STANDBY}`, rowMode: 'array' }).catch(unlessUnknown);
+  if (answer) refuseStandby(answer);
+}
+
 /** The test of libpq's `target_session_attrs=read-write`. @throws PostgresFailure */
 export async function refuseReadOnly(client: ClientBase): Promise<void> {
   const { rows } = await client.query({ text: 'SHOW transaction_read_only', rowMode: 'array' });
