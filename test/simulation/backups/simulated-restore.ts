@@ -102,7 +102,7 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     namespaceNames: async () => service.namespaces.all().map(({ name }) => name),
     async settingsOf(name) {
       const namespace = live(name);
-      return namespace && renderNamespace(namespace);
+      return namespace && JSON.parse(JSON.stringify(renderNamespace(namespace)));
     },
     namespaceId: async (name) => live(name)!.id,
     hasKeys: async (name) => (await itemsOf(name)).length > 0,

@@ -1,7 +1,6 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import { addressBlock } from '@meridian/core/cluster/access/address-block';
 import fastify from 'fastify';
 import { ConnectionLimits } from '../admission/connection-limits.ts';
@@ -235,7 +234,7 @@ function newApp(http: HttpContext, { allowedHosts = ['*'], allowsQueryOverrides 
       failBeforeRoute(http, error, request, reply);
     },
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: HEADER_BYTES_MAX, querystringParser: parseQuery },
-  }).withTypeProvider<TypeBoxTypeProvider>();
+  });
   app.setValidatorCompiler(compileValidator as never);
   // The routes write their JSON themselves. Response schemas are only for the documentation.
   app.setSerializerCompiler(() => (data) => JSON.stringify(data));

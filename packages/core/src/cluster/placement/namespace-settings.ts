@@ -102,9 +102,14 @@ export function fromApi(sent: { readonly [Name in ApiName]?: Partial<ApiSettings
   });
 }
 
+type AlwaysShown = {
+  [Name in NamespaceSettingName]: (typeof SETTINGS)[Name]['presence'] extends 'if-set' ? never : ApiNameOf<Name>;
+}[NamespaceSettingName];
+type ShownSettings = ApiSettings & Required<Pick<ApiSettings, AlwaysShown>>;
+
 /** The settings of a namespace as the API shows them. */
-export function shownSettings(settings: StoredSettings): ApiSettings {
+export function shownSettings(settings: StoredSettings): ShownSettings {
   const shown = ({ name, presence, byDefault }: NamedSetting): unknown =>
     presence === 'in-answers' ? (settings[name] ?? byDefault) : settings[name];
-  return toApi(eachOf(ALL_SETTINGS, shown));
+  return toApi(eachOf(ALL_SETTINGS, shown)) as ShownSettings;
 }

@@ -2,12 +2,12 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { NAME_PATTERN } from '@meridian/core/base/ids';
 import { type Grant, NAMESPACE_PATTERN, VERBS } from '@meridian/core/cluster/access/grants';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import type { RoleInfo, TokenInfo } from '../../node/service/access.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { checkBound } from '../request/call.ts';
 import { timeText } from '../response/envelope.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { type JsonOf, jsonRoute } from '../response/typed-route.ts';
 import { emptyAnswer, jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
 import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, strictObject, Time, Ttl } from './schemas.ts';
 
@@ -61,7 +61,7 @@ const ChangeErrors = ['ACCESS_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABL
 const tags = ['Administration'];
 
 export function accessRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/grants',
     schema: {
@@ -76,7 +76,7 @@ export function accessRoutes(app: App, http: HttpContext): void {
         ),
       }),
     },
-    handler: jsonHandler(http, (service, options) => ({ body: { grants: service.access.grants(options) } })),
+    respond: (service, options) => ({ body: { grants: service.access.grants(options) } }),
   });
   tokenRoutes(app, http);
   roleRoutes(app, http);
@@ -84,7 +84,7 @@ export function accessRoutes(app: App, http: HttpContext): void {
 }
 
 function restoreRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/restore-access',
     config: { body: 'access', isIdempotent: true },
@@ -106,11 +106,11 @@ function restoreRoute(app: App, http: HttpContext): void {
         ChangeErrors,
       ),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { roles, tokens } = request.body as Static<typeof RestoredAccess>;
+    respond: async (service, options, request) => {
+      const { roles, tokens } = request.body;
       const checked = roles.map(({ name, grants }) => ({ name, grants: grantsOf(grants as readonly SentGrant[]) }));
       return { body: await service.access.restore({ roles: checked, tokens }, options) };
-    }),
+    },
   });
 }
 
@@ -124,7 +124,7 @@ function grantsOf(sent: readonly SentGrant[]): readonly Grant[] {
 }
 
 function tokenRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/tokens',
     schema: {
@@ -136,11 +136,11 @@ function tokenRoutes(app: App, http: HttpContext): void {
         200: jsonAnswer('All tokens that have not expired.', model('TokenList', { tokens: Type.Array(Token) })),
       }),
     },
-    handler: jsonHandler(http, (service, options) => ({
+    respond: (service, options) => ({
       body: { tokens: service.access.tokens(options).map(renderToken) },
-    })),
+    }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/tokens',
     config: { body: 'json' },
@@ -153,13 +153,13 @@ function tokenRoutes(app: App, http: HttpContext): void {
       body: TokenBody,
       response: responses({ 201: jsonAnswer('Created.', NewToken) }, ChangeErrors),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { name, roles, ttl = null } = request.body as Static<typeof TokenBody>;
+    respond: async (service, options, request) => {
+      const { name, roles, ttl = null } = request.body;
       const { token, secret } = await service.access.createToken(name, roles, ttl, options);
       return { status: 201, body: { ...renderToken(token), token: secret } };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'DELETE',
     url: '/admin/tokens/:id',
     config: { body: 'context', isIdempotent: true },
@@ -173,15 +173,15 @@ function tokenRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       response: responses({ 204: emptyAnswer('Revoked.', false) }, ['TOKEN_NOT_FOUND', ...ChangeErrors]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      await service.access.revokeToken((request.params as { id: string }).id, options);
+    respond: async (service, options, request) => {
+      await service.access.revokeToken(request.params.id, options);
       return { status: 204 };
-    }),
+    },
   });
 }
 
 function roleRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/roles',
     schema: {
@@ -191,11 +191,11 @@ function roleRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('All roles.', model('RoleList', { roles: Type.Array(Role) })) }),
     },
-    handler: jsonHandler(http, (service, options) => ({
+    respond: (service, options) => ({
       body: { roles: service.access.roles(options).map(renderRole) },
-    })),
+    }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/roles/:name',
     schema: {
@@ -206,14 +206,14 @@ function roleRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('The role.', Role) }, ['ROLE_NOT_FOUND']),
     },
-    handler: jsonHandler(http, (service, options, request) => {
-      const { name } = request.params as { name: string };
+    respond: (service, options, request) => {
+      const { name } = request.params;
       const role = service.access.roles(options).find((one) => one.name === name);
       if (!role) throw new MeridianError('ROLE_NOT_FOUND', 'There is no role with this name.');
       return { body: renderRole(role) };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'PUT',
     url: '/admin/roles/:name',
     config: { body: 'json', isIdempotent: true },
@@ -228,14 +228,14 @@ function roleRoutes(app: App, http: HttpContext): void {
       body: strictModel('RoleSettings', { grants: Type.Array(GrantJson, { maxItems: GRANTS_MAX }) }),
       response: responses({ 200: jsonAnswer('Replaced.', Role), 201: jsonAnswer('Created.', Role) }, ChangeErrors),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { name } = request.params as { name: string };
-      const grants = grantsOf((request.body as { grants: readonly SentGrant[] }).grants);
+    respond: async (service, options, request) => {
+      const { name } = request.params;
+      const grants = grantsOf(request.body.grants);
       const { isNew } = await service.access.putRole(name, grants, options);
       return { status: isNew ? 201 : 200, body: renderRole({ name, grants }) };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'DELETE',
     url: '/admin/roles/:name',
     config: { body: 'context', isIdempotent: true },
@@ -248,18 +248,18 @@ function roleRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       response: responses({ 204: emptyAnswer('Deleted.', false) }, ['ROLE_NOT_FOUND', ...ChangeErrors]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      await service.access.deleteRole((request.params as { name: string }).name, options);
+    respond: async (service, options, request) => {
+      await service.access.deleteRole(request.params.name, options);
       return { status: 204 };
-    }),
+    },
   });
 }
 
-function renderToken({ id, name, roles, expiresAtMs }: TokenInfo): object {
+function renderToken({ id, name, roles, expiresAtMs }: TokenInfo): JsonOf<typeof Token> {
   return { id, name, roles, expiresAt: expiresAtMs === null ? null : timeText(expiresAtMs) };
 }
 
-function renderRole({ name, grants }: RoleInfo): object {
+function renderRole({ name, grants }: RoleInfo): JsonOf<typeof Role> {
   return {
     name,
     grants: grants.map(({ verbs, namespace, prefix }) => ({ verbs, namespace, ...(prefix === '' ? {} : { prefix }) })),

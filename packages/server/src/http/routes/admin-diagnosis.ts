@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { Figure, model, NoQuery, nullable } from './schemas.ts';
 
@@ -41,7 +41,7 @@ const TestAlert = model('TestAlert', {
 const tags = ['Administration'];
 
 export function diagnosisRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/machine',
     schema: {
@@ -51,13 +51,13 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('Measurements that do not apply are null.', MachineFigures) }),
     },
-    handler: jsonHandler(http, async (service, options) => {
+    respond: async (service, options) => {
       service.permit('monitor', options);
       const nonAtomic = service.namespaces.nonAtomic(options);
       return { body: { node: service.node, nonAtomic, ...(await http.machine.figures()) } };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/busy-keys',
     schema: {
@@ -70,9 +70,9 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
         200: jsonAnswer('Sorted by request rate, highest first.', model('BusyKeyList', { keys: Type.Array(BusyKey) })),
       }),
     },
-    handler: jsonHandler(http, (service, options) => ({ body: { keys: service.demand.busiestKeys(options) } })),
+    respond: (service, options) => ({ body: { keys: service.demand.busiestKeys(options) } }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/test-alert',
     config: { body: 'context' },
@@ -83,9 +83,9 @@ export function diagnosisRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('Whether the webhook accepted both notifications.', TestAlert) }),
     },
-    handler: jsonHandler(http, async (service, options) => {
+    respond: async (service, options) => {
       service.permit('admin', options, 'send test alert');
       return { body: { problem: (await http.machine.sendTestAlert()) ?? null } };
-    }),
+    },
   });
 }

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { model, NoQuery, nullable, oneOf, strictModel } from './schemas.ts';
 
@@ -27,7 +27,7 @@ const ErasureStatus = model('ErasureStatus', {
 const tags = ['Administration'];
 
 export function erasureRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/erasure',
     schema: {
@@ -37,9 +37,9 @@ export function erasureRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('The latest erasure since the node started.', ErasureStatus) }),
     },
-    handler: jsonHandler(http, (service, options) => ({ body: service.erasure.status(options) })),
+    respond: (service, options) => ({ body: service.erasure.status(options) }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/erasure',
     config: { body: 'json', isIdempotent: true },
@@ -52,9 +52,9 @@ export function erasureRoutes(app: App, http: HttpContext): void {
       body: strictModel('ErasureRequest', { step: oneOf(['remove', 'erase']) }),
       response: responses({ 200: jsonAnswer('The erasure has started.', ErasureStatus) }),
     },
-    handler: jsonHandler(http, async (service, options, request) => ({
+    respond: async (service, options, request) => ({
       status: 200,
-      body: await service.erasure.begin((request.body as { readonly step: 'remove' | 'erase' }).step, options),
-    })),
+      body: await service.erasure.begin(request.body.step, options),
+    }),
   });
 }

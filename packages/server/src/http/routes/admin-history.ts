@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { mapOf, model, NoQuery, nullable, oneOf } from './schemas.ts';
 
@@ -32,7 +32,7 @@ const NodeHistory = model('NodeHistory', {
 });
 
 export function historyRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/history',
     schema: {
@@ -42,9 +42,9 @@ export function historyRoute(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('The history retained since the node started.', NodeHistory) }),
     },
-    handler: jsonHandler(http, (service, options) => {
+    respond: (service, options) => {
       service.permit('monitor', options);
       return { body: { node: service.node, ...http.history.read() } };
-    }),
+    },
   });
 }

@@ -5,7 +5,7 @@ import { type Static, Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import { type InspectedValue, PREVIEW_BYTES_MAX } from '../../node/service/inspection.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { mapOf, model, nullable, oneOf, strictObject, Time } from './schemas.ts';
 
@@ -50,7 +50,7 @@ const Inspection = model('KeyInspection', {
 });
 
 export function inspectRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/inspect',
     schema: {
@@ -67,15 +67,15 @@ export function inspectRoute(app: App, http: HttpContext): void {
         'NAMESPACE_NOT_FOUND',
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { key, namespace } = request.query as { key: string; namespace?: string };
+    respond: async (service, options, request) => {
+      const { key, namespace } = request.query;
       const found = await service.inspection.inspect(namespace ?? DEFAULT_NAMESPACE, checkKey(key), options);
       const replicas = found.replicas.map(({ copy, ...replica }) => ({
         ...replica,
         copy: copy && { ...copy, values: copy.values.map(shownValue) },
       }));
       return { body: { ...found, replicas } };
-    }),
+    },
   });
 }
 

@@ -1,11 +1,11 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { LayoutStore } from '@meridian/core/cluster/placement/layout';
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import type { LayoutAnswer } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { timeText } from '../response/envelope.ts';
-import { type HandlerAnswer, jsonHandler } from '../response/handler.ts';
 import { headerLine } from '../response/send.ts';
+import { type JsonOf, type JsonResponse, jsonRoute } from '../response/typed-route.ts';
 import { Phase, regionsOf, WantedLayout } from './layout-schemas.ts';
 import { jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
 import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel, Time } from './schemas.ts';
@@ -72,7 +72,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
   changeRoute(app, http);
   lossRoute(app, http);
   loneStartRoute(app, http);
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/layout',
     schema: {
@@ -83,9 +83,9 @@ export function layoutRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       response: responses({ 200: jsonAnswer('The layout.', Layout, HEADERS) }, LayoutErrors),
     },
-    handler: jsonHandler(http, async (service, options) => outcomeOf(await service.layout.agreed(options))),
+    respond: async (service, options) => outcomeOf(await service.layout.agreed(options)),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/layout',
     config: { body: 'json', isIdempotent: true },
@@ -104,15 +104,15 @@ export function layoutRoutes(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { store } = request.body as { store: string };
+    respond: async (service, options, request) => {
+      const { store } = request.body;
       return outcomeOf(await service.layout.retire(store, options));
-    }),
+    },
   });
 }
 
 function loneStartRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/start',
     config: { body: 'json', isIdempotent: true },
@@ -127,15 +127,15 @@ function loneStartRoute(app: App, http: HttpContext): void {
       body: strictModel('LoneStartRequest', { action: oneOf(['alone']) }),
       response: responses({ 200: jsonAnswer('The node is serving.', LoneStart) }, ['LAYOUT_CONFLICT', ...WRITE_ERRORS]),
     },
-    handler: jsonHandler(http, async (service, options) => ({
+    respond: async (service, options) => ({
       status: 200,
       body: await service.layout.startAlone(options),
-    })),
+    }),
   });
 }
 
 function lossRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/loss',
     config: { body: 'json', isIdempotent: true },
@@ -152,16 +152,16 @@ function lossRoute(app: App, http: HttpContext): void {
       body: strictModel('LossAcceptance', { action: oneOf(['accept']) }),
       response: responses({ 200: jsonAnswer('The accepted loss.', AcceptedLoss) }, [...LayoutErrors, ...WRITE_ERRORS]),
     },
-    handler: jsonHandler(http, async (service, options) => ({
+    respond: async (service, options) => ({
       status: 200,
       body: await service.layout.acceptLoss(options),
-    })),
+    }),
   });
 }
 
 /** Like `POST /admin/rebalance`, for clients that read the layout, change it and write it back. */
 function changeRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'PUT',
     url: '/admin/layout',
     config: { body: 'json', isIdempotent: true },
@@ -184,7 +184,7 @@ function changeRoute(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
+    respond: async (service, options, request) => {
       const wanted = versionIn(request.headers['if-match']);
       const { version } = await service.layout.agreed(options);
       if (version !== wanted)
@@ -193,9 +193,9 @@ function changeRoute(app: App, http: HttpContext): void {
           `The layout has version ${version}, not ${wanted}. Read it again before you change it.`,
           { version },
         );
-      await service.layout.change(regionsOf(request.body as Static<typeof WantedLayout>), version, options);
+      await service.layout.change(regionsOf(request.body), version, options);
       return { ...outcomeOf(await service.layout.agreed(options)), status: 202 };
-    }),
+    },
   });
 }
 
@@ -208,7 +208,7 @@ function versionIn(tag: string | undefined): number {
   );
 }
 
-function outcomeOf(layout: LayoutAnswer): HandlerAnswer {
+function outcomeOf(layout: LayoutAnswer): JsonResponse<JsonOf<typeof Layout>> {
   const { version, phase, regions, retired, differingNodes } = layout;
   const body = {
     version,
@@ -229,6 +229,6 @@ function outcomeOf(layout: LayoutAnswer): HandlerAnswer {
   return { status: 200, body, headers: headerLine('ETag', `"${version}"`) };
 }
 
-function renderStore({ name, capacity, joined = 1, zone }: LayoutStore): object {
+function renderStore({ name, capacity, joined = 1, zone }: LayoutStore): JsonOf<typeof Store> {
   return { name, capacity, joined, zone };
 }

@@ -3,7 +3,7 @@ import { type Static, Type } from 'typebox';
 import type { LayoutPlanAnswer } from '../../node/service/layout.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { allowNoBody } from '../request/body-parser.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { type JsonOf, jsonRoute } from '../response/typed-route.ts';
 import { ChangeFields, LayoutVersion, regionsOf, Size, WantedLayout } from './layout-schemas.ts';
 import { jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
 import { model, NoQuery, nullable, OptionsHeaders, oneOf, strictModel } from './schemas.ts';
@@ -89,7 +89,7 @@ const Change = model('LayoutChange', ChangeFields);
 
 export function rebalanceRoutes(app: App, http: HttpContext): void {
   progressRoute(app, http);
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/rebalance',
     config: { body: 'json', isIdempotent: true },
@@ -116,8 +116,8 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
         ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS],
       ),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const body = request.body as Static<typeof RebalanceBody>;
+    respond: async (service, options, request) => {
+      const { body } = request;
       const { dryRun = true, layout, action } = body;
       if (action !== undefined) {
         if (Object.keys(body).length > 1)
@@ -130,12 +130,12 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
       }
       const change = await service.layout.change(layout && regionsOf(layout), versionOf(body), options);
       return { status: change.phase === 'stable' ? 200 : 202, body: change };
-    }),
+    },
   });
 }
 
 function progressRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/rebalance',
     schema: {
@@ -145,7 +145,7 @@ function progressRoute(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('The layout change in progress.', Change) }),
     },
-    handler: jsonHandler(http, (service, options) => ({ body: service.layout.status(options) })),
+    respond: (service, options) => ({ body: service.layout.status(options) }),
   });
 }
 
@@ -167,7 +167,7 @@ function summaryOf({ moves, version }: LayoutPlanAnswer, hasLayout: boolean): st
   return `Data would move: ${amount}. This is only a plan: to begin, ${begin}`;
 }
 
-function planBody({ regions, ...plan }: LayoutPlanAnswer): object {
+function planBody({ regions, ...plan }: LayoutPlanAnswer): JsonOf<typeof Plan> {
   return {
     ...plan,
     regions: regions.map(({ name, before = null, after = null }) => ({ name, before, after })),

@@ -18,7 +18,7 @@ import { allowNoBody } from '../request/body-parser.ts';
 import { SIBLINGS_MAX } from '../request/body-shapes.ts';
 import { namespaceOf } from '../request/call.ts';
 import { decodeBase64 } from '../request/envelope.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { NamespaceBody } from './namespaces/namespaces.ts';
 import { decodeValue, Vector } from './portable-records.ts';
 import { jsonAnswer, operationResponses, WRITE_ERRORS } from './responses.ts';
@@ -110,7 +110,7 @@ const PrepareBody = strictModel('BackedUpNamespace', {
 const tags = ['Administration'];
 
 export function restoreRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/restore/:ns',
     config: { body: 'json' },
@@ -131,13 +131,8 @@ export function restoreRoutes(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const {
-        formerGeneration = 0,
-        formerVersionBase,
-        formerIds,
-        ...settings
-      } = request.body as Static<typeof PrepareBody>;
+    respond: async (service, options, request) => {
+      const { formerGeneration = 0, formerVersionBase, formerIds, ...settings } = request.body;
       const name = namespaceOf(request);
       const inBackup = {
         generation: formerGeneration,
@@ -146,9 +141,9 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       };
       const id = await service.backupRestore.prepare(name, fromApi(settings), inBackup, options);
       return { status: 201, body: { id } };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/restore',
     config: { body: 'restore', isIdempotent: true },
@@ -164,11 +159,11 @@ export function restoreRoutes(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { into, records, replace = false, repeated } = request.body as Static<typeof RestoreBody>;
+    respond: async (service, options, request) => {
+      const { into, records, replace = false, repeated } = request.body;
       const decoded = await inTimeSlices(decode(records, http.limits.valueBytesMax));
       return { body: await service.backupRestore.write(into, decoded, { replace, repeated }, options) };
-    }),
+    },
   });
 }
 

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { model, NoQuery, OptionsHeaders, oneOf, strictModel } from './schemas.ts';
 
@@ -17,7 +17,7 @@ const Upgrade = model('UpgradeStatus', { version: Type.String(), ...UpgradeField
 const tags = ['Administration'];
 
 export function upgradeRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/upgrade',
     schema: {
@@ -27,9 +27,9 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('The upgrade status, as seen by this node.', Upgrade) }),
     },
-    handler: jsonHandler(http, (service, options) => ({ body: service.upgrade.status(options) })),
+    respond: (service, options) => ({ body: service.upgrade.status(options) }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/upgrade',
     config: { body: 'json', isIdempotent: true },
@@ -49,6 +49,6 @@ export function upgradeRoutes(app: App, http: HttpContext): void {
         'OUTCOME_UNKNOWN',
       ]),
     },
-    handler: jsonHandler(http, async (service, options) => ({ body: await service.upgrade.finish(options) })),
+    respond: async (service, options) => ({ body: await service.upgrade.finish(options) }),
   });
 }

@@ -4,20 +4,21 @@ import type { Caller } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
 import type { App, HttpContext, WanChange, WanLab } from '../http-context.ts';
 import { checkRegion } from '../request/call.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses, WRITE_ERRORS } from './responses.ts';
 import { mapOf, NoQuery, strictModel } from './schemas.ts';
 
+const Pair = Type.Unsafe<[string, string]>(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }));
 const WanBody = strictModel('LinkChange', {
   split: Type.Optional(
-    Type.Array(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }), {
+    Type.Array(Pair, {
       maxItems: 1000,
       description:
         'Pairs of regions to partition from each other. No traffic passes between them, even through a relay.',
     }),
   ),
   cut: Type.Optional(
-    Type.Array(Type.Array(Type.String(), { minItems: 2, maxItems: 2 }), {
+    Type.Array(Pair, {
       maxItems: 1000,
       description: 'Pairs of regions whose direct link to cut. A third region may relay their traffic.',
     }),
@@ -54,7 +55,7 @@ export function wanRoutes(app: App, http: HttpContext): void {
   const description =
     "Available only on a node started with `--wan-lab`. Affects only this node's links, unless " +
     '`everywhere` is set.';
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/wan',
     schema: {
@@ -65,9 +66,9 @@ export function wanRoutes(app: App, http: HttpContext): void {
       querystring: NoQuery,
       response: responses({ 200: jsonAnswer('The links.', Type.Unknown()) }, ['NO_SUCH_PATH']),
     },
-    handler: jsonHandler(http, (service, options) => ({ body: wanFor(http, service, options).status() })),
+    respond: (service, options) => ({ body: wanFor(http, service, options).status() }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/admin/wan',
     config: { body: 'json', isIdempotent: true },
@@ -83,14 +84,14 @@ export function wanRoutes(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: jsonHandler(http, (service, options, request) => {
+    respond: (service, options, request) => {
       const wan = wanFor(http, service, options, 'change links');
-      const change = request.body as WanChange;
+      const change = request.body;
       checkWan(http, change);
       const problem = wan.apply(change);
       if (problem !== undefined) throw invalidBody(problem);
       return { body: wan.status() };
-    }),
+    },
   });
 }
 

@@ -2,7 +2,7 @@ import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { Consistency, Figure, model, NoQuery, nullable, Problems, strictObject, Warnings } from './schemas.ts';
 
@@ -82,7 +82,7 @@ const SlowRequest = model('SlowRequest', {
 const tags = ['Administration'];
 
 export function adminRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/regions',
     schema: {
@@ -94,11 +94,11 @@ export function adminRoutes(app: App, http: HttpContext): void {
         200: jsonAnswer('All regions, as seen by this node.', model('RegionList', { regions: Type.Array(Region) })),
       }),
     },
-    handler: jsonHandler(http, async (service, options) => ({
+    respond: async (service, options) => ({
       body: { regions: await service.status.regions(options) },
-    })),
+    }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/requests',
     schema: {
@@ -113,9 +113,9 @@ export function adminRoutes(app: App, http: HttpContext): void {
         ),
       }),
     },
-    handler: jsonHandler(http, (service, options) => ({ body: { requests: service.slowRequests.list(options) } })),
+    respond: (service, options) => ({ body: { requests: service.slowRequests.list(options) } }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/ring',
     schema: {
@@ -131,10 +131,10 @@ export function adminRoutes(app: App, http: HttpContext): void {
         'NAMESPACE_NOT_FOUND',
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { key, namespace } = request.query as { key: string; namespace?: string };
+    respond: async (service, options, request) => {
+      const { key, namespace } = request.query;
       const body = await service.status.ring(namespace ?? DEFAULT_NAMESPACE, checkKey(key), options);
       return { body };
-    }),
+    },
   });
 }

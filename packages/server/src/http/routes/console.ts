@@ -8,8 +8,8 @@ import { orUndefined } from '@meridian/core/base/or-undefined';
 import { wantedCodings } from '../codings.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
-import { routeHandler } from '../response/handler.ts';
 import { headerLine, send } from '../response/send.ts';
+import { rawRoute } from '../response/typed-route.ts';
 import { NoQuery } from './schemas.ts';
 
 export const CONSOLE_PATH = '/console/';
@@ -32,11 +32,11 @@ interface Page {
 export function consoleRoute(app: App, http: HttpContext): void {
   if (!http.hasConsole) return;
   let page: Page | undefined;
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: CONSOLE_PATH,
     schema: { hide: true, querystring: NoQuery },
-    handler: routeHandler(http, (_, request, reply) => {
+    respond: (_, request, reply) => {
       page ??= readPage(http.corsOrigins.filter((origin) => PLAIN_ORIGIN.test(origin)));
       // Over plain HTTP, browsers accept no better compression than gzip.
       const isGzipped = wantedCodings(request.headers['accept-encoding'] ?? '').codings.includes('gzip');
@@ -50,7 +50,7 @@ export function consoleRoute(app: App, http: HttpContext): void {
       const body = isGzipped ? page.gzipped : page.plain;
       http.unsent.admit(reply.raw, body.length);
       send(http, reply.raw, 200, headers + type + coding, body);
-    }),
+    },
   });
 }
 

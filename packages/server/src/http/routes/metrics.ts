@@ -2,8 +2,8 @@ import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
 import { optionsOf, serviceOf } from '../request/call.ts';
-import { routeHandler } from '../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
+import { rawRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { Figure, mapOf, model, NoQuery, nullable, oneOf, strictObject } from './schemas.ts';
 
@@ -53,7 +53,7 @@ const MetricsQuery = strictObject({
 });
 
 export function metricsRoutes(app: App, http: HttpContext): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: '/metrics',
     schema: {
@@ -65,13 +65,13 @@ export function metricsRoutes(app: App, http: HttpContext): void {
         200: { description: 'All metrics.', content: { 'text/plain': { schema: Type.String() } } },
       }),
     },
-    handler: routeHandler(http, async (_, request, reply) => {
+    respond: async (_, request, reply) => {
       serviceOf(http, request).permit('monitor', optionsOf(http, request));
       const text = await http.metrics.text();
       send(http, reply.raw, 200, commonHeaders(request.id, http.metrics.contentType), binaryText(text));
-    }),
+    },
   });
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: '/admin/metrics',
     schema: {
@@ -84,14 +84,14 @@ export function metricsRoutes(app: App, http: HttpContext): void {
         200: jsonAnswer('All metrics, or a `MetricsSummary` with `format=summary`.', Type.Unknown()),
       }),
     },
-    handler: routeHandler(http, async (_, request, reply) => {
+    respond: async (_, request, reply) => {
       serviceOf(http, request).permit('monitor', optionsOf(http, request));
-      const { format = 'series' } = request.query as Static<typeof MetricsQuery>;
+      const { format = 'series' } = request.query;
       const body = await http.metrics.json(format);
       // The summary is indented, because people read it in a terminal.
       const text = binaryText(format === 'summary' ? `${JSON.stringify(body, null, 2)}\n` : JSON.stringify(body));
       http.unsent.admit(reply.raw, text.length);
       send(http, reply.raw, 200, commonHeaders(request.id, JSON_TYPE), text);
-    }),
+    },
   });
 }

@@ -4,8 +4,8 @@ import type { TObject, TSchema } from 'typebox';
 import type { App, HttpContext } from '../http-context.ts';
 import { binaryText } from '../json/writer.ts';
 import { allowNoBody } from '../request/body-parser.ts';
-import { routeHandler } from '../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
+import { rawRoute } from '../response/typed-route.ts';
 import { installDocsPage } from './docs-page.ts';
 import { addExample } from './examples.ts';
 import { MetricsSummary } from './metrics.ts';
@@ -87,14 +87,14 @@ function namedKey(schema: FastifySchema, url: string): Described {
 /** The description is built at the first request for it, so it does not delay the start. */
 export function openApiRoute(app: App, http: HttpContext): void {
   let text: string | undefined;
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: '/openapi.json',
     schema: { hide: true, querystring: NoQuery },
-    handler: routeHandler(http, async (_, request, reply) => {
+    respond: async (_, request, reply) => {
       text ??= binaryText(JSON.stringify(app.swagger()));
       http.unsent.admit(reply.raw, text.length);
       send(http, reply.raw, 200, commonHeaders(request.id, JSON_TYPE), text);
-    }),
+    },
   });
 }

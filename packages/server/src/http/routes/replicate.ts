@@ -1,12 +1,11 @@
 import { invalidBody } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import { inTimeSlices } from '../../admission/time-slices.ts';
-import type { PortableRecord } from '../../node/service/replication.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { allowNoBody } from '../request/body-parser.ts';
 import { RECORDS_ADVICE } from '../request/body-shapes.ts';
 import { checkRegion } from '../request/call.ts';
-import { jsonHandler } from '../response/handler.ts';
+import { jsonRoute } from '../response/typed-route.ts';
 import { checkRecords, compileExceptRecords, Portable, PortableRecords } from './portable-records.ts';
 import { jsonAnswer, operationResponses, responses, WRITE_ERRORS } from './responses.ts';
 import { model, OptionsHeaders, OptionsQuery, strictModel, strictObject } from './schemas.ts';
@@ -37,7 +36,7 @@ const Changes = model('ChangePage', {
 const tags = ['Between regions'];
 
 export function replicationRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/replicate/',
     config: { body: 'records', isIdempotent: true },
@@ -66,13 +65,13 @@ export function replicationRoutes(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { records } = request.body as { records: readonly PortableRecord[] };
+    respond: async (service, options, request) => {
+      const { records } = request.body;
       await inTimeSlices(checkRecords(records, http.limits.valueBytesMax));
       return { body: await service.recordImport.importRecords(records, options) };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/replicate/sync',
     config: { body: 'json', isIdempotent: true },
@@ -89,13 +88,13 @@ export function replicationRoutes(app: App, http: HttpContext): void {
         WRITE_ERRORS,
       ),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
+    respond: async (service, options, request) => {
       const { region, namespace } = (request.body ?? {}) as { region?: string; namespace?: string };
       if (region !== undefined) checkRegion(http, region);
       return { body: await service.storeComparison.compareRegions(region, namespace, options) };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/replicate/changes',
     schema: {
@@ -112,10 +111,10 @@ export function replicationRoutes(app: App, http: HttpContext): void {
         ['NAMESPACE_NOT_FOUND', 'CHANGES_FORGOTTEN', 'STORE_UNAVAILABLE'],
       ),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { since, limit, namespace } = request.query as { since?: number; limit?: number; namespace?: string };
+    respond: async (service, options, request) => {
+      const { since, limit, namespace } = request.query;
       const body = await service.changeFeed.after(since ?? 0, limit ?? CHANGES_LIMIT_DEFAULT, namespace, options);
       return { body };
-    }),
+    },
   });
 }

@@ -1,6 +1,6 @@
 import type { App, HttpContext } from '../http-context.ts';
-import { routeHandler } from '../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
+import { rawRoute } from '../response/typed-route.ts';
 import { CONSOLE_PATH } from './console.ts';
 
 const DOCS_PATH = '/docs/';
@@ -13,13 +13,13 @@ export function startPageRoute(app: App, http: HttpContext): void {
   const consolePath = http.hasConsole ? CONSOLE_PATH : undefined;
   const paths = JSON.stringify({ console: consolePath, docs: DOCS_PATH, openapi: '/openapi.json' });
   const redirect = `Location: ${consolePath ?? DOCS_PATH}\r\nVary: Accept\r\n`;
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: '/',
     schema: { hide: true },
-    handler: routeHandler(http, (_, { id, headers }, reply) => {
+    respond: (_, { id, headers }, reply) => {
       if (headers.accept?.includes('text/html')) send(http, reply.raw, 302, `${redirect}X-Request-Id: ${id}\r\n`, '');
       else send(http, reply.raw, 200, `${commonHeaders(id, JSON_TYPE)}Vary: Accept\r\n`, paths);
-    }),
+    },
   });
 }

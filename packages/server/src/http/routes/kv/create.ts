@@ -6,7 +6,7 @@ import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, namespaceOf, serviceOf, writeIdOf, writeOptionsOf } from '../../request/call.ts';
 import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
+import { rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   type KeyPathBase,
@@ -22,7 +22,7 @@ import { ENVELOPE_FIELDS, IGNORED } from './envelope-fields.ts';
 const CreateEnvelope = strictModel('CreateEnvelope', { key: Type.String(), context: IGNORED, ...ENVELOPE_FIELDS });
 
 export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'POST',
     url: `${base}/kv/`,
     config: { body: 'envelope', keepsUnseenWrites: true },
@@ -45,11 +45,12 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
         ...WRITE_ERRORS,
       ]),
     },
-    handler: routeHandler(http, create),
+    respond: create,
   });
 }
 
 async function create(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+  // The parser leaves `value` as the bytes that were sent, which no schema can express.
   const { key, ...envelope } = request.body as SentEnvelope & { key: string };
   checkKey(key);
   const { conditions, ...options } = writeOptionsOf(http, request, writeIdOf(http, request));

@@ -8,8 +8,8 @@ import { LIST_LIMIT_MAX } from '../../limits.ts';
 import { checkBound, countOperations, namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
 import { inQuery, namesIn, UnknownNameError } from '../../request/unknown-names.ts';
 import { sessionHeader } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, send } from '../../response/send.ts';
+import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   type KeyPathBase,
@@ -34,7 +34,7 @@ const Deleted = model('DeletedKeys', {
 });
 
 export function deletePrefixRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'DELETE',
     url: `${base}/kv/`,
     config: { body: 'context', isIdempotent: ({ query }) => (query as Static<typeof DeleteQuery>).limit === undefined },
@@ -51,12 +51,16 @@ export function deletePrefixRoute(app: App, http: HttpContext, base: KeyPathBase
       headers: OptionsHeaders,
       response: operationResponses({ 200: headedAnswer('Deleted, or counted.', Deleted) }, WRITE_ERRORS),
     },
-    handler: routeHandler(http, deletePrefix),
+    respond: deletePrefix,
   });
 }
 
-async function deletePrefix(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
-  const { prefix, limit = Infinity, dryRun } = request.query as Static<typeof DeleteQuery>;
+async function deletePrefix(
+  http: HttpContext,
+  request: RequestWith<{ query: Static<typeof DeleteQuery> }>,
+  reply: FastifyReply,
+): Promise<void> {
+  const { prefix, limit = Infinity, dryRun } = request.query;
   // Shells send this for a variable without a value.
   if (prefix === '')
     throw new MeridianError(

@@ -3,14 +3,14 @@ import type { App, HttpContext } from '../../http-context.ts';
 import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
 import { contextOfEnvelope } from '../../request/envelope.ts';
 import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
 import { send } from '../../response/send.ts';
+import { rawRoute } from '../../response/typed-route.ts';
 import { emptyAnswer, operationResponses } from '../responses.ts';
 import { KeyParams, type KeyPathBase, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
 import { warnOfIgnoredVersion } from './ignored-version.ts';
 
 export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'DELETE',
     url: `${base}/kv/*`,
     config: { body: 'context' },
@@ -36,7 +36,7 @@ export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase)
         'STORE_FULL',
       ]),
     },
-    handler: routeHandler(http, remove),
+    respond: remove,
   });
 }
 

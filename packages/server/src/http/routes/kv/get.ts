@@ -30,8 +30,8 @@ import {
   sendKeyNotFound,
   valueHeaders,
 } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, NOT_EMBEDDABLE, send, sendBody, sendFrame, sendRead } from '../../response/send.ts';
+import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { emptyAnswer, operationResponses, valueAnswer } from '../responses.ts';
 import {
   ConditionHeaders,
@@ -69,7 +69,7 @@ const TAGS_MAX = 8;
 const ETAG = /^ETag: "(.*)"\r$/m;
 
 export function getValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: `${base}/kv/*`,
     schema: {
@@ -90,11 +90,15 @@ export function getValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
         ['INVALID_KEY', 'KEY_NOT_FOUND', 'NOT_ACCEPTABLE', 'CONDITION_FAILED', 'RATE_LIMITED', 'TOO_STALE'],
       ),
     },
-    handler: routeHandler(http, read),
+    respond: read,
   });
 }
 
-function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): void | Promise<void> {
+function read(
+  http: HttpContext,
+  request: RequestWith<{ query: { wait?: string } }>,
+  reply: FastifyReply,
+): void | Promise<void> {
   const key = keyOf(request);
   const options = withTurn(readOptionsOf(http, request, reply.raw), request);
   const codings = request.headers['accept-encoding'];
@@ -102,7 +106,7 @@ function read(http: HttpContext, request: FastifyRequest, reply: FastifyReply): 
     (type === JSON_MEDIA || formOf(request, type) === 'bytes') &&
     wantedCodings(codings as string).codings[0] === 'zstd';
   const asked = codings === undefined ? options : { ...options, takesCompressed };
-  const { wait } = request.query as { wait?: string };
+  const { wait } = request.query;
   const answer =
     wait === undefined
       ? serviceOf(http, request).keyValues.get(namespaceOf(request), key, withGuess(asked, request))

@@ -1,11 +1,11 @@
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyReply } from 'fastify';
 import { type Static, Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { LIST_LIMIT_DEFAULT, LIST_LIMIT_MAX } from '../../limits.ts';
 import { checkBound, namespaceOf, readOptionsOf, serviceOf } from '../../request/call.ts';
 import { keyHeaders, renderList } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
+import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses } from '../responses.ts';
 import {
   Envelope,
@@ -62,7 +62,7 @@ const Page = model('KeyPage', {
 });
 
 export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: `${base}/kv/`,
     schema: {
@@ -80,12 +80,16 @@ export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): v
         'UPGRADE_NOT_READY',
       ]),
     },
-    handler: routeHandler(http, list),
+    respond: list,
   });
 }
 
-async function list(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
-  const query = request.query as Static<typeof ListQuery>;
+async function list(
+  http: HttpContext,
+  request: RequestWith<{ query: Static<typeof ListQuery> }>,
+  reply: FastifyReply,
+): Promise<void> {
+  const query = request.query;
   for (const name of ['prefix', 'start', 'end'] as const) checkBound(name, query[name] ?? '');
   const range = {
     prefix: query.prefix ?? '',

@@ -11,7 +11,7 @@ import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '..
 import { type CheckedEdit, editOf } from '../../request/edit.ts';
 import { MERGE_PATCH_MEDIA } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
+import { rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   KeyParams,
@@ -71,7 +71,7 @@ const EditQuery = strictObject({
 });
 
 export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'PATCH',
     url: `${base}/kv/*`,
     config: { body: 'edit' },
@@ -106,7 +106,7 @@ export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase):
         ],
       ),
     },
-    handler: routeHandler(http, patch),
+    respond: patch,
   });
 }
 

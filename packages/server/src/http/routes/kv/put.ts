@@ -1,6 +1,6 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JSON_MEDIA } from '@meridian/core/base/media-types';
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyReply } from 'fastify';
 import { Type } from 'typebox';
 import type { PutValue } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
@@ -8,7 +8,7 @@ import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '..
 import { contextOfEnvelope, type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { storedType } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
+import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   KeyParams,
@@ -36,7 +36,7 @@ const PutEnvelope = strictModel('PutEnvelope', {
 const WriteQuery = strictObject({ ...OptionsQuery.properties, ttl: Type.Optional(QueryTtl) });
 
 export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'PUT',
     url: `${base}/kv/*`,
     config: { body: 'value' },
@@ -69,11 +69,14 @@ export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
         ],
       ),
     },
-    handler: routeHandler(http, put),
+    respond: put,
   });
 }
 
-async function put(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+/** The type of the body depends on the content type. */
+type Request = RequestWith<{ query: { ttl?: number | 'null' } }>;
+
+async function put(http: HttpContext, request: Request, reply: FastifyReply): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
   const namespace = namespaceOf(request);
@@ -91,8 +94,8 @@ async function put(http: HttpContext, request: FastifyRequest, reply: FastifyRep
   sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
 }
 
-function putValueOf(http: HttpContext, request: FastifyRequest, key: string): PutValue | Promise<PutValue> {
-  const { ttl } = request.query as { ttl?: number | 'null' };
+function putValueOf(http: HttpContext, request: Request, key: string): PutValue | Promise<PutValue> {
+  const { ttl } = request.query;
   const ttlSeconds = ttl === 'null' ? null : ttl;
   const body = request.body as Buffer | (SentEnvelope & { readonly key?: string }) | undefined;
   if (body === undefined || Buffer.isBuffer(body)) {

@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyReply } from 'fastify';
 import { type Static, Type } from 'typebox';
 import { checkKey } from '../../../admission/check-key.ts';
 import type { WatchRequest } from '../../../node/service/watch.ts';
@@ -7,7 +7,7 @@ import type { App, HttpContext } from '../../http-context.ts';
 import { PROGRESS_MS } from '../../limits.ts';
 import { checkBound, durationOf, namespaceOf, optionsOf, reidentifier, serviceOf } from '../../request/call.ts';
 import { EventStream } from '../../response/event-stream.ts';
-import { routeHandler } from '../../response/handler.ts';
+import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
 import { responses } from '../responses.ts';
 import { type KeyPathBase, NamespaceParams, NoParams, strictObject } from '../schemas.ts';
 
@@ -38,7 +38,7 @@ const WatchHeaders = Type.Object({
 });
 
 export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: `${base}/watch`,
     exposeHeadRoute: false,
@@ -58,11 +58,13 @@ export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void
         ['INVALID_KEY', 'INVALID_CURSOR', 'NAMESPACE_NOT_FOUND', 'QUORUM_UNAVAILABLE', 'UPGRADE_NOT_READY'],
       ),
     },
-    handler: routeHandler(http, watch),
+    respond: watch,
   });
 }
 
-async function watch(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+type Request = RequestWith<{ query: Static<typeof WatchQuery> }>;
+
+async function watch(http: HttpContext, request: Request, reply: FastifyReply): Promise<void> {
   const asked = askedIn(request);
   const options = { ...optionsOf(http, request), timeoutMs: http.limits.operationTimeoutMs };
   const stream = new EventStream(http, reply.raw, request.id, asked.withValues, reidentifier(http, request, options));
@@ -73,8 +75,8 @@ async function watch(http: HttpContext, request: FastifyRequest, reply: FastifyR
   }
 }
 
-function askedIn({ query, headers }: FastifyRequest): WatchRequest {
-  const { prefix, key, cursor, values, progress } = query as Static<typeof WatchQuery>;
+function askedIn({ query, headers }: Request): WatchRequest {
+  const { prefix, key, cursor, values, progress } = query;
   if (key !== undefined && prefix !== undefined)
     throw new MeridianError('INVALID_PARAMETER', 'A watch has either "key" or "prefix", not both.', {
       parameter: 'key',

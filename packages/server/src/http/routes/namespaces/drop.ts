@@ -1,4 +1,3 @@
-import type { FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
@@ -6,8 +5,8 @@ import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
 import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
 import { timeText } from '../../response/envelope.ts';
-import { type HandlerAnswer, jsonHandler } from '../../response/handler.ts';
 import { headerLine } from '../../response/send.ts';
+import { type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
 import { emptyAnswer, jsonAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import { NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
 import { NamespaceJson, renderNamespace } from './render-namespace.ts';
@@ -39,7 +38,7 @@ const RestoreBody = strictModel('RestoreOptions', {
 
 /** Drops and restores namespaces. */
 export function dropRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'DELETE',
     url: '/namespaces/:ns',
     config: { body: 'context', isIdempotent: true, conditionCode: 'INVALID_REQUEST' },
@@ -60,9 +59,9 @@ export function dropRoutes(app: App, http: HttpContext): void {
         'STORE_FULL',
       ]),
     },
-    handler: jsonHandler(http, drop),
+    respond: drop,
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'POST',
     url: '/namespaces/:ns/restore',
     config: { body: 'json', isIdempotent: true },
@@ -81,11 +80,11 @@ export function dropRoutes(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
-      const { id, replace } = request.body as { id?: string; replace?: boolean };
+    respond: async (service, options, request) => {
+      const { id, replace } = request.body;
       const namespace = await service.drops[replace ? 'replace' : 'restore'](namespaceOf(request), id, options);
       return { body: renderNamespace(namespace) };
-    }),
+    },
   });
 }
 
@@ -94,10 +93,14 @@ function droppedAnswer(): object {
   return { ...emptyAnswer('Dropped.', false), headers: { [UNTIL]: { type: 'string', description } } };
 }
 
-async function drop(service: Service, options: RequestOptions, request: FastifyRequest): Promise<HandlerAnswer> {
+async function drop(
+  service: Service,
+  options: RequestOptions,
+  request: RequestWith<{ query: { purge?: boolean } }>,
+): Promise<JsonResponse<never>> {
   refuseRewrittenKey(request);
   const name = namespaceOf(request);
-  if ((request.query as { purge?: boolean }).purge) {
+  if (request.query.purge) {
     await service.drops.purge(name, options);
     return { status: 204 };
   }

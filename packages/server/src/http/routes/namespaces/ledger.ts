@@ -3,8 +3,8 @@ import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { namespaceOf, optionsOf, serviceOf } from '../../request/call.ts';
 import { renderLedger, sendWritten, sessionHeader } from '../../response/envelope.ts';
-import { routeHandler } from '../../response/handler.ts';
 import { commonHeaders, JSON_TYPE, sendRead } from '../../response/send.ts';
+import { rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, jsonAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   AnyValue,
@@ -39,7 +39,7 @@ const LedgerPage = model('Ledger', {
 const tags = ['Namespaces'];
 
 export function ledgerRoutes(app: App, http: HttpContext): void {
-  app.route({
+  rawRoute(app, http, {
     method: 'GET',
     url: '/namespaces/:ns/ledger',
     schema: {
@@ -54,8 +54,8 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
         'RATE_LIMITED',
       ]),
     },
-    handler: routeHandler(http, async (_, request, reply) => {
-      const key = checkKey((request.query as { key: string }).key);
+    respond: async (_, request, reply) => {
+      const key = checkKey(request.query.key);
       const { items, session } = await serviceOf(http, request).ledger.list(
         namespaceOf(request),
         key,
@@ -63,9 +63,9 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
       );
       const headers = `${commonHeaders(request.id, JSON_TYPE)}${sessionHeader(session)}Vary: Accept-Encoding\r\n`;
       await sendRead(http, reply.raw, headers, renderLedger(items));
-    }),
+    },
   });
-  app.route({
+  rawRoute(app, http, {
     method: 'POST',
     url: '/namespaces/:ns/ledger/restore',
     config: { body: 'json' },
@@ -84,8 +84,8 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
         ...WRITE_ERRORS,
       ]),
     },
-    handler: routeHandler(http, async (_, request, reply) => {
-      const { key, id } = request.body as { key: string; id: string };
+    respond: async (_, request, reply) => {
+      const { key, id } = request.body;
       const answer = await serviceOf(http, request).ledger.restore(
         namespaceOf(request),
         checkKey(key),
@@ -93,6 +93,6 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
         optionsOf(http, request),
       );
       sendWritten(http, request, reply, 200, key, answer);
-    }),
+    },
   });
 }

@@ -7,7 +7,7 @@ import type { Service } from '../../../node/service/service.ts';
 import type { App, HttpContext } from '../../http-context.ts';
 import { allowNoBody } from '../../request/body-parser.ts';
 import { namespaceOf, refuseRewrittenKey } from '../../request/call.ts';
-import { type HandlerAnswer, jsonHandler } from '../../response/handler.ts';
+import { type JsonOf, type JsonResponse, jsonRoute, type RequestWith } from '../../response/typed-route.ts';
 import { jsonAnswer, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
 import { DroppedJson, NamespaceJson, renderDropped, renderNamespace, SETTING_FIELDS } from './render-namespace.ts';
@@ -37,7 +37,7 @@ const NamespaceList = model('NamespaceList', {
 const tags = ['Namespaces'];
 
 export function namespaceRoutes(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/namespaces',
     schema: {
@@ -47,14 +47,14 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       querystring: ListQuery,
       response: responses({ 200: jsonAnswer('All namespaces.', NamespaceList) }),
     },
-    handler: jsonHandler(http, (service, _options, request) => {
+    respond: (service, _options, request) => {
       const namespaces = service.namespaces.all().map(renderNamespace);
-      const wantsDropped = (request.query as { dropped?: boolean }).dropped;
+      const wantsDropped = request.query.dropped;
       const dropped = wantsDropped ? { dropped: service.drops.restorable().map(renderDropped) } : {};
       return { body: { namespaces, ...dropped } };
-    }),
+    },
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/namespaces/:ns',
     schema: {
@@ -66,11 +66,11 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       response: operationResponses({ 200: jsonAnswer('The namespace.', NamespaceJson) }, []),
     },
-    handler: jsonHandler(http, async (service, options, request) => ({
+    respond: async (service, options, request) => ({
       body: renderNamespace(await service.namespaces.find(namespaceOf(request), options)),
-    })),
+    }),
   });
-  app.route({
+  jsonRoute(app, http, {
     method: 'PUT',
     url: '/namespaces/:ns',
     config: {
@@ -97,17 +97,17 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
         ],
       ),
     },
-    handler: jsonHandler(http, putNamespace),
+    respond: putNamespace,
   });
 }
 
 async function putNamespace(
   service: Service,
   options: RequestOptions,
-  request: FastifyRequest,
-): Promise<HandlerAnswer> {
+  request: RequestWith<{ body: Static<typeof NamespaceBody> }>,
+): Promise<JsonResponse<JsonOf<typeof NamespaceJson>>> {
   refuseRewrittenKey(request);
-  const sent = request.body as Static<typeof NamespaceBody>;
+  const sent = request.body;
   const name = namespaceOf(request);
   if (sent.name !== undefined && sent.name !== name) {
     const detail =

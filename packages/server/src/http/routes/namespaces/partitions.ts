@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import type { App, HttpContext } from '../../http-context.ts';
 import { namespaceOf } from '../../request/call.ts';
-import { jsonHandler } from '../../response/handler.ts';
+import { jsonRoute } from '../../response/typed-route.ts';
 import { jsonAnswer, responses } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders } from '../schemas.ts';
 import { PartitionBy } from './render-namespace.ts';
@@ -20,7 +20,7 @@ const Partitions = model('HeldPartitions', {
 });
 
 export function partitionsRoute(app: App, http: HttpContext): void {
-  app.route({
+  jsonRoute(app, http, {
     method: 'GET',
     url: '/namespaces/:ns/partitions',
     schema: {
@@ -33,9 +33,9 @@ export function partitionsRoute(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       response: responses({ 200: jsonAnswer('The partitions of this node.', Partitions) }, ['NAMESPACE_NOT_FOUND']),
     },
-    handler: jsonHandler(http, async (service, options, request) => {
+    respond: async (service, options, request) => {
       const { id, partitionBy, region, held } = await service.status.partitions(namespaceOf(request), options);
       return { body: { id, partitionBy, region, held: held.map(Number).join('') } };
-    }),
+    },
   });
 }

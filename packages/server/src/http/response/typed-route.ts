@@ -1,0 +1,91 @@
+// Declares routes so that the compiler checks them against their schemas, from which the OpenAPI document and the client's types are
+// generated. Fastify's type provider cannot check the responses, because handlers write them to the socket themselves.
+
+import type { FastifyReply, FastifyRequest, FastifySchema, RouteOptions } from 'fastify';
+import type { Static, TSchema } from 'typebox';
+import type { RequestOptions } from '../../node/service/request.ts';
+import type { Service } from '../../node/service/service.ts';
+import type { App, HttpContext } from '../http-context.ts';
+import { optionsOf, serviceOf } from '../request/call.ts';
+import { routeHandler } from './handler.ts';
+import { send, sendJson } from './send.ts';
+
+/** A handler that is declared apart from its route names the parts that it needs. The route's schema must guarantee them. */
+export type RequestWith<Parts extends Partial<Record<'body' | 'params' | 'query', unknown>>> = FastifyRequest & Parts;
+
+export interface JsonResponse<Body> {
+  /** Default: 200. */
+  readonly status?: number;
+  readonly body?: Body;
+  readonly headers?: string;
+}
+
+/** What `JSON.stringify` turns into this type. */
+type Sendable<Json> = Json extends readonly (infer Item)[]
+  ? readonly Sendable<Item>[]
+  : Json extends object
+    ? { readonly [Name in keyof Json]: Sendable<Json[Name]> | (undefined extends Json[Name] ? undefined : never) }
+    : Json;
+
+/** A value that may be sent where this schema is promised. */
+export type JsonOf<Schema extends TSchema> = Sendable<Static<Schema>>;
+
+type Part<Schema, Name extends string> = Schema extends Record<Name, infer Of extends TSchema> ? Static<Of> : unknown;
+type RequestOf<Schema> = RequestWith<{
+  body: Part<Schema, 'body'>;
+  params: Part<Schema, 'params'>;
+  query: Part<Schema, 'querystring'>;
+}>;
+type BodyOf<Response> = Response extends { content: { 'application/json': infer Json } }
+  ? Sendable<Part<Json, 'schema'>>
+  : never;
+type ResponseOf<Schema extends FastifySchema> = JsonResponse<BodyOf<Schema['response'][keyof Schema['response']]>>;
+
+interface Route<Schema, Respond> extends Omit<RouteOptions, 'schema' | 'handler'> {
+  readonly schema: Schema;
+  readonly respond: NoInfer<Respond>;
+}
+
+type SendsResponse<Schema> = (
+  http: HttpContext,
+  request: RequestOf<Schema>,
+  reply: FastifyReply,
+) => void | Promise<void>;
+type ReturnsResponse<Schema extends FastifySchema> = (
+  service: Service,
+  options: RequestOptions,
+  request: RequestOf<Schema>,
+) => Promise<ResponseOf<Schema>> | ResponseOf<Schema>;
+
+/** For a handler that writes its own response, as those do that pass on stored bytes. Only its request is checked. */
+export function rawRoute<Schema extends FastifySchema>(
+  app: App,
+  http: HttpContext,
+  { respond, ...route }: Route<Schema, SendsResponse<Schema>>,
+): void {
+  // Fastify validates each request against the schema before it calls the handler.
+  app.route({
+    ...(route as Omit<RouteOptions, 'handler'>),
+    handler: routeHandler(http, respond as SendsResponse<unknown>),
+  });
+}
+
+/** For a handler that returns its response. Its `options` are validated only if the schema has `OptionsHeaders`. */
+export function jsonRoute<Schema extends FastifySchema>(
+  app: App,
+  http: HttpContext,
+  route: Route<Schema, ReturnsResponse<Schema>>,
+): void {
+  rawRoute(app, http, {
+    ...route,
+    respond: async (_http, request, reply) => {
+      const {
+        status = 200,
+        body,
+        headers = '',
+      } = await route.respond(serviceOf(http, request), optionsOf(http, request), request);
+      if (body === undefined) send(http, reply.raw, status, `X-Request-Id: ${request.id}\r\n${headers}`);
+      else sendJson(http, reply.raw, request.id, status, body, headers);
+    },
+  });
+}
