@@ -164,6 +164,12 @@ export interface RegionStatus {
     readonly lagMs: number | null;
     readonly keys: number | null;
     readonly bytes: number | null;
+    readonly load?: {
+      readonly cpuPercent: number | null;
+      readonly memoryBytes: number | null;
+      readonly bytesFree: number | null;
+      readonly operationsPerSecond: number | null;
+    } | null;
     readonly state?: string | null;
     /** Problems on the node that need an operator's attention, such as a full disk or a wrong clock. One phrase per problem. */
     readonly problems: readonly string[];

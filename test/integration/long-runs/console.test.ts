@@ -72,7 +72,13 @@ describe('the console of the demo', () => {
     const page = await open(demo.urls['us-east']);
     await page.getByText('3 regions are connected and up to date.', { exact: true }).waitFor();
     await page.getByText('no access control').waitFor();
-    expect(await page.getByRole('row', { name: /us-east-1/ }).innerText()).not.toContain('MiB');
+    expect(
+      await page
+        .getByRole('row', { name: /us-east-1/ })
+        .getByRole('cell')
+        .last()
+        .innerText(),
+    ).not.toContain('MiB');
     await button(page, 'Cut the link between eu-central and ap-northeast').press('Enter');
     await page
       .getByText('The link between eu-central and ap-northeast is down. Traffic goes through us-east.')
@@ -118,6 +124,16 @@ describe('the console of the demo', () => {
     await page.getByText('Quorum and strong requests fail.').waitFor();
     await demo.heal();
     await demo.waitUntilConnected();
+  });
+
+  it('shows the CPU, memory, free disk and request rate of another node', async () => {
+    const page = await open(demo.urls['us-east']);
+    const row = page.locator('.nodes tr', { hasText: 'eu-central-1' });
+    const isShown = async () => {
+      await demo.client('eu-central').get('any');
+      return /\d%\t[\d.]+ [MG]iB\t[\d.]+ [MGT]iB\t<?[1-9]/.test(await row.innerText());
+    };
+    await eventually(isShown, { what: 'the load of eu-central-1' });
   });
 
   it('draws the operations that the node has counted', async () => {

@@ -25,38 +25,49 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
   return (
     <section>
       <h2>Nodes</h2>
-      <table>
-        <thead>
-          <tr>
-            <th>Node</th>
-            <th class="wide">Region</th>
-            <th class="wide">Version</th>
-            <th class="figure wide">Round trip</th>
-            <th class="figure">Lag</th>
-            <th class="figure wide" title="Includes namespaces, tokens, and deleted keys that are not yet purged">
-              Keys
-            </th>
-            <th class="figure">Size</th>
-          </tr>
-        </thead>
-        <tbody>
-          {shown.map(({ region, node }) => (
-            <tr key={node.name}>
-              <td>
-                <NodeName node={node} regions={regions} />
-              </td>
-              <td class="wide">{region}</td>
-              <td class="wide">{node.version ?? '–'}</td>
-              <td class="figure wide">
-                {node.name === asked ? 'here' : node.reachable ? durationText(node.rttMs) : '–'}
-              </td>
-              <td class="figure">{node.name === asked ? '–' : durationText(knownLagMs(node))}</td>
-              <td class="figure wide">{countText(node.keys)}</td>
-              <td class="figure">{bytesText(node.bytes)}</td>
+      <div class="nodes">
+        <table>
+          <thead>
+            <tr>
+              <th>Node</th>
+              <th class="wide">Region</th>
+              <th class="wide">Version</th>
+              <th class="figure" title="Average of the last minute. 100% is one core">
+                CPU
+              </th>
+              <th class="figure">Memory</th>
+              <th class="figure">Free disk</th>
+              <th class="figure" title="Key operations per second, average of the last minute">
+                Ops/s
+              </th>
+              <th class="figure wide">Round trip</th>
+              <th class="figure">Lag</th>
+              <th class="figure wide" title="Includes namespaces, tokens, and deleted keys that are not yet purged">
+                Keys
+              </th>
+              <th class="figure">Size</th>
             </tr>
-          ))}
-        </tbody>
-      </table>
+          </thead>
+          <tbody>
+            {shown.map(({ region, node }) => (
+              <tr key={node.name}>
+                <td>
+                  <NodeName node={node} regions={regions} />
+                </td>
+                <td class="wide whole">{region}</td>
+                <td class="wide">{node.version ?? '–'}</td>
+                <LoadCells load={node.load} />
+                <td class="figure wide">
+                  {node.name === asked ? 'here' : node.reachable ? durationText(node.rttMs) : '–'}
+                </td>
+                <td class="figure">{node.name === asked ? '–' : durationText(knownLagMs(node))}</td>
+                <td class="figure wide">{countText(node.keys)}</td>
+                <td class="figure">{bytesText(node.bytes)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
       {all.length > NODES_SHOWN && (
         <button type="button" class="plain" onClick={() => setIsWhole(!isWhole)}>
           {isWhole ? 'Show fewer' : `Show all ${countText(all.length)} nodes`}
@@ -66,12 +77,26 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
   );
 }
 
+function LoadCells({ load }: { readonly load: NodeStatus['load'] }): VNode {
+  const [cpu, rate] = [load?.cpuPercent ?? null, load?.operationsPerSecond];
+  return (
+    <>
+      <td class="figure">{cpu === null ? '–' : `${cpu}%`}</td>
+      <td class="figure">{bytesText(load?.memoryBytes)}</td>
+      <td class="figure">{bytesText(load?.bytesFree)}</td>
+      <td class="figure">{rate && rate < 1 ? '<1' : countText(rate)}</td>
+    </>
+  );
+}
+
 function NodeName({ node, regions }: { readonly node: NodeStatus; readonly regions: readonly RegionStatus[] }): VNode {
   const reach = reachOf(node, regions);
   return (
     <>
-      <span class={`dot ${reach === 'down' ? 'down' : isWell(node) ? 'up' : 'partly'}`} />
-      <span class="whole">{node.name}</span>
+      <span class="whole">
+        <span class={`dot ${reach === 'down' ? 'down' : isWell(node) ? 'up' : 'partly'}`} />
+        {node.name}
+      </span>
       {node.state && node.state !== 'serving' && <span class="badge warn">{node.state}</span>}
       {reach === 'down' && <span class="badge bad">no response</span>}
       {reach === 'elsewhere' && <span class="badge warn">unreachable from here</span>}

@@ -22,6 +22,16 @@ export interface CpuFigures {
   readonly busyShare: number;
 }
 
+/** What a node's process uses, and how much it serves. The rates are averages of about the last minute. */
+export interface ProcessLoad {
+  /** 100 is one core. `null` in the first ten seconds. */
+  readonly cpuPercent: number | null;
+  /** The resident set size. */
+  readonly memoryBytes: number;
+  /** The key operations of this node's clients. */
+  readonly operationsPerSecond: number;
+}
+
 /** What `meridian doctor` asks of each node. A figure is `null` where it does not apply, or the system does not tell it. */
 export interface MachineFigures {
   /** The node's own clock, and not the cluster's. */

@@ -29,6 +29,7 @@ import { openLog } from '../observability/log.ts';
 import { Metrics } from '../observability/metrics.ts';
 import { metricsSummary } from '../observability/metrics-summary.ts';
 import type { Log } from '../ports/log.ts';
+import type { ProcessLoad } from '../ports/machine.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import { adapterProblems } from './adapter-problems.ts';
 import { endsWithin } from './ends-within.ts';
@@ -194,6 +195,11 @@ export async function assembleNode(options: NodeStart) {
       clock: systemClock,
     }),
     cacheProblem,
+    processLoad: (): ProcessLoad => ({
+      cpuPercent: cpuLoad.processPercent(),
+      memoryBytes: process.memoryUsage.rss(),
+      operationsPerSecond: history.operationsPerSecond(),
+    }),
     meter: metrics.meter,
     watchLimits: { watchersMax: settings.watchersMax },
     dropRetentionMs: settings.dropRetentionSeconds * 1_000,

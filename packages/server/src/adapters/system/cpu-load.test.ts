@@ -4,7 +4,7 @@ import { type CpuCounters, CpuLoad } from './cpu-load.ts';
 import { systemClock } from './system-clock.ts';
 
 /** Returns a function that lets time pass, in which the counters grow at the given rates. */
-function measuring(cores: number) {
+function measuring(cores: number, read = (load: CpuLoad): unknown => load.figures()) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const counters = { cores, loopMs: 500, processMs: 700, idleMs: 9_000 };
@@ -18,7 +18,7 @@ function measuring(cores: number) {
       counters.idleMs += 1_000 * idle;
       vi.advanceTimersByTime(1_000);
     }
-    return load.figures();
+    return read(load);
   };
 }
 
@@ -27,6 +27,11 @@ it('tells the load of the last minute, and none of a start', () => {
   expect(after(9, 1, 1.5, 14)).toBeNull();
   expect(after(11, 1, 1.5, 14)).toEqual({ cores: 16, idleCores: 14, busyShare: 1 });
   expect(after(60, 0.25, 0.5, 3)).toEqual({ cores: 16, idleCores: 3, busyShare: 0.25 });
+});
+
+it('tells the CPU time of the process in percent of one core', () => {
+  const after = measuring(16, (load) => load.processPercent());
+  expect([after(9, 1, 1.5, 14), after(11, 1, 1.5, 14), after(60, 0.25, 0.5, 3)]).toEqual([null, 150, 50]);
 });
 
 it('counts only the idle cores that a container may use', () => {

@@ -48,6 +48,13 @@ export class CpuLoad {
     this.#cancelTimer?.();
   }
 
+  /** The CPU time of this process, in percent of one core. It uses only the samples, so it is `null` until there are two. */
+  processPercent(): number | null {
+    const [first, last] = [this.#samples[0], this.#samples.at(-1)];
+    if (!first || !last || first === last) return null;
+    return (100 * (last.processMs - first.processMs)) / (last.atMs - first.atMs);
+  }
+
   /** `null` in the first ten seconds, in which any node is busy with its start. */
   figures(): CpuFigures | null {
     const [before] = this.#samples;

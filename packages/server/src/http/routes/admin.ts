@@ -6,6 +6,16 @@ import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
 import { Consistency, Figure, model, NoQuery, nullable, Problems, strictObject, Warnings } from './schemas.ts';
 
+const NodeLoad = model('NodeLoad', {
+  cpuPercent: nullable(
+    Type.Number({ description: 'The CPU time of the process in the last minute. 100 is one core.' }),
+  ),
+  memoryBytes: nullable(Type.Number({ description: 'The resident memory of the process.' })),
+  bytesFree: nullable(Type.Number({ description: "The free space on the store's disk. Null for PostgreSQL." })),
+  operationsPerSecond: nullable(
+    Type.Number({ description: "The key operations of the node's clients in the last minute." }),
+  ),
+});
 const RegionNode = model('NodeStatus', {
   name: Type.String(),
   http: Type.String(),
@@ -16,6 +26,7 @@ const RegionNode = model('NodeStatus', {
   lagMs: Figure,
   keys: Figure,
   bytes: Figure,
+  load: Type.Optional(nullable(NodeLoad)),
   state: Type.Optional(nullable(Type.String({ description: "As in the node's health report. Null if unknown." }))),
   problems: Problems,
   warnings: Warnings,

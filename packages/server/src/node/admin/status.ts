@@ -1,8 +1,10 @@
 import type { NodeName, Sequence } from '@meridian/core/base/ids';
+import { flag, type ValueOf } from '@meridian/core/base/shape';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
-import { STATUS, statusResult } from '@meridian/core/protocol/calls';
+import { STATUS } from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf, loadedStatusResult, type ToldLoad } from '@meridian/core/protocol/extra-fields';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
 import { CallFailed } from '../cluster/calls.ts';
@@ -32,6 +34,7 @@ import type {
 import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { warningsOf } from '../store/health/warnings.ts';
+import { readLoad, tellLoad } from './node-load.ts';
 import { ringOf } from './ring.ts';
 
 type Dependencies = ProblemSources &
@@ -44,6 +47,7 @@ type Dependencies = ProblemSources &
     | 'hashes'
     | 'lifecycle'
     | 'placement'
+    | 'processLoad'
     | 'quotas'
     | 'self'
     | 'storeChunks'
@@ -63,6 +67,10 @@ const NAMESPACES_SHOWN = 20;
 /** `/health/` lists a namespace as near its quota once it uses this fraction of it. */
 const NEAR_QUOTA = 0.8;
 
+interface Holdings extends Size {
+  readonly load?: ToldLoad | undefined;
+}
+
 export interface StatusParts {
   readonly sender: StreamSender;
   readonly namespaces: Namespaces;
@@ -76,7 +84,9 @@ export interface StatusParts {
 
 /** Answers /health, /regions and /ring, for operators and load balancers. */
 export class Status implements StatusService {
-  readonly calls: CallHandlers<typeof STATUS> = { [STATUS]: () => this.onStatus() };
+  readonly calls: CallHandlers<typeof STATUS> = {
+    [STATUS]: (_call, _from, request) => this.#onStatus(extraOf(request, EXTRA.wantsLoad, flag) === true),
+  };
   readonly #context: Dependencies;
   readonly #parts: StatusParts;
   readonly #version: string;
@@ -272,7 +282,7 @@ export class Status implements StatusService {
           error instanceof CallFailed ? (this.#lastHeld.get(node.name) ?? 'late') : undefined,
         )
       : undefined;
-    const size = held === 'late' ? undefined : held;
+    const size: Holdings | undefined = held === 'late' ? undefined : held;
     const problems = isSelf ? problemsOf(this.#context) : (reachable && peer?.problems) || [];
     return {
       name: node.name,
@@ -284,6 +294,7 @@ export class Status implements StatusService {
       lagMs: isSelf ? 0 : peer === undefined ? null : this.#lagMs(peer),
       keys: size?.keys ?? null,
       bytes: size?.bytes ?? null,
+      load: size?.load ? readLoad(size.load) : null,
       state: isSelf ? this.#context.status.state : (reachable && peer?.state) || null,
       problems:
         held === 'late' && problems.length === 0
@@ -295,23 +306,36 @@ export class Status implements StatusService {
     };
   }
 
-  async #holdings(node: LayoutNode): Promise<Size | undefined> {
+  async #holdings(node: LayoutNode): Promise<Holdings | undefined> {
     const { self, calls, peers } = this.#context;
     if (node.name !== self.node) {
       // Do not ask a node that has reported that its store does not answer.
       if (peers.get(node.name)?.isServing === false) return undefined;
-      const [keys, bytes] = await calls.call(node.name, 'status', STATUS_TIMEOUT_MS, [STATUS], statusResult);
+      const [keys, bytes, , load] = await calls.call(
+        node.name,
+        'status',
+        STATUS_TIMEOUT_MS,
+        [STATUS],
+        loadedStatusResult,
+        [[EXTRA.wantsLoad, true]],
+      );
       this.#lastHeld.set(node.name, { keys, bytes });
-      return { keys, bytes };
+      return { keys, bytes, load };
     }
     const figures = await this.storeMetrics();
-    return figures && { keys: this.#keysIn(figures), bytes: bytesOfData(figures) };
+    return figures && { keys: this.#keysIn(figures), bytes: bytesOfData(figures), load: this.#load(figures) };
   }
 
-  async onStatus(): Promise<readonly number[]> {
+  #load({ bytesFree }: StoreMetrics): ToldLoad {
+    return tellLoad(this.#context.processLoad?.(), bytesFree);
+  }
+
+  /** The load is sent only on request, because nodes of 0.8.0 reject a longer result. */
+  async #onStatus(wantsLoad: boolean): Promise<ValueOf<typeof loadedStatusResult>> {
     const { store } = this.#context;
     const figures = await store.metrics();
-    return [this.#keysIn(figures), bytesOfData(figures), store.sequence];
+    const status = [this.#keysIn(figures), bytesOfData(figures), store.sequence] as const;
+    return wantsLoad ? [...status, this.#load(figures)] : status;
   }
 
   async partitions(name: string, options: RequestOptions): Promise<HeldPartitions> {

@@ -5,6 +5,7 @@ import type { AlertNews } from '../../ports/alerts.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';
 import type { Log } from '../../ports/log.ts';
+import type { ProcessLoad } from '../../ports/machine.ts';
 import type { Seal } from '../../ports/seal.ts';
 import type { Store } from '../../ports/store.ts';
 import type { Calls } from '../cluster/calls.ts';
@@ -124,6 +125,7 @@ export interface NodeContext {
   readonly adapterProblems: () => readonly string[];
   /** Why the store's cache is out of use, if it is. */
   readonly cacheProblem: (() => string | undefined) | undefined;
+  readonly processLoad: (() => ProcessLoad) | undefined;
   readonly unstreamed: () => Unstreamed;
   /** What this node may do, and why not. It is always current, and asking it changes nothing. */
   readonly status: NodeStatus;

@@ -167,6 +167,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       ...above.earlyWriteProblems(),
     ],
     cacheProblem: options.cacheProblem,
+    processLoad: options.processLoad,
     unstreamed: above.unstreamed,
     askToWrite: gate.wait,
   };

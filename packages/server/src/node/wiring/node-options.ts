@@ -9,6 +9,7 @@ import type { Sha256 } from '../../ports/digest.ts';
 import type { Hashes } from '../../ports/hash.ts';
 import type { JwtVerifier } from '../../ports/jwt-verifier.ts';
 import type { Log } from '../../ports/log.ts';
+import type { ProcessLoad } from '../../ports/machine.ts';
 import type { Meter } from '../../ports/meter.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Seal } from '../../ports/seal.ts';
@@ -51,6 +52,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly adapterProblems?: () => readonly string[];
   /** Why the store's cache is out of use, if it is. */
   readonly cacheProblem?: (() => string | undefined) | undefined;
+  readonly processLoad?: () => ProcessLoad;
   /** Makes clusters and namespaces as release 0.5.0 did, with one copy in each region. The simulator plays old clusters with it. */
   readonly keepsOldDefaults?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */

@@ -64,6 +64,12 @@ export class History implements HistorySource {
     return { before: counts, now, lengthMs: nowMs - beganAtMs };
   }
 
+  /** The average over `lastMinute`. */
+  operationsPerSecond(): number {
+    const { before, now, lengthMs } = this.lastMinute();
+    return lengthMs === 0 ? 0 : (1_000 * figuresBetween(before, now).operations) / lengthMs;
+  }
+
   #lookLater(running: RunningPeriod): void {
     this.#cancelTimer = this.#parts.clock.timer(LOOK_EVERY_MS, () => {
       try {
