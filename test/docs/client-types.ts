@@ -11,6 +11,7 @@ const FILE = join(import.meta.dirname, '../../packages/client/src/api-answers.ts
 /** Types of the client: the operation whose answer they are, and the field of it, if it is a list in the answer. */
 const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: string]>> = {
   HealthAnswer: ['getHealth'],
+  RegionRings: ['getRings'],
   RegionStatus: ['getRegions', 'regions'],
   SlowRequest: ['getSlowRequests', 'requests'],
   BusyKey: ['getBusiestKeys', 'keys'],

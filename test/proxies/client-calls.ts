@@ -116,6 +116,7 @@ export async function callsOfOperators(client: MeridianClient, folder: string): 
   // The client refuses each of these answers unless it has the fields of a node's.
   await Promise.all([
     client.busiestKeys(),
+    client.rings(),
     client.slowRequests(),
     client.machine(),
     client.history(),

@@ -150,6 +150,26 @@ export interface HealthAnswer {
   readonly access: 'open' | 'log' | 'enforce';
 }
 
+export interface RegionRings {
+  readonly namespace: string;
+  /** The number of partitions on each ring. */
+  readonly partitions: number;
+  readonly regions: readonly {
+    readonly name: string;
+    readonly stores: readonly {
+      readonly name: string;
+      /** The partitions in `held` of which the store is the first replica in its region. */
+      readonly owned: readonly number[];
+      /** The partitions of which it is a replica, once any running layout change has ended. */
+      readonly held: readonly number[];
+      /** The partitions that it gains in the running layout change. */
+      readonly arriving: readonly number[];
+      /** The partitions that it loses in the running layout change. */
+      readonly leaving: readonly number[];
+    }[];
+  }[];
+}
+
 export interface RegionStatus {
   readonly name: string;
   readonly latitude: number;

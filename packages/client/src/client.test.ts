@@ -275,6 +275,7 @@ describe('MeridianClient', () => {
       () => asked.restore('k', 'id'),
       () => asked.health(),
       () => asked.regions(),
+      () => asked.rings(),
       () => asked.ring('k'),
       () => asked.wan(),
       () => asked.wan({ heal: true }),

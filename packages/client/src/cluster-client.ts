@@ -370,6 +370,16 @@ export class ClusterClient {
     );
   }
 
+  /** Lists the partitions that each store holds of a namespace, and those that a layout change is moving. */
+  async rings(options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RegionRings> {
+    const namespace = this.#requests.namespaceOf(optionsOf('rings', options, RING));
+    const query = { namespace: taken('namespace', namespace, TEXT) };
+    return this.#requests.withList<Api.RegionRings>(
+      await this.#requests.ask('GET', path`/admin/rings`, undefined, { query }),
+      'regions',
+    );
+  }
+
   /** Shows which stores hold the replicas of a key, and why. */
   async ring(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.RingAnswer> {
     const namespace = this.#requests.namespaceOf(optionsOf('ring', options, RING));

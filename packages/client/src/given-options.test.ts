@@ -82,7 +82,16 @@ const LASTING: readonly Call[] = [
 ];
 const ABOUT_THE_CLUSTER: readonly Call[] = [
   ...(['namespaces', 'droppedNamespaces', 'health', 'regions', 'slowRequests', 'grants', 'tokens', 'roles'] as const),
-  ...(['metricsSummary', 'busiestKeys', 'machine', 'erasure', 'sendTestAlert', 'acceptLoss', 'startAlone'] as const),
+  ...([
+    'metricsSummary',
+    'busiestKeys',
+    'rings',
+    'machine',
+    'erasure',
+    'sendTestAlert',
+    'acceptLoss',
+    'startAlone',
+  ] as const),
   ...(['upgradeStatus', 'finishUpgrade', 'layout', 'layoutChange', 'metrics', 'history', 'backups'] as const),
 ]
   .map((method): Call => [method])

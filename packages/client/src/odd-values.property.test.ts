@@ -127,7 +127,7 @@ const CALLS: readonly (readonly [method: string, Arguments])[] = [
   ['update', { key, change: WORK }],
   ['touch', { key, ttlSeconds: TTL }],
   ['deletePrefix', { prefix: TEXT }],
-  ...['list', 'listPage', 'watch', 'mirror'].map((method) => [method, {}] as const),
+  ...['list', 'listPage', 'watch', 'mirror', 'rings'].map((method) => [method, {}] as const),
   ['list', RANGE],
   [
     'listPage',

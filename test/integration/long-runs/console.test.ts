@@ -365,6 +365,36 @@ describe('the console of the demo', () => {
     expect(await row.getByRole('cell').allInnerTexts()).toEqual(expect.arrayContaining(['eu-central', 'elsewhere']));
   });
 
+  it('draws the ring of each region for the chosen namespace', async () => {
+    await demo.client('us-east').putNamespace('european', { placement: { 'eu-central': 1 } });
+    const page = await open(demo.urls['us-east']);
+    await button(page, 'us-east-1 100%').waitFor();
+    await page.getByLabel('Show the rings of').selectOption('european');
+    await page.getByRole('figure', { name: 'Ring of us-east' }).getByText('0 replicas').waitFor();
+    await button(page, 'eu-central-1 100%').waitFor();
+  });
+
+  it('shows what moves among 33 stores, on a phone', async () => {
+    const stores = Array.from({ length: 33 }, (_none, at) => {
+      const held = at === 0 ? [] : Array.from({ length: 32 }, (_nothing, step) => 32 * step + at - 1);
+      return {
+        name: `us-${at}`,
+        owned: held,
+        held,
+        arriving: at === 1 ? [0, 32] : [],
+        leaving: at === 0 ? [0, 32] : [],
+      };
+    });
+    const page = await open(demo.urls['us-east'], { viewport: PHONE });
+    await page.route('**/admin/rings?*', (route) =>
+      route.fulfill({ json: { partitions: 1_024, regions: [{ name: 'us', stores }] } }),
+    );
+    await button(page, 'us-0 0.2% → 0%').waitFor();
+    await button(page, 'us-1 2.9% → 3.1%').click();
+    await page.getByRole('img', { name: '32 partitions, 2 moving' }).waitFor();
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
+  });
+
   it('fits on a phone with 100 nodes', async () => {
     const regions = await demo.client('us-east').regions();
     const page = await open(demo.urls['us-east'], { viewport: PHONE });

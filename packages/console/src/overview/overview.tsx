@@ -6,6 +6,7 @@ import type { Connection } from '../connection.ts';
 import { failureText, isRefused } from '../failure.ts';
 import { Charts } from '../history/charts.tsx';
 import { Events } from '../history/events.tsx';
+import { RingSection } from '../ring/ring-section.tsx';
 import { useRepeated } from '../use-repeated.ts';
 import { type Ability, abilitiesOf } from './abilities.ts';
 import { linksOf } from './links.ts';
@@ -86,6 +87,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
         {failure !== '' && <p class="failure">{failure}</p>}
         {history && <Charts history={history} />}
         <Nodes regions={regions} node={health.node} />
+        <RingSection connection={connection} namespaces={namespaces} />
         {history && <Events history={history} />}
         <Namespaces namespaces={namespaces} health={health} onOpen={onOpen} />
       </div>

@@ -249,6 +249,7 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   ],
   'GET /admin/history': [{ path: '/admin/history', tells: false }],
   'GET /admin/regions': [{ path: '/admin/regions', tells: false }],
+  'GET /admin/rings': [{ path: '/admin/rings?namespace=vault' }],
   'GET /admin/requests': [{ path: '/admin/requests', tells: false }],
   'GET /admin/busy-keys': [{ path: '/admin/busy-keys', tells: false }],
   'GET /admin/machine': [{ path: '/admin/machine', tells: false }],

@@ -65,6 +65,19 @@ const Ring = model('KeyPlacement', {
     }),
   ),
 });
+const partitionList = (description: string) => Type.Array(Type.Integer(), { description });
+const RingStore = model('RingStore', {
+  name: Type.String(),
+  owned: partitionList('The partitions in `held` of which the store is the first replica in its region.'),
+  held: partitionList('The partitions of which it is a replica, once any running layout change has ended.'),
+  arriving: partitionList('The partitions that it gains in the running layout change.'),
+  leaving: partitionList('The partitions that it loses in the running layout change.'),
+});
+const RegionRings = model('RegionRings', {
+  namespace: Type.String(),
+  partitions: Type.Integer({ description: 'The number of partitions on each ring.' }),
+  regions: Type.Array(model('RegionRing', { name: Type.String(), stores: Type.Array(RingStore) })),
+});
 
 const SlowRequest = model('SlowRequest', {
   requestId: Type.String(),
@@ -108,6 +121,21 @@ export function adminRoutes(app: App, http: HttpContext): void {
     respond: async (service, options) => ({
       body: { regions: await service.status.regions(options) },
     }),
+  });
+  jsonRoute(app, http, {
+    method: 'GET',
+    url: '/admin/rings',
+    schema: {
+      tags,
+      operationId: 'getRings',
+      summary: 'List the partitions of each store, by region',
+      querystring: strictObject({ namespace: Type.Optional(Type.String({ default: DEFAULT_NAMESPACE })) }),
+      response: responses({ 200: jsonAnswer('The ring of each region.', RegionRings) }, ['NAMESPACE_NOT_FOUND']),
+    },
+    respond: async (service, options, request) => {
+      const { namespace = DEFAULT_NAMESPACE } = request.query;
+      return { body: await service.status.rings(namespace, options) };
+    },
   });
   jsonRoute(app, http, {
     method: 'GET',

@@ -26,6 +26,7 @@ import type {
   NamespaceUsage,
   PeerHealth,
   QuotaUsage,
+  RegionRings,
   RegionStatus,
   RingAnswer,
   StatusService,
@@ -35,6 +36,7 @@ import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { warningsOf } from '../store/health/warnings.ts';
 import { readLoad, tellLoad } from './node-load.ts';
+import { regionRingsOf } from './region-rings.ts';
 import { ringOf } from './ring.ts';
 
 type Dependencies = ProblemSources &
@@ -345,6 +347,10 @@ export class Status implements StatusService {
       catalog.replicasAt(namespace, partition as Partition).some(({ store }) => store === self.store);
     const { id, partitionBy = 'key' } = namespace;
     return { id, partitionBy, region: self.region, held: Array.from({ length: PARTITIONS }, isHeld) };
+  }
+
+  async rings(namespace: string, options: RequestOptions): Promise<RegionRings> {
+    return regionRingsOf(this.#context, await this.#parts.namespaces.find(namespace, options));
   }
 
   async ring(namespaceName: string, key: string): Promise<RingAnswer> {

@@ -164,6 +164,7 @@ describe('a call of an operator', () => {
     ['recordImport.importRecords', 'admin', 'import records'],
     ['slowRequests.list', 'monitor'],
     ['status.regions', 'monitor'],
+    ['status.rings', 'monitor'],
     ['storeComparison.compareRegions', 'admin', 'compare regions'],
     ['upgrade.status', 'monitor'],
     ['upgrade.finish', 'admin', 'finish upgrade'],

@@ -1,0 +1,121 @@
+import { countText, plural } from '@meridian/client/reports/figures';
+import type { RegionRings } from '@meridian/client/types';
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { arcsOf, pointAt } from './arcs.ts';
+
+type Region = RegionRings['regions'][number];
+type Store = Region['stores'][number] & { readonly color: string };
+
+interface Positions {
+  /** The number of partitions on the ring. */
+  readonly count: number;
+  readonly partition: number | undefined;
+}
+
+const [RADIUS, MOVING_RADIUS] = [80, 96];
+/** A ring with more stores takes a whole row, and lists them in columns. */
+const STORES_IN_COLUMN = 8;
+/** The golden angle keeps the hues of neighbours apart, however many there are. */
+const HUE_STEP = 137.5;
+
+export function RegionRing({ region, ...positions }: Positions & { readonly region: Region }): VNode {
+  const [chosenName, choose] = useState<string>();
+  const stores = region.stores.map((store, at) => ({ ...store, color: `oklch(0.66 0.13 ${185 + at * HUE_STEP})` }));
+  const heldMax = Math.max(1, ...stores.map(({ held }) => held.length));
+  const chosen = stores.find(({ name }) => name === chosenName);
+  return (
+    <figure class={stores.length > STORES_IN_COLUMN ? 'ring crowded' : 'ring'} aria-label={`Ring of ${region.name}`}>
+      <figcaption>{region.name}</figcaption>
+      <Circle stores={stores} chosen={chosen} {...positions} />
+      <div class="stores">
+        {stores.map((store) => (
+          <button
+            type="button"
+            key={store.name}
+            class="store"
+            aria-pressed={store === chosen}
+            onClick={() => choose(store === chosen ? undefined : store.name)}
+          >
+            <StoreShare store={store} heldMax={heldMax} {...positions} />
+          </button>
+        ))}
+      </div>
+    </figure>
+  );
+}
+
+interface CircleProps extends Positions {
+  readonly stores: readonly Store[];
+  readonly chosen: Store | undefined;
+}
+
+function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
+  const shown = chosen ? [chosen] : stores;
+  const moving = new Set(shown.flatMap(({ arriving, leaving }) => [...arriving, ...leaving]));
+  const held = shown.reduce((sum, store) => sum + store.held.length, 0);
+  const lines = [
+    { look: 'total', text: chosen ? plural(held, 'partition') : plural(held / count, 'replica') },
+    ...(partition === undefined ? [] : [{ look: 'marked', text: `partition ${partition}` }]),
+    ...(moving.size === 0 ? [] : [{ look: 'moves', text: `${countText(moving.size)} moving` }]),
+  ];
+  const turn = partition === undefined ? undefined : (partition + 0.5) / count;
+  return (
+    <svg class="circle" viewBox="-105 -105 210 210" role="img" aria-label={lines.map(({ text }) => text).join(', ')}>
+      <circle class="track" r={RADIUS} />
+      {shown.map((store) => (
+        <path
+          key={store.name}
+          class="arcs"
+          stroke={store.color}
+          d={arcsOf(chosen ? store.held : store.owned, count, RADIUS)}
+        >
+          <title>{store.name}</title>
+        </path>
+      ))}
+      <path class="moving" d={arcsOf(moving, count, MOVING_RADIUS)} />
+      {turn !== undefined && (
+        <path class="position" d={`M${pointAt(turn, RADIUS - 18)}L${pointAt(turn, MOVING_RADIUS + 5)}`} />
+      )}
+      {lines.map(({ look, text }, at) => (
+        <text key={look} class={look} y={18 * (at - lines.length / 2) + 13}>
+          {text}
+        </text>
+      ))}
+    </svg>
+  );
+}
+
+interface ShareProps extends Positions {
+  readonly store: Store;
+  /** The partitions of the region's largest store, whose bar is full. */
+  readonly heldMax: number;
+}
+
+function StoreShare({ store, heldMax, count, partition }: ShareProps): VNode {
+  const { name, color, held, arriving, leaving } = store;
+  const percent = (partitions: number): string => `${Number(((100 * partitions) / count).toFixed(1))}%`;
+  const before = held.length - arriving.length + leaving.length;
+  const role = partition === undefined ? undefined : roleOf(store, partition);
+  return (
+    <>
+      <svg class="share" aria-hidden="true">
+        <rect width={`${(100 * held.length) / heldMax}%`} height="100%" fill={color} />
+      </svg>
+      <span class="store-name">
+        {name}
+        {role && <span class={role === 'replica' ? 'badge good' : 'badge warn'}>{role}</span>}
+      </span>
+      <span class="figure">
+        {before !== held.length && `${percent(before)} → `}
+        {percent(held.length)}
+      </span>
+    </>
+  );
+}
+
+function roleOf({ held, arriving, leaving }: Store, partition: number): string | undefined {
+  if (arriving.includes(partition)) return 'new replica';
+  if (leaving.includes(partition)) return 'old replica';
+  return held.includes(partition) ? 'replica' : undefined;
+}

@@ -1,0 +1,31 @@
+import type { VNode } from 'preact';
+import { useCallback, useMemo } from 'preact/hooks';
+import type { Connection } from '../connection.ts';
+import { failureText } from '../failure.ts';
+import { useRepeated } from '../use-repeated.ts';
+import { RegionRing } from './region-ring.tsx';
+
+const EVERY_MS = 3_000;
+
+interface RingsProps {
+  readonly connection: Connection;
+  readonly namespace?: string | undefined;
+  /** Marks this position on each ring, and the stores that hold it. */
+  readonly partition?: number | undefined;
+}
+
+/** Loads and draws the ring of each region. Needs the `monitor` permission. */
+export function Rings({ connection, namespace, partition }: RingsProps): VNode {
+  const ask = useCallback(() => connection.client(namespace).rings(), [connection, namespace]);
+  const { value, error } = useRepeated(ask, EVERY_MS);
+  // The page around the rings renders more often, and they have thousands of arcs.
+  const rings = useMemo(
+    () =>
+      value?.regions.map((region) => (
+        <RegionRing key={region.name} region={region} count={value.partitions} partition={partition} />
+      )),
+    [value, partition],
+  );
+  if (!rings) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>;
+  return <div class={error ? 'rings old' : 'rings'}>{rings}</div>;
+}

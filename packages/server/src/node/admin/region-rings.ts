@@ -1,0 +1,44 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import { ALL_PARTITIONS, PARTITIONS } from '@meridian/core/cluster/placement/partition';
+import type { RegionRings, RingStore } from '../service/status.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Lists = Record<Exclude<keyof RingStore, 'name'>, number[]>;
+
+/** The partitions of a namespace at each store. During a layout change, it covers the stores of both layouts. */
+export function regionRingsOf(
+  { catalog, placement }: Pick<NodeContext, 'catalog' | 'placement'>,
+  namespace: Namespace,
+): RegionRings {
+  const layouts = catalog.change?.layouts ?? [placement.layout];
+  const stores = new Map(
+    layouts
+      .flatMap(({ regions }) => regions.flatMap((region) => region.stores))
+      .map(({ name, region }) => {
+        const lists: Lists = { owned: [], held: [], arriving: [], leaving: [] };
+        return [name, { name, region, lists }];
+      }),
+  );
+  for (const partition of ALL_PARTITIONS) {
+    const add = (store: StoreName, list: keyof Lists) => stores.get(store)?.lists[list].push(partition);
+    const before = catalog.replicasAt(namespace, partition, 'before');
+    const after = catalog.replicasAt(namespace, partition, 'after');
+    for (const [at, { store, region }] of after.entries()) {
+      add(store, 'held');
+      if (after[at - 1]?.region !== region) add(store, 'owned');
+      if (!has(before, store)) add(store, 'arriving');
+    }
+    for (const { store } of before) if (!has(after, store)) add(store, 'leaving');
+  }
+  const regions = [...Map.groupBy(stores.values(), ({ region }) => region)].map(([region, members]) => ({
+    name: region,
+    stores: members.map(({ name, lists }) => ({ name, ...lists })),
+  }));
+  return { namespace: namespace.name, partitions: PARTITIONS, regions };
+}
+
+function has(replicas: readonly Replica[], name: StoreName): boolean {
+  return replicas.some(({ store }) => store === name);
+}
