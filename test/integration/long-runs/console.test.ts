@@ -4,7 +4,8 @@ import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { RegionStatus } from '@meridian/client/types';
 import { type Browser, type BrowserContextOptions, chromium, type Page, type Request } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { releasedProgram } from '../../released/program.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { type Demo, startDemo } from '../../support/demo.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -412,6 +413,19 @@ function withManyNodes(region: RegionStatus): RegionStatus {
   if (!node) return region;
   return { ...region, nodes: Array.from({ length: 34 }, (_, at) => ({ ...node, name: `${region.name}-${at + 1}` })) };
 }
+
+it('shows the load of a node of 0.8.0 as unknown, and both nodes still get the size of the other', async () => {
+  const cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'] });
+  onTestFinished(() => cluster.remove());
+  await cluster.startAll({ executable: await releasedProgram('0.8.0') });
+  await cluster.process('us-1').stop();
+  await cluster.start('us-1');
+  const page = await open(cluster.url('us-1'));
+  await page.getByRole('row', { name: /^eu-1 eu 0\.8\.0 – – – – .*B$/ }).waitFor();
+  await eventually(async () => (await cluster.client('eu-1').regions()).every(({ bytes }) => bytes !== null), {
+    what: 'the size of us-1',
+  });
+});
 
 describe('the console of a closed cluster', () => {
   const [admin, reader] = ['the-token-of-the-administrator', 'the-token-of-the-reader'];
