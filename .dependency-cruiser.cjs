@@ -45,6 +45,7 @@ const LAYERS = {
     ],
   ],
   strong: [`${S}/node/strong`, ['busy-keys', 'registers', 'transactions']],
+  restore: [`${S}/restore`, ['contract', 'points', 'merge', 'losses', 'read', 'compare', 'plan', 'write', 'manage']],
 };
 const inLayers = ([name, [root, folders]]) => [
   ...folders
@@ -227,7 +228,13 @@ module.exports = {
       'console-imports-client',
       CONSOLE,
       {
-        folders: [CONSOLE, CLIENT, `${CORE}/cluster/access/(grants|permissions)`, `${CORE}/base/(glob|replica-states)`, '^node_modules/preact/'],
+        folders: [
+          CONSOLE,
+          CLIENT,
+          `${CORE}/cluster/access/(grants|permissions)`,
+          `${CORE}/base/(glob|replica-states)`,
+          '^node_modules/preact/',
+        ],
       },
       'the console runs in browsers, and uses a node only through the client package',
     ),

@@ -22,6 +22,7 @@ const LAYERS = [
   ],
   ['record', 'packages/core/src/record', 'values causality entries legacy merge objects view codec edits write'],
   ['strong', `${NODE}/strong`, 'busy-keys registers transactions'],
+  ['restore', 'packages/server/src/restore', 'contract points merge losses read compare plan write manage'],
 ].map(([name, parent, folders]) => ({ name, parent, folders: folders!.split(' ') }));
 
 /** One violation of each rule, and the file that makes it. */

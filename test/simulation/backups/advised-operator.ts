@@ -1,10 +1,10 @@
 import { fail } from 'node:assert';
 import { explained, warningText } from '@meridian/server/cli/backup/backup-reports';
-import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/plan-restore';
+import { RestoreRefused } from '@meridian/server/restore/contract/restore-errors';
+import type { RestoreCluster, Warning } from '@meridian/server/restore/contract/surroundings';
+import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import { planOrAdvise } from '@meridian/server/restore/plan/ways-out';
-import type { BackupSource } from '@meridian/server/restore/read-backup';
-import { RestoreRefused } from '@meridian/server/restore/restore-errors';
-import type { RestoreCluster, Warning } from '@meridian/server/restore/surroundings';
+import type { BackupSource } from '@meridian/server/restore/read/read-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { SILENT } from './simulated-restore.ts';
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { countKeyChanges } from '@meridian/server/restore/plan/key-changes';
-import type { RestorePlan } from '@meridian/server/restore/plan/plan-restore';
+import type { RestorePlan } from '@meridian/server/restore/plan/restore-plan';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Operator } from './operator.ts';
 import { callsOf } from './simulated-restore.ts';

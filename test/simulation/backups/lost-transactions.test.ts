@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { planRestore } from '@meridian/server/restore/plan/plan-restore';
-import type { BackupSource } from '@meridian/server/restore/read-backup';
+import type { BackupSource } from '@meridian/server/restore/read/read-backup';
 import { assert, expect, it } from 'vitest';
 import { ask } from './advised-operator.ts';
 import { Operator } from './operator.ts';

@@ -1,4 +1,4 @@
-import type { BackupSource } from '@meridian/server/restore/read-backup';
+import type { BackupSource } from '@meridian/server/restore/read/read-backup';
 import { layoutOf, type RegionPlan } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';
 import { Requests } from '../cluster/requests.ts';

@@ -3,10 +3,11 @@ import { isSamePlacement, type Placement } from '@meridian/core/cluster/placemen
 import { explained } from '@meridian/server/cli/backup/backup-reports';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
-import { planRestore, type RestorePlan, type WantedRestore } from '@meridian/server/restore/plan/plan-restore';
-import type { BackupSource } from '@meridian/server/restore/read-backup';
-import { type RestoredNamespace, restore } from '@meridian/server/restore/restore';
-import { RestoreInterrupted, RestoreRefused } from '@meridian/server/restore/restore-errors';
+import { RestoreInterrupted, RestoreRefused } from '@meridian/server/restore/contract/restore-errors';
+import { planRestore } from '@meridian/server/restore/plan/plan-restore';
+import type { RestorePlan, WantedRestore } from '@meridian/server/restore/plan/restore-plan';
+import type { BackupSource } from '@meridian/server/restore/read/read-backup';
+import { type RestoredNamespace, restore } from '@meridian/server/restore/write/restore';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { untilChanged } from '../cluster/waits.ts';
 import { judgeCounts } from './counted-keys.ts';

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { CUT } from '@meridian/core/protocol/calls';
 import { REQUEST } from '@meridian/core/protocol/messages';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
-import type { WantedRestore } from '@meridian/server/restore/plan/plan-restore';
+import type { WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';

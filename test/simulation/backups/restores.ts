@@ -3,7 +3,7 @@ import type { Edit } from '@meridian/core/record/edits/edit';
 import type { WriteAnswer } from '@meridian/server/node/service/key-values';
 import type { WriteConditions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import type { WantedRestore } from '@meridian/server/restore/plan/plan-restore';
+import type { WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { layoutFor } from '../cluster/layouts.ts';
 import type { Member } from '../cluster/member.ts';

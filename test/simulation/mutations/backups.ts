@@ -214,7 +214,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the search for the last cut before a loss begins at that loss',
     edits: [
       {
-        file: 'packages/server/src/restore/merge/cut-points.ts',
+        file: 'packages/server/src/restore/read/cut-points.ts',
         find: 'firstMsOf(one) <= untilMs',
         replacement: 'firstMsOf(one) <= Number.POSITIVE_INFINITY',
       },
@@ -247,7 +247,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a key that a disk still had after a loss was not lost',
     edits: [
       {
-        file: 'packages/server/src/restore/merge/merge-copies.ts',
+        file: 'packages/server/src/restore/read/merge-copies.ts',
         find: 'copy.isComplete ? copiesBetween(',
         replacement: '!copy.isComplete ? copiesBetween(',
       },
@@ -406,7 +406,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a restore names the writes that only the backup of a replaced disk has',
     edits: [
       {
-        file: 'packages/server/src/restore/read-backup.ts',
+        file: 'packages/server/src/restore/read/read-backup.ts',
         find: 'await noteReplacedDisks(reading, rows);',
         replacement: '',
       },
@@ -417,7 +417,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write that a replica had merged was not lost with a replaced disk',
     edits: [
       {
-        file: 'packages/server/src/restore/losses/replaced-disks.ts',
+        file: 'packages/server/src/restore/read/replaced-disks.ts',
         find: 'if (wasMerged) continue;',
         replacement: '',
       },

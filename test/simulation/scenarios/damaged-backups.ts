@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { tmpdir } from 'node:os';
-import { readBackup } from '@meridian/server/restore/read-backup';
+import { readBackup } from '@meridian/server/restore/read/read-backup';
 import { observerOf, range, textRecord, writeSegment } from '../../../packages/server/src/restore/segments.testing.ts';
 import { SimulatedTarget } from '../ports/simulated-target.ts';
 import { EPOCH_MS } from '../ports/virtual-time.ts';

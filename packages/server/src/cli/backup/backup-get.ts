@@ -1,6 +1,6 @@
+import type { Observer } from '../../restore/contract/surroundings.ts';
 import { readOrAdvise } from '../../restore/plan/ways-out.ts';
-import { type BackupSource, readBackup } from '../../restore/read-backup.ts';
-import type { Observer } from '../../restore/surroundings.ts';
+import { type BackupSource, readBackup } from '../../restore/read/read-backup.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { print, printLine } from '../output/print.ts';

@@ -2,10 +2,10 @@ import { PassThrough } from 'node:stream';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
+import { type RestoreRefusal, RestoreRefused } from '../../restore/contract/restore-errors.ts';
+import type { Warning } from '../../restore/contract/surroundings.ts';
 import { Doubts } from '../../restore/merge/doubts.ts';
 import type { StoreCopy } from '../../restore/merge/store-copy.ts';
-import { type RestoreRefusal, RestoreRefused } from '../../restore/restore-errors.ts';
-import type { Warning } from '../../restore/surroundings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { explained, printingObserver } from './backup-reports.ts';
 

@@ -1,7 +1,7 @@
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
-import type { Doubt } from '../../restore/merge/doubts.ts';
-import { RestoreInterrupted, RestoreRefused, type WayOut } from '../../restore/restore-errors.ts';
-import type { Observer, Warning } from '../../restore/surroundings.ts';
+import type { Doubt } from '../../restore/contract/doubt.ts';
+import { RestoreInterrupted, RestoreRefused, type WayOut } from '../../restore/contract/restore-errors.ts';
+import type { Observer, Warning } from '../../restore/contract/surroundings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT, exitCodeOf } from '../exit-codes.ts';
 import { errorLine } from '../failure-text.ts';

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { type Backup, type BackupAddress, BackupTargetError } from '../../ports/backup-target.ts';
-import type { BackupSource } from '../../restore/read-backup.ts';
+import type { BackupSource } from '../../restore/read/read-backup.ts';
 import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

@@ -2,7 +2,7 @@ import { bytesText, countText, durationText, plural } from '@meridian/client/rep
 import { isSamePlacement } from '@meridian/core/cluster/placement/layout';
 import { ALL_SETTINGS } from '@meridian/core/cluster/placement/namespace-settings';
 import type { KeyChanges } from '../../restore/plan/key-changes.ts';
-import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan/plan-restore.ts';
+import type { PlannedNamespace, RestorePlan, Skipped } from '../../restore/plan/restore-plan.ts';
 import type { SettingChange } from '../../restore/plan/restored-settings.ts';
 import type { Output } from '../dependencies.ts';
 import { type Placement, placementText } from '../input/placement.ts';

@@ -1,11 +1,11 @@
 import { MeridianUnreachableError } from '@meridian/client/errors';
 import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
+import type { RestoreCluster } from '../../restore/contract/surroundings.ts';
 import { countKeyChanges } from '../../restore/plan/key-changes.ts';
-import type { RestorePlan, WantedRestore } from '../../restore/plan/plan-restore.ts';
+import type { RestorePlan, WantedRestore } from '../../restore/plan/restore-plan.ts';
 import { planOrAdvise } from '../../restore/plan/ways-out.ts';
-import { type RestoredNamespace, restore } from '../../restore/restore.ts';
-import type { RestoreCluster } from '../../restore/surroundings.ts';
+import { type RestoredNamespace, restore } from '../../restore/write/restore.ts';
 import type { ClientFlags } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -34,7 +34,7 @@ interface RestoreFlags extends ClientFlags, ReadingFlags, ConfirmFlags {
   readonly placement?: Placement;
 }
 
-/** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `restore/restore.ts`. */
+/** Reads the flags, shows the plan, asks, and prints each outcome. The restore itself is in `restore/write/restore.ts`. */
 export function restoreBackup(given: string, flags: RestoreFlags, dependencies: Dependencies): Promise<void> {
   const unfinished = new UnfinishedRestore(flags, dependencies);
   const inFolder = async (folder: string): Promise<void> => {

@@ -4,9 +4,9 @@ import { MeridianRequestError } from '@meridian/client/errors';
 import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types';
 import { inFittingParts } from '../../bulk/fitting-parts.ts';
 import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
-import type { AnsweredValue } from '../../restore/compare/compare-reads.ts';
-import type { LiveKey, RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
-import type { QuickListing } from '../../restore/surroundings.ts';
+import type { RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';
+import type { AnsweredValue, LiveKey } from '../../restore/contract/live-key.ts';
+import type { QuickListing } from '../../restore/contract/surroundings.ts';
 import { type ClientFlags, clientAt, clientOf, endpointOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 

@@ -1,7 +1,7 @@
 import { MeridianRequestError } from '@meridian/client/errors';
 import { isTemporary } from '../../bulk/retry-policy.ts';
-import type { PlannedNamespace } from '../../restore/plan/plan-restore.ts';
-import { NamespaceUnreadable, RestoreInterrupted } from '../../restore/restore-errors.ts';
+import { NamespaceUnreadable, RestoreInterrupted } from '../../restore/contract/restore-errors.ts';
+import type { PlannedNamespace } from '../../restore/plan/restore-plan.ts';
 import { type ClientFlags, clientOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, exitCodeOf } from '../exit-codes.ts';

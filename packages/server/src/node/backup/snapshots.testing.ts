@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import type { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
-import { readBackup } from '../../restore/read-backup.ts';
-import type { Warning } from '../../restore/surroundings.ts';
+import type { Warning } from '../../restore/contract/surroundings.ts';
+import { readBackup } from '../../restore/read/read-backup.ts';
 
 const FAR_FUTURE_MS = 4e12;
 const SILENT = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };

@@ -1,10 +1,11 @@
 import { Readable } from 'node:stream';
 import { expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
-import type { RestorePlan } from '../plan/plan-restore.ts';
+import type { LiveKey } from '../contract/live-key.ts';
+import type { RestorePlan } from '../plan/restore-plan.ts';
 import { observerOf } from '../segments.testing.ts';
 import { compareLive } from './compare-live.ts';
-import type { LiveKey, RunningCluster } from './running-cluster.ts';
+import type { RunningCluster } from './running-cluster.ts';
 
 const [COPIED_MS, NOW_MS] = [1_000, 5_000];
 

@@ -1,9 +1,9 @@
+import type { LiveKey } from '../contract/live-key.ts';
+import type { Observer } from '../contract/surroundings.ts';
 import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
-import type { RestorePlan } from '../plan/plan-restore.ts';
-import type { Observer } from '../surroundings.ts';
-import { areSame } from './compare-reads.ts';
+import { areSame, type ComparedBackup } from './compare-reads.ts';
 import { type Difference, type DifferenceFinding, judgeDifferences } from './judge-differences.ts';
-import type { LiveKey, RunningCluster } from './running-cluster.ts';
+import type { RunningCluster } from './running-cluster.ts';
 
 /** Values that expire within this time are left out on both sides, because the clock of the cluster may differ from this one. */
 export const EXPIRING_MS = 60_000;
@@ -25,13 +25,15 @@ export interface LiveComparison {
   readonly notCompared: readonly string[];
 }
 
-type Backed = Pick<RestorePlan, 'namespaces' | 'rows'>;
-
 /**
  * Compares all keys of a backup with those of the running cluster, while clients go on writing. It changes neither.
  * `judge-differences.ts` tells a key that the backup has wrong from one that has changed since.
  */
-export async function compareLive(plan: Backed, cluster: RunningCluster, observer: Observer): Promise<LiveComparison> {
+export async function compareLive(
+  plan: ComparedBackup,
+  cluster: RunningCluster,
+  observer: Observer,
+): Promise<LiveComparison> {
   const planned = new Map(plan.namespaces.map(({ from }) => [from.name, from]));
   const namespaces: ComparedNamespace[] = [];
   const notCompared: string[] = [];

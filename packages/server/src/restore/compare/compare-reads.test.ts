@@ -3,10 +3,11 @@ import { Readable } from 'node:stream';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
+import type { AnsweredValue } from '../contract/live-key.ts';
+import type { Observer } from '../contract/surroundings.ts';
 import { planRestore } from '../plan/plan-restore.ts';
 import { writeSegment } from '../segments.testing.ts';
-import type { Observer } from '../surroundings.ts';
-import { type AnsweredValue, areSame, batchesOf, compareReads } from './compare-reads.ts';
+import { areSame, batchesOf, compareReads } from './compare-reads.ts';
 
 const AT_MS = 1_767_225_600_000;
 const observer: Observer = { warn: async () => {}, progress: () => ({ update: () => {}, stop: () => {} }) };

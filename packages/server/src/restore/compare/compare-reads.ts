@@ -1,10 +1,9 @@
 import { isUtf8 } from 'node:buffer';
-import type { BatchResult } from '@meridian/client/types';
 import { valueForm } from '@meridian/core/base/media-types';
 import type { Sibling } from '@meridian/core/record/entries/record';
-import type { BackupKey } from '../merge/merged-rows.ts';
-import type { RestorePlan } from '../plan/plan-restore.ts';
-import type { Observer } from '../surroundings.ts';
+import type { AnsweredValue } from '../contract/live-key.ts';
+import type { Observer } from '../contract/surroundings.ts';
+import type { BackupKey, BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 
 const KEYS_AT_ONCE = 500;
 /** A batch is sent once its values have reached this size, so that its answer stays within the limit. */
@@ -16,9 +15,10 @@ export type ReadComparison =
   | { readonly isEqual: true; readonly keys: number }
   | { readonly isEqual: false; readonly namespace: string; readonly key: string };
 
-/** A value as the JSON of an answer has it. */
-export interface AnsweredValue extends Pick<BatchResult, 'value' | 'contentType' | 'encoding'> {
-  readonly expiresAtMs: number | null;
+/** The part of a restore plan that a comparison needs. */
+export interface ComparedBackup {
+  readonly namespaces: readonly { readonly from: BackupNamespace; readonly into: string; readonly keys: number }[];
+  readonly rows: MergedRows;
 }
 
 export interface ReadingCluster {
@@ -32,7 +32,7 @@ export interface ReadingCluster {
  * must be those of the backup. Returns how many keys were compared, or the first key that differs.
  */
 export async function compareReads(
-  { namespaces, rows }: RestorePlan,
+  { namespaces, rows }: ComparedBackup,
   cluster: ReadingCluster,
   observer: Observer,
 ): Promise<ReadComparison> {

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { LiveKey } from '../contract/live-key.ts';
 import type { StorePoint } from '../points/restore-point.ts';
 import { batchesOf } from './compare-reads.ts';
-import type { LiveKey, RunningCluster, RunningStore } from './running-cluster.ts';
+import type { RunningCluster, RunningStore } from './running-cluster.ts';
 
 /*
  * A key that differs between a backup and the cluster has either changed since, or the backup is wrong. The dates of values cannot decide

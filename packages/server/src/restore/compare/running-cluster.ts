@@ -1,4 +1,4 @@
-import type { AnsweredValue } from './compare-reads.ts';
+import type { AnsweredValue, LiveKey } from '../contract/live-key.ts';
 
 /** The calls that a comparison with a backup makes. They only read. `cli/backup/running-cluster.ts` makes them over HTTP. */
 export interface RunningCluster {
@@ -13,14 +13,6 @@ export interface RunningCluster {
   /** All stores by name. The value is `undefined` for one of which no node answers. */
   stores(): Promise<ReadonlyMap<string, RunningStore | undefined>>;
   replicasOf(namespace: string, key: string): Promise<readonly string[]>;
-}
-
-export interface LiveKey {
-  readonly key: string;
-  /** The winner comes first. */
-  readonly values: readonly AnsweredValue[];
-  /** When the last of the values was written. */
-  readonly writtenMs: number;
 }
 
 export interface RunningStore {

@@ -2,8 +2,8 @@ import { namesToPrune } from '../../node/backup/copy-notes.ts';
 import type { Segment } from '../../node/backup/listing.ts';
 import { removeAll } from '../../node/backup/side-by-side.ts';
 import type { Backup } from '../../ports/backup-target.ts';
+import type { Observer } from '../contract/surroundings.ts';
 import { listClusters } from '../points/listed-clusters.ts';
-import type { Observer } from '../surroundings.ts';
 
 export interface Pruned {
   readonly objects: number;

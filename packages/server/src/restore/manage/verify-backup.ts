@@ -4,11 +4,11 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 import { damageName } from '../../node/backup/copy-notes.ts';
 import { copiesOf, firstAfterGap, type Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import { RestoreRefused } from '../contract/restore-errors.ts';
+import type { Observer } from '../contract/surroundings.ts';
 import { type ListedCluster, listClusters } from '../points/listed-clusters.ts';
 import { readSegments } from '../points/read-segments.ts';
 import { momentsIn } from '../points/restore-point.ts';
-import { RestoreRefused } from '../restore-errors.ts';
-import type { Observer } from '../surroundings.ts';
 
 /** A copy of a store that is not whole. */
 export interface DamagedCopy {

@@ -1,7 +1,8 @@
 import { paired } from '../compare/compare-live.ts';
-import { type AnsweredValue, areSame } from '../compare/compare-reads.ts';
-import type { RestoreCluster } from '../surroundings.ts';
-import type { PlannedNamespace, RestorePlan } from './plan-restore.ts';
+import { areSame } from '../compare/compare-reads.ts';
+import type { AnsweredValue } from '../contract/live-key.ts';
+import type { RestoreCluster } from '../contract/surroundings.ts';
+import type { PlannedNamespace, RestorePlan } from './restore-plan.ts';
 
 /** What a restore does to the live keys of a namespace, or to those with its prefix. `kept` includes keys that equal the backup. */
 export type KeyChanges =

@@ -1,10 +1,10 @@
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { EXPIRING_MS, paired } from '../compare/compare-live.ts';
-import { type AnsweredValue, areSame } from '../compare/compare-reads.ts';
-import type { LiveKey } from '../compare/running-cluster.ts';
+import { areSame } from '../compare/compare-reads.ts';
+import type { AnsweredValue, LiveKey } from '../contract/live-key.ts';
+import { NamespaceUnreadable, RestoreRefused } from '../contract/restore-errors.ts';
+import type { RestoreCluster } from '../contract/surroundings.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
-import { NamespaceUnreadable, RestoreRefused } from '../restore-errors.ts';
-import type { RestoreCluster } from '../surroundings.ts';
 
 /*
  * A restore of everything is meant for an empty cluster. A namespace that has keys was either restored by an earlier attempt, or written

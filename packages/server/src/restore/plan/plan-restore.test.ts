@@ -10,9 +10,10 @@ import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-
 import { noteSettings } from '../../node/backup/copy-notes.ts';
 import type { BackupRow } from '../../node/backup/segment.ts';
 import { stub } from '../../node/store/context.testing.ts';
+import type { RestoreCluster, Warning } from '../contract/surroundings.ts';
 import { catalogRow, keyRow, layoutRow, namespaceRow, observerOf, writeSegment } from '../segments.testing.ts';
-import type { RestoreCluster, Warning } from '../surroundings.ts';
-import { type PlanContext, planRestore, type WantedRestore } from './plan-restore.ts';
+import { planRestore } from './plan-restore.ts';
+import type { PlanContext, WantedRestore } from './restore-plan.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2);
 const cluster = stub<RestoreCluster>({

@@ -1,5 +1,5 @@
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
-import type { PlanContext, WantedRestore } from './plan-restore.ts';
+import type { PlanContext, WantedRestore } from './restore-plan.ts';
 
 /**
  * Warns if a restore takes only some keys of a namespace that has had transactions, or puts them among live keys. Even with `replace`,

@@ -2,11 +2,11 @@ import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
+import { RestoreRefused } from '../contract/restore-errors.ts';
+import type { Warning } from '../contract/surroundings.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
-import type { BackupSource } from '../read-backup.ts';
-import { RestoreRefused } from '../restore-errors.ts';
+import type { BackupSource } from '../read/read-backup.ts';
 import { observerOf } from '../segments.testing.ts';
-import type { Warning } from '../surroundings.ts';
 import { readOrAdvise } from './ways-out.ts';
 
 const NOW_MS = 100;

@@ -1,11 +1,12 @@
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import type { Doubt } from '../merge/doubts.ts';
+import type { Doubt } from '../contract/doubt.ts';
+import { type Leads, type RestoreRefusal, RestoreRefused, type WayOut } from '../contract/restore-errors.ts';
+import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
 import type { MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
-import type { BackupSource } from '../read-backup.ts';
-import { type Leads, type RestoreRefusal, RestoreRefused, type WayOut } from '../restore-errors.ts';
-import type { Caveat, Observer, Warning } from '../surroundings.ts';
-import { type PlanContext, planRestore, type RestorePlan, type WantedRestore } from './plan-restore.ts';
+import type { BackupSource } from '../read/read-backup.ts';
+import { planRestore } from './plan-restore.ts';
+import type { PlanContext, RestorePlan, WantedRestore } from './restore-plan.ts';
 
 /* A refusal or a warning advises only what was tried: the backup is read again with the flags that the operator would add. */
 

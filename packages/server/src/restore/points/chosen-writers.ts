@@ -3,7 +3,7 @@ import { firstMsOf } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
 import { copyKey, isAfter, type WriterEntry, WriterLog, writerName } from '../../node/backup/writer-log.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
-import { RestoreRefused, type RivalWriter } from '../restore-errors.ts';
+import { RestoreRefused, type RivalWriter } from '../contract/restore-errors.ts';
 import { openedAt } from './restore-point.ts';
 
 /** Whether a value of `withoutStores` names one writer of a store. */

@@ -1,7 +1,7 @@
 import { backupOfCluster, clusterNumbersIn } from '../../node/backup/cluster-folders.ts';
 import { type BackupListing, listBackup } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
-import { RestoreRefused } from '../restore-errors.ts';
+import { RestoreRefused } from '../contract/restore-errors.ts';
 import { momentsIn } from './restore-point.ts';
 
 /** One of the clusters that have written to a place, one after the other. */

@@ -6,10 +6,10 @@ import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-
 import { CodedBackup } from '../../adapters/backup/coded-backup.ts';
 import { listBackup } from '../../node/backup/listing.ts';
 import { needlessOriginals, writePack } from '../../node/backup/pack-segments.ts';
+import type { Observer } from '../contract/surroundings.ts';
 import { verifyBackup } from '../manage/verify-backup.ts';
-import { readBackup } from '../read-backup.ts';
+import { readBackup } from '../read/read-backup.ts';
 import { writeSegment } from '../segments.testing.ts';
-import type { Observer } from '../surroundings.ts';
 
 const AT_MS = 1_767_225_600_000;
 const KEYS = ['a', 'b', 'c', 'd', 'e'];

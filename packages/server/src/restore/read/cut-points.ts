@@ -5,12 +5,12 @@ import { firstMsOf } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
 import { readIfThere } from '../../node/backup/side-by-side.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
+import type { Warning } from '../contract/surroundings.ts';
 import { judgeBreak, type OtherStates } from '../losses/before-loss.ts';
+import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 import { hasEveryKey, storesOf } from '../points/coverage.ts';
 import { openPack } from '../points/open-pack.ts';
 import { isWhole, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
-import type { Warning } from '../surroundings.ts';
-import type { BackupNamespace, MergedRows } from './merged-rows.ts';
 
 /** A restore warns if the cut that it uses is more than this much older than the rest of the restored data. */
 const BEHIND_MS_MAX = 60_000;

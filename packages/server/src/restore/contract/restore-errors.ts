@@ -1,5 +1,5 @@
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import type { Doubt } from './merge/doubts.ts';
+import type { Doubt } from './doubt.ts';
 
 /** Why a backup cannot be read or restored, with the figures that explain it. */
 export type RestoreRefusal =

@@ -5,12 +5,12 @@ import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import { decompress } from '../../adapters/compression/codings.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
-import { type BackupReading, withMerged } from '../merge/merge-copies.ts';
+import { areLostIn, lossesKnownTo, mayHaveLost } from '../losses/lost-disks.ts';
 import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
 import { mergedBytes } from '../merge/row-table.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 import { lastPoints, type StorePoint } from '../points/restore-point.ts';
-import { areLostIn, lossesKnownTo, mayHaveLost } from './lost-disks.ts';
+import { type BackupReading, withMerged } from './merge-copies.ts';
 
 /*
  * A store can back up eventual writes that it has not replicated yet, and then lose its disk. The cluster reports no loss, since most

@@ -1,6 +1,7 @@
 import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
+import type { Observer, Warning } from '../contract/surroundings.ts';
 import {
   type KnownLoss,
   lossesKnownTo,
@@ -11,12 +12,11 @@ import {
 } from '../losses/lost-disks.ts';
 import { copiesBetween, keepDeleted, onlyInLost } from '../losses/outlived-rows.ts';
 import { noteOverwritten } from '../losses/overwritten-rows.ts';
+import { inferSummaries } from '../merge/earlier-releases.ts';
+import { MergedRows, type Wants } from '../merge/merged-rows.ts';
+import { dropOutdated } from '../merge/outdated-rows.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
 import { pointBefore, type StorePoint } from '../points/restore-point.ts';
-import type { Observer, Warning } from '../surroundings.ts';
-import { inferSummaries } from './earlier-releases.ts';
-import { MergedRows, type Wants } from './merged-rows.ts';
-import { dropOutdated } from './outdated-rows.ts';
-import type { StoreCopy } from './store-copy.ts';
 
 /** What the steps of reading a backup share. */
 export interface BackupReading {

@@ -2,10 +2,17 @@ import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/ba
 import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
-import { isCovered, settingsOf } from '../node/backup/copy-notes.ts';
-import type { BackupListing, Segment } from '../node/backup/listing.ts';
-import type { Backup } from '../ports/backup-target.ts';
-import { noteReplacedDisks } from './losses/replaced-disks.ts';
+import { isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
+import type { BackupListing, Segment } from '../../node/backup/listing.ts';
+import type { Backup } from '../../ports/backup-target.ts';
+import type { Doubt, DoubtReason } from '../contract/doubt.ts';
+import { type RestoreRefusal, RestoreRefused } from '../contract/restore-errors.ts';
+import type { Caveat, Observer, Warning } from '../contract/surroundings.ts';
+import type { BackupNamespace, MergedRows, Wants } from '../merge/merged-rows.ts';
+import { isWriterName, ofOneWriter } from '../points/chosen-writers.ts';
+import { storesOf } from '../points/coverage.ts';
+import { clusterAt, listClusters } from '../points/listed-clusters.ts';
+import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from '../points/restore-point.ts';
 import {
   departedAmong,
   forkedAmong,
@@ -14,18 +21,11 @@ import {
   regressedAmong,
   retiredAmong,
   undoneAmong,
-} from './merge/chosen-copies.ts';
-import { takeFromCuts } from './merge/cut-points.ts';
-import type { Doubt, DoubtReason } from './merge/doubts.ts';
-import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge/merge-copies.ts';
-import type { BackupNamespace, MergedRows, Wants } from './merge/merged-rows.ts';
-import { leadsFrom, timesAfter } from './plan/leads.ts';
-import { isWriterName, ofOneWriter } from './points/chosen-writers.ts';
-import { storesOf } from './points/coverage.ts';
-import { clusterAt, listClusters } from './points/listed-clusters.ts';
-import { absentFrom, lastPoints, momentsIn, openedAt, pointAt, type StorePoint } from './points/restore-point.ts';
-import { type RestoreRefusal, RestoreRefused } from './restore-errors.ts';
-import type { Caveat, Observer, Warning } from './surroundings.ts';
+} from './chosen-copies.ts';
+import { takeFromCuts } from './cut-points.ts';
+import { leadsFrom, timesAfter } from './leads.ts';
+import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge-copies.ts';
+import { noteReplacedDisks } from './replaced-disks.ts';
 
 /*
  * The rule: a restore gives the newest whole state of one history, says what it leaves out for that, and fails only if the backup shows

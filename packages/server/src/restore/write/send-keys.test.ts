@@ -4,7 +4,7 @@ import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-cod
 import { applied, value } from '@meridian/core/consensus/paxos/register.testing';
 import { dot, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
-import type { BackupKey } from './merge/merged-rows.ts';
+import type { BackupKey } from '../merge/merged-rows.ts';
 import { sendKeys } from './send-keys.ts';
 
 async function send(keys: readonly BackupKey[]) {

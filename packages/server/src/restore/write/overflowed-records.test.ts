@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { applied, value } from '@meridian/core/consensus/paxos/register.testing';
 import { overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
 import { expect, it } from 'vitest';
-import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
+import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { withOwnOverflow } from './overflowed-records.ts';
 
 it('takes the idempotency records of the restored keys, also if they come first, and no others', async () => {

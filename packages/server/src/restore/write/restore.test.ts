@@ -4,11 +4,12 @@ import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client
 import type { StoreId } from '@meridian/core/base/ids';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';
-import { SimulatedTarget } from '../../../../test/simulation/ports/simulated-target.ts';
-import { planRestore, type WantedRestore } from './plan/plan-restore.ts';
+import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
+import type { Observer, RestoreCluster, Time, Warning } from '../contract/surroundings.ts';
+import { planRestore } from '../plan/plan-restore.ts';
+import type { WantedRestore } from '../plan/restore-plan.ts';
+import { writeSegment } from '../segments.testing.ts';
 import { type RestoredNamespace, restore } from './restore.ts';
-import { writeSegment } from './segments.testing.ts';
-import type { Observer, RestoreCluster, Time, Warning } from './surroundings.ts';
 
 const AT_MS = 1_767_225_600_000;
 const WHOLE: WantedRestore = { kind: 'namespace', namespace: 'default' };

@@ -6,13 +6,13 @@ import type {
   RestoredRecord,
 } from '@meridian/client/types';
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import type { Pause } from '../bulk/retry-policy.ts';
-import type { LiveKey } from './compare/running-cluster.ts';
-import type { Doubt } from './merge/doubts.ts';
+import type { Pause } from '../../bulk/retry-policy.ts';
+import type { Doubt } from './doubt.ts';
+import type { LiveKey } from './live-key.ts';
 import type { Leads, WayOut } from './restore-errors.ts';
 
 /*
- * What the code in this folder needs from its caller. It opens no connection, reads no clock and prints nothing itself,
+ * What the code in `restore/` needs from its caller. It opens no connection, reads no clock and prints nothing itself,
  * so the command line and a test on simulated time run the same code.
  */
 

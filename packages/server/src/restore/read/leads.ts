@@ -1,10 +1,10 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf, HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
-import type { Doubt, DoubtReason } from '../merge/doubts.ts';
+import type { Doubt, DoubtReason } from '../contract/doubt.ts';
+import type { Leads } from '../contract/restore-errors.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { StorePoint } from '../points/restore-point.ts';
-import type { Leads } from '../restore-errors.ts';
 
 const OF_LOSS = new Set<DoubtReason>([
   'lost-disk',

@@ -1,7 +1,7 @@
 import { hasOverflowed } from '@meridian/core/consensus/paxos/overflowed-requests';
 import { OVERFLOW_RECORD_PREFIX, overflowRecordsOf } from '@meridian/core/consensus/transactions/idempotency-records';
-import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
-import type { BackupKey } from './merge/merged-rows.ts';
+import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
+import type { BackupKey } from '../merge/merged-rows.ts';
 
 /**
  * Yields the records of some keys, with the idempotency records of just these keys. Those of other keys must stay out, or a request

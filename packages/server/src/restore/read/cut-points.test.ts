@@ -9,9 +9,9 @@ import { listBackup } from '../../node/backup/listing.ts';
 import { blocksOf, packOf } from '../../node/backup/pack-file.ts';
 import { layoutOf } from '../../node/cluster.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';
+import type { MergedRows } from '../merge/merged-rows.ts';
 import { range } from '../segments.testing.ts';
 import { takeFromCuts } from './cut-points.ts';
-import type { MergedRows } from './merged-rows.ts';
 
 const AT_MS = Date.UTC(2026, 0, 2);
 

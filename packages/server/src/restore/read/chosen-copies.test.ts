@@ -3,8 +3,8 @@ import type { LayoutDefinition } from '@meridian/core/cluster/definitions/layout
 import { segmentsOf } from '@meridian/core/protocol/backup-names';
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
 import { departedAmong, forkedAmong, retiredAmong } from './chosen-copies.ts';
-import type { StoreCopy } from './store-copy.ts';
 
 const copyOf = (store: string, more: object = {}, atMs = 30) =>
   stub<StoreCopy>({

@@ -1,12 +1,12 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
-import { withRetries } from '../bulk/retry-policy.ts';
+import { withRetries } from '../../bulk/retry-policy.ts';
+import { RestoreInterrupted, RestoreRefused } from '../contract/restore-errors.ts';
+import type { Caveat, Observer, RestoreCluster, Time } from '../contract/surroundings.ts';
+import { awayWarnings } from '../plan/consequences.ts';
+import type { PlannedNamespace, RestorePlan } from '../plan/restore-plan.ts';
+import { restoredSettings } from '../plan/restored-settings.ts';
 import { withOwnOverflow } from './overflowed-records.ts';
-import { awayWarnings } from './plan/consequences.ts';
-import type { PlannedNamespace, RestorePlan } from './plan/plan-restore.ts';
-import { restoredSettings } from './plan/restored-settings.ts';
-import { RestoreInterrupted, RestoreRefused } from './restore-errors.ts';
 import { sendKeys } from './send-keys.ts';
-import type { Caveat, Observer, RestoreCluster, Time } from './surroundings.ts';
 
 /*
  * Every restore, in stages. `plan/plan-restore.ts` runs the first three, which change nothing:

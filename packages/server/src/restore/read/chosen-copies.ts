@@ -5,9 +5,9 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { forksOf } from '../../node/backup/copy-notes.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import { lossesKnownTo } from '../losses/lost-disks.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
 import { storesOf } from '../points/coverage.ts';
 import type { StorePoint } from '../points/restore-point.ts';
-import type { StoreCopy } from './store-copy.ts';
 
 /* Which copies must not be merged with the others. That shows only once they were read. */
 

@@ -1,8 +1,8 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
 import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
-import { inFittingParts } from '../bulk/fitting-parts.ts';
-import { sendChunks } from '../bulk/send-chunks.ts';
-import type { BackupKey } from './merge/merged-rows.ts';
+import { inFittingParts } from '../../bulk/fitting-parts.ts';
+import { sendChunks } from '../../bulk/send-chunks.ts';
+import type { BackupKey } from '../merge/merged-rows.ts';
 
 const CHUNK_RECORDS_MAX = 500;
 /** A chunk is complete as soon as its values have reached this size. */

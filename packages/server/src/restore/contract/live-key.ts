@@ -1,0 +1,14 @@
+import type { BatchResult } from '@meridian/client/types';
+
+/** A value as the JSON of an answer has it. */
+export interface AnsweredValue extends Pick<BatchResult, 'value' | 'contentType' | 'encoding'> {
+  readonly expiresAtMs: number | null;
+}
+
+export interface LiveKey {
+  readonly key: string;
+  /** The winner comes first. */
+  readonly values: readonly AnsweredValue[];
+  /** When the last of the values was written. */
+  readonly writtenMs: number;
+}
