@@ -7,7 +7,7 @@ import {
   BackupTargetError,
   type BackupTargetProblem,
 } from '../../ports/backup-target.ts';
-import { syncDirectories } from '../leveldb/store-directory.ts';
+import { syncDirectories } from '../leveldb/directory/store-directory.ts';
 import { checkObjectName, isObjectName } from './object-name.ts';
 
 /** Holds the objects that are being written. All are in one folder, so that those of a crashed node are found quickly. */

@@ -2,7 +2,7 @@ import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { StoreState } from '../commit-batch.ts';
 import type { LevelBatch } from './level-handle.ts';
-import type { PendingRow } from './pending-rows.ts';
+import type { PendingRow } from './memtable/pending-rows.ts';
 import {
   COUNT_KEY,
   encodeRow,

@@ -13,10 +13,10 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { Batch } from './batch.ts';
-import { CommitLog } from './commit-log.ts';
 import { Database } from './database.ts';
-import { FIGURE_MS } from './disk-space.ts';
+import { FIGURE_MS } from './directory/disk-space.ts';
 import type { EmbeddedStoreOptions } from './embedded-store.ts';
+import { CommitLog } from './log/commit-log.ts';
 import { type FlushLimits, LoggedDatabase } from './logged-database.ts';
 import { openEmbeddedStore } from './open-store.ts';
 

@@ -13,8 +13,8 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { Batch } from './batch.ts';
-import { CommitLog } from './commit-log.ts';
 import { Database } from './database.ts';
+import { CommitLog } from './log/commit-log.ts';
 import { openEmbeddedStore } from './open-store.ts';
 
 /** Texts that no file contains by chance. */

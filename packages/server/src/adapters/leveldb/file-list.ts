@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LevelByteReader } from './damage/byte-reader.ts';
 import { DamageFound } from './damage/damaged-file.ts';
 import { hasRecordBehind, wholeChanges } from './damage/log-records.ts';
-import { isUnreadable, keyOf, type TableSpan, tableName } from './damage/table-file.ts';
 import type { TableSizes } from './damage/table-monitor.ts';
+import { LevelByteReader } from './sstable/byte-reader.ts';
+import { isUnreadable, keyOf, type TableSpan, tableName } from './sstable/table-file.ts';
 
 /** What LevelDB's manifest says. The file `CURRENT` names the manifest. */
 export interface FileList {

@@ -2,7 +2,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { CommitChanges } from '../commit-batch.ts';
 import { Garbage } from './garbage.ts';
-import { emptyState } from './take-over.ts';
+import { emptyState } from './migration/migrate-from-lmdb.ts';
 
 const MIB = 1024 * 1024;
 const ZEROS = new Uint8Array(16 * MIB);

@@ -6,7 +6,6 @@ import { type Store, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
 import { lastWriteOf, ReleasedStore } from '../lmdb/released-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
-import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './commit-log.ts';
 import {
   type DamagedFile,
   DamageFound,
@@ -18,19 +17,20 @@ import {
 import { ACCEPT_FILE, acceptLoss, finishReplacing, isLossAccepted, replaceBySalvage } from './damage/fix-folder.ts';
 import { TableMonitor } from './damage/table-monitor.ts';
 import { Database, type DatabaseLimits, type StoredMetadata, UnknownFormat } from './database.ts';
-import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './disk-space.ts';
+import { DiskSpace, OPEN_BYTES_MIN, RESERVE_BYTES } from './directory/disk-space.ts';
+import { PinnedDirectory } from './directory/pinned-directory.ts';
+import { birthOf, makeDirectory, outliveBirth, syncDirectories, unusedName } from './directory/store-directory.ts';
+import { lockStore } from './directory/store-lock.ts';
 import { EmbeddedStore, type EmbeddedStoreOptions, FULL_CODES, ID_LENGTH } from './embedded-store.ts';
 import { cutDamagedLogs, liveSpans, readFileList } from './file-list.ts';
+import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './log/commit-log.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
+import { PendingRows } from './memtable/pending-rows.ts';
 import { messageOf } from './message-of.ts';
-import { PendingRows } from './pending-rows.ts';
-import { PinnedDirectory } from './pinned-directory.ts';
+import { emptyState, migrateFromLmdb, rowsOf } from './migration/migrate-from-lmdb.ts';
 import { inspectTables } from './repair/inspect-tables.ts';
 import { isOnlyUnrepaired, repairStore } from './repair/repair-store.ts';
-import { birthOf, makeDirectory, outliveBirth, syncDirectories, unusedName } from './store-directory.ts';
-import { lockStore } from './store-lock.ts';
 import { holdsState, type Origin, ROWS_FOLDER } from './stored-form.ts';
-import { emptyState, rowsOf, takeOver } from './take-over.ts';
 import { ensureTestedVersions } from './tested-versions.ts';
 import { type LogCheckpoint, type RoomCheck, writeRows } from './write-rows.ts';
 
@@ -438,7 +438,7 @@ async function begin(
     const isOlder = (await readdir(path)).some((name) => name.startsWith(ASIDE));
     const formerBirth = isOlder ? birth : released.birth;
     const origin = { mark: released.lastCommit, lastWrite: await lastWriteOf(path), formerBirth, birth };
-    const state = await takeOver(database, { released, log: checkpointOf(log), origin, hasRoomFor, onProgress });
+    const state = await migrateFromLmdb(database, { released, log: checkpointOf(log), origin, hasRoomFor, onProgress });
     return { log, state, isNew: false, origin };
   } catch (error) {
     await log.close();

@@ -3,8 +3,8 @@ import { xxh32 } from '@node-rs/xxhash';
 import type { StoredRow } from '../../ports/store.ts';
 import type { KeylessRow } from '../commit-batch.ts';
 import { DamagedRead } from './damage/damaged-file.ts';
-import { ALL_KEYS, overlap, type TableSpan } from './damage/table-file.ts';
 import { SEQUENCE_BYTES, writeSequence } from './key-codec.ts';
+import { ALL_KEYS, overlap, type TableSpan } from './sstable/table-file.ts';
 
 /** The layout of a store in LevelDB: its keys and the encoding of their values. Existing stores depend on all of it. */
 

@@ -2,8 +2,8 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import type { Batch } from './batch.ts';
 import type { Database } from './database.ts';
-import { bytesToWrite } from './disk-space.ts';
-import type { PendingRow, PendingRows } from './pending-rows.ts';
+import { bytesToWrite } from './directory/disk-space.ts';
+import type { PendingRow, PendingRows } from './memtable/pending-rows.ts';
 import type { Head } from './stored-form.ts';
 
 const BATCH = { rows: 16_384, bytes: 4 * 1024 * 1024 };

@@ -5,10 +5,10 @@ import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { open as openLmdb } from 'lmdb';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { allChanges, bytes, key, ORIGIN, position, put } from '../../../../../test/conformance/store/moves.ts';
-import { CommitLog } from '../leveldb/commit-log.ts';
 import { SMALL_LOG, withStore } from '../leveldb/embedded-store.testing.ts';
-import { LogEntryWriter } from '../leveldb/log-entry.ts';
-import { emptyState } from '../leveldb/take-over.ts';
+import { CommitLog } from '../leveldb/log/commit-log.ts';
+import { LogEntryWriter } from '../leveldb/log/log-entry.ts';
+import { emptyState } from '../leveldb/migration/migrate-from-lmdb.ts';
 import { temporaryFolder } from '../temporary-folder.testing.ts';
 
 const ID = 'us-1.released' as StoreId;

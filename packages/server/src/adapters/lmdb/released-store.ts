@@ -5,11 +5,11 @@ import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import type * as lmdb from 'lmdb';
 import { type StoredRow, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
-import { CommitLog, SEGMENT_FILES } from '../leveldb/commit-log.ts';
+import { birthOf, syncDirectories } from '../leveldb/directory/store-directory.ts';
 import { readSequence, SEQUENCE_BYTES } from '../leveldb/key-codec.ts';
-import type { LogEntry } from '../leveldb/log-entry.ts';
+import { CommitLog, SEGMENT_FILES } from '../leveldb/log/commit-log.ts';
+import type { LogEntry } from '../leveldb/log/log-entry.ts';
 import { messageOf } from '../leveldb/message-of.ts';
-import { birthOf, syncDirectories } from '../leveldb/store-directory.ts';
 import { parse } from '../leveldb/stored-form.ts';
 import { checkDataFile, DATA_FILE, LOCK_FILE } from './data-file.ts';
 

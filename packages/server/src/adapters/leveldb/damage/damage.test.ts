@@ -13,8 +13,8 @@ import { systemRandom } from '../../system/system-random.ts';
 import { Database } from '../database.ts';
 import type { EmbeddedStoreOptions } from '../embedded-store.ts';
 import { openEmbeddedStore } from '../open-store.ts';
+import { readIndex, type TableBlock } from '../sstable/table-file.ts';
 import { HEAD_KEY, type StoredHead } from '../stored-form.ts';
-import { readIndex, type TableBlock } from './table-file.ts';
 
 const KEYS = Array.from({ length: 600 }, (_none, at) => `cart-\u00e4${1_000 + at}` as RecordKey);
 const ALL = { rowsMax: 10_000, bytesMax: 1 << 24 };

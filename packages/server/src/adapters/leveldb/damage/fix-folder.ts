@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SALVAGE_NOTE, type Store, salvageIn } from '../../../ports/store.ts';
-import { syncDirectories, unusedName } from '../store-directory.ts';
+import { syncDirectories, unusedName } from '../directory/store-directory.ts';
 import { ROWS_FOLDER } from '../stored-form.ts';
 import { type Salvaged, type SalvageOptions, salvage } from './salvage.ts';
 

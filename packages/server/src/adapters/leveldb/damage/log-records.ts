@@ -1,4 +1,4 @@
-import { checksum } from './checksum.ts';
+import { checksum } from '../sstable/checksum.ts';
 
 // Parses the record format of LevelDB's own log and its manifest: https://github.com/google/leveldb/blob/main/doc/log_format.md
 const BLOCK_BYTES = 32 * 1024;

@@ -3,11 +3,13 @@ import { basename, join } from 'node:path';
 import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { type KeySpan, PROTOCOL_NOTE, SALVAGE_NOTE, type Salvage, salvageIn } from '../../../ports/store.ts';
 import type { StoreState } from '../../commit-batch.ts';
-import { CommitLog, entriesLeftIn, SEGMENT_FILES } from '../commit-log.ts';
 import { Database, type DatabaseLimits, UnknownFormat } from '../database.ts';
-import type { LogEntry } from '../log-entry.ts';
-import { PendingRows } from '../pending-rows.ts';
-import { outliveBirth, syncDirectories } from '../store-directory.ts';
+import { outliveBirth, syncDirectories } from '../directory/store-directory.ts';
+import { CommitLog, entriesLeftIn, SEGMENT_FILES } from '../log/commit-log.ts';
+import type { LogEntry } from '../log/log-entry.ts';
+import { PendingRows } from '../memtable/pending-rows.ts';
+import { emptyState } from '../migration/migrate-from-lmdb.ts';
+import { ALL_KEYS, isIn, overlap, type TableSpan } from '../sstable/table-file.ts';
 import {
   COUNT_KEY,
   FINAL_KEY,
@@ -25,11 +27,9 @@ import {
   STATE_SPANS,
   type StoredHead,
 } from '../stored-form.ts';
-import { emptyState } from '../take-over.ts';
 import { type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
 import { type DamagedFile, DamageFound } from './damaged-file.ts';
 import { type DamageSurvey, survey } from './survey.ts';
-import { ALL_KEYS, isIn, overlap, type TableSpan } from './table-file.ts';
 import { wholeEntries } from './whole-entries.ts';
 
 export interface SalvageOptions {

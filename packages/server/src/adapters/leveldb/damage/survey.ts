@@ -1,8 +1,8 @@
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FileList, readFileList } from '../file-list.ts';
+import { ALL_KEYS, isUnreadable, readIndex, spanOf, type TableSpan, tableName } from '../sstable/table-file.ts';
 import { checkTable, type DamagedFile, DamageFound } from './damaged-file.ts';
-import { ALL_KEYS, isUnreadable, readIndex, spanOf, type TableSpan, tableName } from './table-file.ts';
 import type { ReadableTable } from './whole-entries.ts';
 
 /** The result of verifying all SSTables of a damaged store: which can be read, and which keys are affected. */

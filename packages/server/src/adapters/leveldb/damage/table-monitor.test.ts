@@ -2,7 +2,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
-import { tableName } from './table-file.ts';
+import { tableName } from '../sstable/table-file.ts';
 import { TableMonitor } from './table-monitor.ts';
 
 // The file is no valid table. So the monitor reports it after a compaction has deleted it if, and only if, it has kept the file open.

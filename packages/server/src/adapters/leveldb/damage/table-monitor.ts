@@ -3,10 +3,10 @@ import { type FileHandle, open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openFileFigures } from '../../system/machine-figures.ts';
-import type { DiskSpace } from '../disk-space.ts';
+import type { DiskSpace } from '../directory/disk-space.ts';
 import { SerialQueue } from '../serial-queue.ts';
+import { isUnreadable, tableName } from '../sstable/table-file.ts';
 import { checkTable, type DamagedFile } from './damaged-file.ts';
-import { isUnreadable, tableName } from './table-file.ts';
 
 /** The size in bytes of each live SSTable, by its file number. */
 export type TableSizes = ReadonlyMap<number, number>;

@@ -7,8 +7,8 @@ import { ClassicLevel } from 'classic-level';
 import { expect, it, onTestFinished } from 'vitest';
 import { requireLinux } from '../../../../../../test/support/requirements.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { ALL_KEYS } from '../sstable/table-file.ts';
 import { survey } from './survey.ts';
-import { ALL_KEYS } from './table-file.ts';
 import { wholeEntries } from './whole-entries.ts';
 
 /** Bytes that cannot be compressed, and then a long repetition. */

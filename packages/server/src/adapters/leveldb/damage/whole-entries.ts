@@ -1,6 +1,5 @@
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { DamagedRead } from './damaged-file.ts';
 import {
   entriesIn,
   isIn,
@@ -10,7 +9,8 @@ import {
   readIndex,
   type TableEntry,
   type TableSpan,
-} from './table-file.ts';
+} from '../sstable/table-file.ts';
+import { DamagedRead } from './damaged-file.ts';
 
 /** A table file whose index can be read. */
 export interface ReadableTable {

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { DamagedRead } from '../damage/damaged-file.ts';
-import { type TableSpan, tableName } from '../damage/table-file.ts';
 import { type NewestEntry, newestEntries, type ReadableTable } from '../damage/whole-entries.ts';
 import { readFileList } from '../file-list.ts';
+import { type TableSpan, tableName } from '../sstable/table-file.ts';
 import {
   COUNT_KEY,
   DIGITS,

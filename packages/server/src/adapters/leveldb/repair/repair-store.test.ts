@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { ALL, allChanges, FIRST, LAST, put, seen } from '../../../../../../test/conformance/store/moves.ts';
 import { REPAIRED_NOTE } from '../../../ports/store.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
-import { DiskSpace } from '../disk-space.ts';
+import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { COUNT_KEY, HEAD_KEY, KIND, numberText } from '../stored-form.ts';
 

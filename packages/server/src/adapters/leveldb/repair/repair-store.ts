@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { REPAIRED_NOTE } from '../../../ports/store.ts';
 import { DamageFound, isCorruption } from '../damage/damaged-file.ts';
 import type { Database } from '../database.ts';
-import { bytesToWrite, OPEN_BYTES_MIN } from '../disk-space.ts';
+import { bytesToWrite, OPEN_BYTES_MIN } from '../directory/disk-space.ts';
 import { COUNT_KEY, isKnownFormat, KIND, ROWS_FOLDER } from '../stored-form.ts';
 import { NoRoomForRows, type RoomCheck } from '../write-rows.ts';
 import { type Faults, type Inspection, inspectTables, type OnProgress } from './inspect-tables.ts';

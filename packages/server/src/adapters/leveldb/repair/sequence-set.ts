@@ -1,4 +1,4 @@
-import { firstPlace } from '../first-place.ts';
+import { firstPlace } from '../memtable/first-place.ts';
 
 const PAGE_LENGTH = 4_096;
 

@@ -16,7 +16,7 @@ import {
 import type { Store } from '../../../ports/store.ts';
 import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { TableMonitor } from '../damage/table-monitor.ts';
-import { DiskSpace } from '../disk-space.ts';
+import { DiskSpace } from '../directory/disk-space.ts';
 import { withStore } from '../embedded-store.testing.ts';
 import { LoggedDatabase } from '../logged-database.ts';
 import { RecentPages } from './recent-pages.ts';

@@ -1,4 +1,4 @@
-import { int32At } from '../damage/byte-reader.ts';
+import { int32At } from '../sstable/byte-reader.ts';
 
 /*
  * Asks the Bloom filters that LevelDB writes into each SSTable. The filter block has one filter for each stretch of the file, then their

@@ -9,8 +9,8 @@ import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { SALVAGE_NOTE, type Store, type StoredRow, StoreFailedError, salvageIn } from '../../../ports/store.ts';
 import { systemRandom } from '../../system/system-random.ts';
-import { readIndex, type TableBlock } from '../damage/table-file.ts';
 import { openEmbeddedStore } from '../open-store.ts';
+import { readIndex, type TableBlock } from '../sstable/table-file.ts';
 import { FIRST_KEY, LAST_KEY } from '../stored-form.ts';
 
 const KEYS = Array.from({ length: 400 }, (_none, at) => `account-\u00e4${1_000 + at}` as RecordKey);

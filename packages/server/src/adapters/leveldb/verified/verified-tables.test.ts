@@ -7,8 +7,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { DamagedRead } from '../damage/damaged-file.ts';
-import { type Index, readIndex, tableName } from '../damage/table-file.ts';
 import { liveSpans, readFileList } from '../file-list.ts';
+import { type Index, readIndex, tableName } from '../sstable/table-file.ts';
 import { type KnownTables, VerifiedTables } from './verified-tables.ts';
 
 let folder: string;

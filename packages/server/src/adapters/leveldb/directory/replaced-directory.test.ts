@@ -4,13 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { allChanges, put, remove } from '../../../../../test/conformance/store/moves.ts';
-import { contentsOf } from '../../../../../test/support/directory-contents.ts';
-import { requireLinux } from '../../../../../test/support/requirements.ts';
-import type { Store } from '../../ports/store.ts';
-import { systemRandom } from '../system/system-random.ts';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
-import { withStore } from './embedded-store.testing.ts';
+import { allChanges, put, remove } from '../../../../../../test/conformance/store/moves.ts';
+import { contentsOf } from '../../../../../../test/support/directory-contents.ts';
+import { requireLinux } from '../../../../../../test/support/requirements.ts';
+import type { Store } from '../../../ports/store.ts';
+import { systemRandom } from '../../system/system-random.ts';
+import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { withStore } from '../embedded-store.testing.ts';
 
 /** `mount` hides the directory at `path`, and puts one with data in its place. */
 async function lateVolume() {

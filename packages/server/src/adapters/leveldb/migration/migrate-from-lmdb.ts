@@ -1,11 +1,11 @@
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
-import type { StoreState } from '../commit-batch.ts';
-import type { ReleasedStore } from '../lmdb/released-store.ts';
-import type { Database } from './database.ts';
-import { type LogEntry, stateAfter } from './log-entry.ts';
-import { PendingRows } from './pending-rows.ts';
-import type { Origin } from './stored-form.ts';
-import { type LogCheckpoint, type RoomCheck, RowWriter, writeRows } from './write-rows.ts';
+import type { StoreState } from '../../commit-batch.ts';
+import type { ReleasedStore } from '../../lmdb/released-store.ts';
+import type { Database } from '../database.ts';
+import { type LogEntry, stateAfter } from '../log/log-entry.ts';
+import { PendingRows } from '../memtable/pending-rows.ts';
+import type { Origin } from '../stored-form.ts';
+import { type LogCheckpoint, type RoomCheck, RowWriter, writeRows } from '../write-rows.ts';
 
 export function emptyState(id: StoreId): StoreState {
   return { id, sequence: NO_SEQUENCE, positions: new Map(), notes: new Map() };
@@ -30,7 +30,7 @@ export function rowsOf(entries: readonly LogEntry[], state: StoreState, from = s
   return rows;
 }
 
-export interface TakeOver {
+export interface LmdbMigration {
   readonly released: ReleasedStore;
   readonly log: LogCheckpoint;
   readonly origin: Origin;
@@ -43,9 +43,9 @@ export interface TakeOver {
  * the database counts as empty.
  * @throws NoRoomForRows, or what LevelDB failed with
  */
-export async function takeOver(
+export async function migrateFromLmdb(
   database: Database,
-  { released, log, origin, hasRoomFor, onProgress }: TakeOver,
+  { released, log, origin, hasRoomFor, onProgress }: LmdbMigration,
 ): Promise<StoreState> {
   const { records, state, entries } = released;
   const writer = new RowWriter(database, hasRoomFor);

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
-import { tableName } from './damage/table-file.ts';
+import { temporaryFolder } from '../../temporary-folder.testing.ts';
+import { tableName } from '../sstable/table-file.ts';
 import { FolderSize } from './folder-size.ts';
 
 it.each([

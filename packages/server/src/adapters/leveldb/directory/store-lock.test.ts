@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { lockStore } from './store-lock.ts';
 
 it('names the directory of a store that is in use', () => {

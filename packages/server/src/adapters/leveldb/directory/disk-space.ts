@@ -1,6 +1,6 @@
 import { type StatsFs, statfsSync } from 'node:fs';
-import { StoreFailedError } from '../../ports/store.ts';
-import { messageOf } from './message-of.ts';
+import { StoreFailedError } from '../../../ports/store.ts';
+import { messageOf } from '../message-of.ts';
 
 /**
  * Writes are refused while less than this is free, except those that free space. LevelDB must never meet a full disk, because after a
@@ -50,14 +50,14 @@ export class DiskSpace {
   }
 
   get bytesInAll(): number {
-    const figures = this.#metrics();
-    return figures.blocks * blockBytesOf(figures);
+    const metrics = this.#metrics();
+    return metrics.blocks * blockBytesOf(metrics);
   }
 
   /** Asks the system how many bytes this process may still write, and caches the answer. */
   bytesFree(): number {
-    const figures = this.#metrics();
-    this.#figure = figures.bavail * blockBytesOf(figures);
+    const metrics = this.#metrics();
+    this.#figure = metrics.bavail * blockBytesOf(metrics);
     this.#figureAtMs = performance.now();
     return this.#figure;
   }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { CommitChanges, StoreState } from '../commit-batch.ts';
+import type { CommitChanges, StoreState } from '../../commit-batch.ts';
 import { CommitLog } from './commit-log.ts';
 import { type LogEntry, LogEntryWriter, SECTOR_BYTES, stateAfter } from './log-entry.ts';
 

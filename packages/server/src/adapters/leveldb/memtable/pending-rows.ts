@@ -1,7 +1,7 @@
 import { NO_SEQUENCE, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { deadFromMs } from '@meridian/core/replication/stored-record';
-import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../../ports/dead-place.ts';
-import type { CommitChanges, KeylessRow, StoreState } from '../commit-batch.ts';
+import { compareDeadOrder, type DeadEntry, type DeadOrder } from '../../../ports/dead-place.ts';
+import type { CommitChanges, KeylessRow, StoreState } from '../../commit-batch.ts';
 import { firstPlace } from './first-place.ts';
 import { NO_ROW, RowArena } from './row-arena.ts';
 import { SortedKeys } from './sorted-keys.ts';

@@ -2,7 +2,7 @@ import { constants, existsSync } from 'node:fs';
 import { access, mkdir, open, stat, utimes } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { StoreOpenError } from '../../ports/store.ts';
+import { StoreOpenError } from '../../../ports/store.ts';
 
 /**
  * Creates the directory of a store, and any missing parents. Returns the topmost directory that it created, or `undefined` if all existed.

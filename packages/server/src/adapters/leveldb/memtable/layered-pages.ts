@@ -5,7 +5,7 @@ import {
   type DeadOrder,
   deadPlaceOf,
   parseDeadPlace,
-} from '../../ports/dead-place.ts';
+} from '../../../ports/dead-place.ts';
 import type {
   ChangesPage,
   DeadPage,
@@ -15,12 +15,12 @@ import type {
   RowPage,
   ScanLimits,
   StoredRow,
-} from '../../ports/store.ts';
-import type { KeylessRow } from '../commit-batch.ts';
-import type { Database } from './database.ts';
+} from '../../../ports/store.ts';
+import type { KeylessRow } from '../../commit-batch.ts';
+import type { Database } from '../database.ts';
+import { RowPageBuilder } from '../row-page.ts';
 import { overlaid } from './overlaid.ts';
 import type { PendingRow, PendingRows } from './pending-rows.ts';
-import { RowPageBuilder } from './row-page.ts';
 
 const ROWS_AT_ONCE = 512;
 /** One page examines at most this many entries of the index of dead rows. That takes about 3 ms, even if all of them are stale. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { StoreOpenError } from '../../ports/store.ts';
-import { type FileLock, lockFile } from '../system/file-lock.ts';
+import { StoreOpenError } from '../../../ports/store.ts';
+import { type FileLock, lockFile } from '../../system/file-lock.ts';
 
 const LOCK_FILE = 'owner.lock';
 

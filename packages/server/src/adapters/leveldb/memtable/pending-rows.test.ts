@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
-import type { CommittedRow, KeylessRow, StoreState } from '../commit-batch.ts';
+import type { CommittedRow, KeylessRow, StoreState } from '../../commit-batch.ts';
 import { PendingRows } from './pending-rows.ts';
 
 const START: StoreState = { id: 's.1' as StoreId, sequence: 9 as Sequence, positions: new Map(), notes: new Map() };

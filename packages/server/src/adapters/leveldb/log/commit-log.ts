@@ -2,11 +2,11 @@ import { constants, fdatasync, writeSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { invariant } from '@meridian/core/base/invariant';
-import { StoreOpenError } from '../../ports/store.ts';
-import { DamageFound } from './damage/damaged-file.ts';
-import { isUnreadable } from './damage/table-file.ts';
+import { StoreOpenError } from '../../../ports/store.ts';
+import { DamageFound } from '../damage/damaged-file.ts';
+import { messageOf } from '../message-of.ts';
+import { isUnreadable } from '../sstable/table-file.ts';
 import { decodeEntry, type LogEntry, SECTOR_BYTES, saltOf, toSectors } from './log-entry.ts';
-import { messageOf } from './message-of.ts';
 import { SegmentReader } from './segment-reader.ts';
 
 export const SEGMENT_FILES = ['commits-0.log', 'commits-1.log'] as const;

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { StoreName } from '@meridian/core/base/ids';
 import { expect, it, onTestFinished } from 'vitest';
-import { systemRandom } from '../system/system-random.ts';
-import { openEmbeddedStore } from './open-store.ts';
+import { systemRandom } from '../../system/system-random.ts';
+import { openEmbeddedStore } from '../open-store.ts';
 
 it('keeps the rows of a new store from other users, although LevelDB lets all read its files', async () => {
   const path = mkdtempSync(join(tmpdir(), 'meridian-permissions-'));

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
-import type { CommitChanges, StoreState } from '../commit-batch.ts';
-import { readSequence, SEQUENCE_BYTES, writeSequence, writeText } from './key-codec.ts';
+import type { CommitChanges, StoreState } from '../../commit-batch.ts';
+import { readSequence, SEQUENCE_BYTES, writeSequence, writeText } from '../key-codec.ts';
 
 /**
  * One commit in the write-ahead log. Its header has 24 bytes: a magic number, the CRC-32 of all that follows, the length of the payload,

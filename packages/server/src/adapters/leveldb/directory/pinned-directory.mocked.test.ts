@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryFolder } from '../temporary-folder.testing.ts';
+import { temporaryFolder } from '../../temporary-folder.testing.ts';
 import { PinnedDirectory } from './pinned-directory.ts';
 
 let failure: { readonly below: string; readonly code: string } | undefined;

@@ -1,7 +1,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { tableName } from './damage/table-file.ts';
-import type { TableSizes } from './damage/table-monitor.ts';
+import type { TableSizes } from '../damage/table-monitor.ts';
+import { tableName } from '../sstable/table-file.ts';
 
 /** A store with more SSTables looks at its other files only every `LISTED_MS`, so that a health check costs the same at any size. */
 const FEW_TABLES = 100;
