@@ -33,7 +33,7 @@ import { COMPRESSED_FROM_BYTES } from '@meridian/server/node/store/writes/value-
 import { WAITING_MAX } from '@meridian/server/node/strong/registers/proposing/key-queues';
 import { TRANSACTIONS_WAITING_MAX } from '@meridian/server/node/strong/transactions/transaction-queue';
 import { HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX } from '@meridian/server/observability/history/history';
-import { SEARCHES_MAX } from '@meridian/server/redis/atomic-batch';
+import { SEARCHES_MAX } from '@meridian/server/redis/execution/atomic-batch';
 import { RESP_LIMITS } from '@meridian/server/redis/limits';
 import { describe, expect, it } from 'vitest';
 

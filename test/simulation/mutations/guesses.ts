@@ -57,7 +57,7 @@ export const GUESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the keys that a discarded run of a script has asked for do not count as read',
     edits: [
       {
-        file: 'packages/server/src/redis/atomic-batch.ts',
+        file: 'packages/server/src/redis/execution/atomic-batch.ts',
         find: 'throw new MissingKey(copies.missing);',
         replacement: 'read.push(...copies.missing);\n  throw new MissingKey([]);',
       },

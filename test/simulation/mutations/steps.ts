@@ -51,7 +51,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the commands of a connection take effect in their order',
     edits: [
       {
-        file: 'packages/server/src/redis/command-order.ts',
+        file: 'packages/server/src/redis/execution/command-order.ts',
         find: '#byKey: KeyOrder | undefined;',
         replacement: '#byKey: KeyOrder | undefined = new KeyOrder();',
       },

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeCommand } from '../../../../test/support/resp-client.ts';
 import type { Service } from '../node/service/service.ts';
-import { ReplyOutput } from './output.ts';
+import { WorkingCopy } from './execution/working-copy.ts';
+import { ReplyOutput } from './protocol/output.ts';
 import { holdWrites, openResp } from './resp.testing.ts';
-import { WorkingCopy } from './working-copy.ts';
 
 const KIB = 1024;
 const TOO_LARGE = expect.stringContaining('-VALUE_TOO_LARGE');

@@ -1,9 +1,9 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { WorkQueue } from '../admission/time-slices.ts';
-import { Allowance } from './allowance.ts';
+import { ByteSemaphore } from './byte-semaphore.ts';
 import type { FrontEnd } from './front-end.ts';
 import { LARGE_BYTES } from './limits.ts';
-import { refusal } from './replies.ts';
+import { refusal } from './protocol/replies.ts';
 
 /** Ends an attempt that has to wait for memory. Clients never see it. */
 const NO_MEMORY = new MeridianError('RATE_LIMITED', 'The read waits for memory, and is then repeated.');
@@ -33,14 +33,14 @@ export class Budget {
   /** Set by the connection, which then counts `gatheredBytes` anew, and begins further commands if it may. */
   onChange: (() => void) | undefined;
   readonly #frontEnd: Pick<FrontEnd, 'limits' | 'memory'>;
-  readonly #own: Allowance;
+  readonly #own: ByteSemaphore;
   #unsentBytes = 0;
   #waiting = 0;
 
   constructor(frontEnd: Pick<FrontEnd, 'limits' | 'memory'>) {
     const { workMsMax, connectionBytesMax } = frontEnd.limits;
     this.#frontEnd = frontEnd;
-    this.#own = new Allowance(connectionBytesMax);
+    this.#own = new ByteSemaphore(connectionBytesMax);
     const error = (): Error =>
       refusal(
         'VALUE_TOO_LARGE',

@@ -6,8 +6,8 @@ import { Budget } from './budget.ts';
 import type { Outlet } from './channels/pushes.ts';
 import type { FrontEnd } from './front-end.ts';
 import { Keyspace } from './keyspace.ts';
-import { type Protocol, type RedisError, Refusal, redisErrorOf, refusal } from './replies.ts';
-import { copyOf } from './values.ts';
+import { type Protocol, type RedisError, Refusal, redisErrorOf, refusal } from './protocol/replies.ts';
+import { copyOf } from './protocol/values.ts';
 
 /** The expected size of an answer, until the connection has had one. */
 const FIRST_ANSWER_BYTES = 1024 * 1024;

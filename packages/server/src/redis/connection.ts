@@ -5,11 +5,11 @@ import { TURN_MS, TURN_WRITTEN_BYTES } from '../admission/time-slices.ts';
 import type { Outlet } from './channels/pushes.ts';
 import type { Client } from './client.ts';
 import { dispatch } from './dispatch.ts';
-import type { OutputPart } from './output.ts';
-import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './parser.ts';
-import { type Backlog, Pipeline } from './pipeline.ts';
-import { RedisError, Refusal } from './replies.ts';
-import { answering } from './work.ts';
+import { type Backlog, Pipeline } from './execution/pipeline.ts';
+import { answering } from './execution/work.ts';
+import type { OutputPart } from './protocol/output.ts';
+import { bytesOfCommand, CommandParser, HttpInput, ProtocolError } from './protocol/parser.ts';
+import { RedisError, Refusal } from './protocol/replies.ts';
 
 /** Then other connections have their turn, or earlier if these take long. */
 const COMMANDS_AT_ONCE = 128;

@@ -4,9 +4,9 @@ import type { Client } from './client.ts';
 import { checkWhileSubscribed } from './commands/channels.ts';
 import { commandOf } from './commands/table.ts';
 import { onRefused, queued } from './commands/transactions.ts';
-import type { Pipeline } from './pipeline.ts';
-import { RedisError } from './replies.ts';
-import { ALONE, answering, type CommandWork } from './work.ts';
+import type { Pipeline } from './execution/pipeline.ts';
+import { ALONE, answering, type CommandWork } from './execution/work.ts';
+import { RedisError } from './protocol/replies.ts';
 
 /**
  * What to do for a command that has arrived: its work, or the refusal that an HTTP request would get too. It neither throws nor rejects.

@@ -5,10 +5,10 @@ import type { WallClock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Random } from '../ports/random.ts';
 import type { ScriptEngine } from '../ports/scripts.ts';
-import type { Allowance } from './allowance.ts';
-import type { KeyOrder } from './key-order.ts';
+import type { ByteSemaphore } from './byte-semaphore.ts';
+import type { KeyOrder } from './execution/key-order.ts';
+import type { FairLruCache } from './fair-lru-cache.ts';
 import type { RespLimits } from './limits.ts';
-import type { Remembered } from './remembered.ts';
 import type { Statistics } from './statistics.ts';
 
 /** What all connections of a node's Redis port share. */
@@ -25,11 +25,11 @@ export interface FrontEnd {
   readonly limits: RespLimits;
   readonly pauses: Pauses;
   /** For the large values of running commands. */
-  readonly memory: Allowance;
+  readonly memory: ByteSemaphore;
   /** The key at which each `SCAN` goes on, by its namespace and cursor. */
-  readonly cursors: Remembered;
+  readonly cursors: FairLruCache;
   /** The scripts that clients have loaded, by their namespace and their hash. */
-  readonly scripts: Remembered;
+  readonly scripts: FairLruCache;
   readonly lua: ScriptEngine;
   /** Gives turns to the steps that are looking for keys which they have not named. */
   readonly searches: KeyOrder;

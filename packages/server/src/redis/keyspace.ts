@@ -11,9 +11,9 @@ import type { RequestOptions } from '../node/service/request.ts';
 import type { Service } from '../node/service/service.ts';
 import type { StepOperation } from '../node/service/several-keys.ts';
 import type { Budget, Reserve } from './budget.ts';
+import { WorkingCopy } from './execution/working-copy.ts';
 import type { FrontEnd } from './front-end.ts';
-import { hasCode, RedisError } from './replies.ts';
-import { WorkingCopy } from './working-copy.ts';
+import { hasCode, RedisError } from './protocol/replies.ts';
 
 /** Works on a key in memory. Work that can be long is done in steps. */
 export type OnCopy<Result> = (copy: WorkingCopy, head: AnswerHead) => Result | Coroutine<Result>;

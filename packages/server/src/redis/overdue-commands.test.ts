@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { OVERDUE } from '../admission/request-queue.ts';
 import { Client } from './client.ts';
-import { CommandOrder } from './command-order.ts';
+import { CommandOrder } from './execution/command-order.ts';
 import { openResp } from './resp.testing.ts';
 
 it('refuses only those commands of a pipeline that have waited too long and have not begun', async () => {

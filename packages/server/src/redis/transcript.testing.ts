@@ -2,7 +2,7 @@
 // a reply only has to succeed.
 import { expect } from 'vitest';
 import type { RespClient, RespReply } from '../../../../test/support/resp-client.ts';
-import { lineArguments } from './inline.ts';
+import { lineArguments } from './protocol/inline.ts';
 import { type Opening, openResp } from './resp.testing.ts';
 
 /** The node's time can pass between two commands, so a TTL may be this much shorter than the transcript says. */

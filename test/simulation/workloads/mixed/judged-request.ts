@@ -33,7 +33,7 @@ import { describe, fromBody, NEVER, withoutEmptyObjects } from './oracle/values.
 import { checkRead, keepContext, keepContextsOf, type Moment, seenIn } from './reads.ts';
 import type { Extent, Listener } from './spy.ts';
 
-/** As in `redis/working-copy.ts`. */
+/** As in `redis/execution/working-copy.ts`. */
 const SHORT_TTL_MS = 1_000;
 
 /** A store decides a write of its own. */

@@ -6,17 +6,17 @@ import type { MeridianNode } from '@meridian/server/node/node';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Log } from '@meridian/server/ports/log';
 import type { Random } from '@meridian/server/ports/random';
-import { Allowance } from '@meridian/server/redis/allowance';
+import { ByteSemaphore } from '@meridian/server/redis/byte-semaphore';
 import { Client } from '@meridian/server/redis/client';
 import { dispatch } from '@meridian/server/redis/dispatch';
-import { KeyOrder } from '@meridian/server/redis/key-order';
+import { KeyOrder } from '@meridian/server/redis/execution/key-order';
+import { Pipeline } from '@meridian/server/redis/execution/pipeline';
+import { attempt } from '@meridian/server/redis/execution/work';
+import { FairLruCache } from '@meridian/server/redis/fair-lru-cache';
 import { RESP_LIMITS } from '@meridian/server/redis/limits';
-import { ReplyOutput } from '@meridian/server/redis/output';
-import { Pipeline } from '@meridian/server/redis/pipeline';
-import { Remembered } from '@meridian/server/redis/remembered';
-import { encodeReply, type Single } from '@meridian/server/redis/replies';
+import { ReplyOutput } from '@meridian/server/redis/protocol/output';
+import { encodeReply, type Single } from '@meridian/server/redis/protocol/replies';
 import { Statistics } from '@meridian/server/redis/statistics';
-import { attempt } from '@meridian/server/redis/work';
 import type { FrontEnds, Reply } from './operation.ts';
 
 const SETTINGS = { valueBytesMax: 1024 * 1024, connectionsMax: 1, connectionsPerAddressMax: 1, queueMsMax: 0 };
@@ -65,9 +65,9 @@ export function connectToRedis(
     version: 'simulated',
     limits,
     pauses: NO_PAUSES,
-    memory: new Allowance(limits.workingBytesMax),
-    cursors: new Remembered(limits.cursorsMax),
-    scripts: new Remembered(limits.scriptsMax),
+    memory: new ByteSemaphore(limits.workingBytesMax),
+    cursors: new FairLruCache(limits.cursorsMax),
+    scripts: new FairLruCache(limits.scriptsMax),
     searches: new KeyOrder(),
     refused: new Map(),
     statistics: new Statistics(),

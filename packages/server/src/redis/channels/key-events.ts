@@ -4,8 +4,8 @@ import type { ChannelSink, Subscription, Topic } from '../../node/service/channe
 import type { RequestOptions } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
 import type { KeyEvent, Watch, WatchEvent, WatchSink } from '../../node/service/watch.ts';
-import { unsupported } from '../replies.ts';
-import { binaryOfKey, keyOf, utf8StartOf } from '../values.ts';
+import { unsupported } from '../protocol/replies.ts';
+import { binaryOfKey, keyOf, utf8StartOf } from '../protocol/values.ts';
 
 /** Redis's "keyspace notifications". They are built on a watch, so they report changes that were made in any region. */
 

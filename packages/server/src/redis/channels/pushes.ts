@@ -1,7 +1,7 @@
 import type { Delivery } from '../../node/service/channels.ts';
 import { LARGE_BYTES } from '../limits.ts';
-import { binaryOfBytes, type OutputPart } from '../output.ts';
-import type { Protocol } from '../replies.ts';
+import { binaryOfBytes, type OutputPart } from '../protocol/output.ts';
+import type { Protocol } from '../protocol/replies.ts';
 
 /** The interface for pushing data to a connection, outside the replies to its commands. */
 export interface Outlet {

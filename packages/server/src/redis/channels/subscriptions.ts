@@ -9,8 +9,8 @@ import {
 import { wantedToWatch } from '../../node/service/watch.ts';
 import { type Client, DATABASES, namespaceOf } from '../client.ts';
 import { nameMatcherOf } from '../commands/glob.ts';
-import { hasCode, RedisError, refusal, unsupported } from '../replies.ts';
-import { copyOf } from '../values.ts';
+import { hasCode, RedisError, refusal, unsupported } from '../protocol/replies.ts';
+import { copyOf } from '../protocol/values.ts';
 import { isAboutKeys, KeyEvents, watchedBy } from './key-events.ts';
 import { confirmation, sharedMessages } from './pushes.ts';
 

@@ -3,11 +3,11 @@ import type { Channel, CountRequest } from '../../node/service/channels.ts';
 import { isAboutKeys } from '../channels/key-events.ts';
 import { type Kind, subscriptionsOf } from '../channels/subscriptions.ts';
 import type { Client } from '../client.ts';
-import { ReplyOutput } from '../output.ts';
-import { RedisError, type Reply, refusal, unsupported } from '../replies.ts';
-import { copyOf } from '../values.ts';
-import { alone, answering, type CommandWork } from '../work.ts';
-import type { WorkingCopies } from '../working-copies.ts';
+import { alone, answering, type CommandWork } from '../execution/work.ts';
+import type { WorkingCopies } from '../execution/working-copies.ts';
+import { ReplyOutput } from '../protocol/output.ts';
+import { RedisError, type Reply, refusal, unsupported } from '../protocol/replies.ts';
+import { copyOf } from '../protocol/values.ts';
 import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
 import { globOf, nameMatcherOf } from './glob.ts';
 

@@ -1,11 +1,11 @@
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
-import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
-import { AnswerGathering } from '../gathering.ts';
-import { type Reply, refusal } from '../replies.ts';
-import { atOnceOr, changingAll, keyByKey, reading } from '../work.ts';
-import type { WorkingCopies } from '../working-copies.ts';
-import type { WorkingCopy } from '../working-copy.ts';
+import { inAtomicBatch } from '../execution/atomic-batch.ts';
+import { AnswerGathering } from '../execution/gathering.ts';
+import { atOnceOr, changingAll, keyByKey, reading } from '../execution/work.ts';
+import type { WorkingCopies } from '../execution/working-copies.ts';
+import type { WorkingCopy } from '../execution/working-copy.ts';
+import { type Reply, refusal } from '../protocol/replies.ts';
 import { type Command, type Commands, onKeys, onTwoKeys } from './command.ts';
 import { added } from './hashes.ts';
 

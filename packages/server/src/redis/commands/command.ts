@@ -1,9 +1,9 @@
 import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
+import type { CommandWork } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { RedisError } from '../replies.ts';
-import { keyOf } from '../values.ts';
-import type { CommandWork } from '../work.ts';
+import { RedisError } from '../protocol/replies.ts';
+import { keyOf } from '../protocol/values.ts';
 
 export interface Command {
   /** How many words it has, with its name. Negative: at least so many. */

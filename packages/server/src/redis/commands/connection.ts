@@ -1,9 +1,9 @@
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import { changeLike } from '@meridian/core/cluster/placement/namespace-settings';
 import { type Client, DATABASES } from '../client.ts';
-import { hasCode, OK, RedisError, type Reply, refusal, StatusReply } from '../replies.ts';
-import { copyOf } from '../values.ts';
-import { alone, answering } from '../work.ts';
+import { alone, answering } from '../execution/work.ts';
+import { hasCode, OK, RedisError, type Reply, refusal, StatusReply } from '../protocol/replies.ts';
+import { copyOf } from '../protocol/values.ts';
 import { type Command, type Commands, quoted, syntaxError, withoutKey, wrongArity } from './command.ts';
 import { REDIS_VERSION } from './info.ts';
 import { integerOf } from './numbers.ts';

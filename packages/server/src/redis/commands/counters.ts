@@ -1,8 +1,8 @@
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
+import { type CommandWork, changing } from '../execution/work.ts';
+import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { hasCode, RedisError, type Reply, refusal } from '../replies.ts';
-import { type CommandWork, changing } from '../work.ts';
-import type { WorkingCopy } from '../working-copy.ts';
+import { hasCode, RedisError, type Reply, refusal } from '../protocol/replies.ts';
 import { type Commands, onKey } from './command.ts';
 import { decimalOf, fits64Bits, integerOf, sumOf } from './numbers.ts';
 

@@ -1,11 +1,11 @@
 import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
-import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client, Watched } from '../client.ts';
-import { AnswerGathering } from '../gathering.ts';
-import { hasCode, NO_LIST, RedisError, type Reply } from '../replies.ts';
-import { ALONE, type CommandWork, runAll, runEach } from '../work.ts';
-import type { WorkingCopies } from '../working-copies.ts';
+import { inAtomicBatch } from '../execution/atomic-batch.ts';
+import { AnswerGathering } from '../execution/gathering.ts';
+import { ALONE, type CommandWork, runAll, runEach } from '../execution/work.ts';
+import type { WorkingCopies } from '../execution/working-copies.ts';
+import { hasCode, NO_LIST, RedisError, type Reply } from '../protocol/replies.ts';
 
 /** The commands between `MULTI` and `EXEC`, with their arguments checked. */
 interface Planned {

@@ -1,8 +1,8 @@
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import { Matcher, partsOf, startOf } from '@meridian/core/base/glob';
 import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
-import { refusal } from '../replies.ts';
-import { utf8StartOf } from '../values.ts';
+import { refusal } from '../protocol/replies.ts';
+import { utf8StartOf } from '../protocol/values.ts';
 
 /** A pattern of `SCAN` and `KEYS`. Patterns and names are binary text. */
 export interface Glob {

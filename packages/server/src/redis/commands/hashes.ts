@@ -1,11 +1,11 @@
 import { type Coroutine, eachWithPauses, mapWithPauses, stepsOf } from '@meridian/core/base/coroutine';
 import { amountOfWhole, amountText } from '@meridian/core/record/values/amount';
 import type { Collection } from '@meridian/core/record/values/object-types';
+import { changing, reading } from '../execution/work.ts';
+import type { WorkingCopy } from '../execution/working-copy.ts';
+import type { WorkingFields } from '../execution/working-fields.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { OK, type Reply } from '../replies.ts';
-import { changing, reading } from '../work.ts';
-import type { WorkingCopy } from '../working-copy.ts';
-import type { WorkingFields } from '../working-fields.ts';
+import { OK, type Reply } from '../protocol/replies.ts';
 import { type Command, type Commands, onKey, pairsOf } from './command.ts';
 import { globOf } from './glob.ts';
 import { scanOptionsOf } from './listings.ts';

@@ -1,7 +1,7 @@
 import { DELETE } from '@meridian/core/record/mutation';
+import { type CommandWork, changing, type PlainCommand, reading, together } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { type Reply, StatusReply } from '../replies.ts';
-import { type CommandWork, changing, type PlainCommand, reading, together } from '../work.ts';
+import { type Reply, StatusReply } from '../protocol/replies.ts';
 import { type Command, type Commands, onKey, onKeys } from './command.ts';
 import { MOVES } from './moves.ts';
 

@@ -1,11 +1,11 @@
 import { randomInt } from 'node:crypto';
 import type { ListItem } from '../../node/service/key-values.ts';
 import { type Client, DATABASES, namespaceOf } from '../client.ts';
-import { AnswerGathering } from '../gathering.ts';
+import { AnswerGathering } from '../execution/gathering.ts';
+import { alone } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { OK, partlyDone, RedisError, type Reply, refusal } from '../replies.ts';
-import { binaryOfKey, typeOf } from '../values.ts';
-import { alone } from '../work.ts';
+import { OK, partlyDone, RedisError, type Reply, refusal } from '../protocol/replies.ts';
+import { binaryOfKey, typeOf } from '../protocol/values.ts';
 import { type Commands, quoted, syntaxError, withoutKey } from './command.ts';
 import { checkPattern, type Glob, globOf } from './glob.ts';
 import { integerOf } from './numbers.ts';

@@ -1,11 +1,11 @@
 import { NotAtomic } from '../../node/service/several-keys.ts';
-import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Reserve } from '../budget.ts';
 import type { Client } from '../client.ts';
+import { inAtomicBatch } from '../execution/atomic-batch.ts';
+import { type CommandWork, changingAll } from '../execution/work.ts';
+import type { WorkingCopies } from '../execution/working-copies.ts';
 import { type Keyspace, unless } from '../keyspace.ts';
-import { OK, RedisError, type Reply, unsupported } from '../replies.ts';
-import { type CommandWork, changingAll } from '../work.ts';
-import type { WorkingCopies } from '../working-copies.ts';
+import { OK, RedisError, type Reply, unsupported } from '../protocol/replies.ts';
 import { type Commands, onTwoKeys, syntaxError } from './command.ts';
 import { integerOf } from './numbers.ts';
 

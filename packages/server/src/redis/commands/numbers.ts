@@ -1,6 +1,6 @@
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { type Amount, amountOfDigits } from '@meridian/core/record/values/amount';
-import { RedisError } from '../replies.ts';
+import { RedisError } from '../protocol/replies.ts';
 
 /** Numbers in arguments and values, read as strictly as Redis does. */
 

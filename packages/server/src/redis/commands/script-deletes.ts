@@ -1,11 +1,11 @@
 import { eachWithPauses } from '@meridian/core/base/coroutine';
 import { LARGE_STEP_KEYS_MAX, NotAtomic } from '../../node/service/several-keys.ts';
-import { inAtomicBatch } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
-import { AnswerGathering } from '../gathering.ts';
-import { type CommandAnswer, OK, RedisError, type Reply, refusal } from '../replies.ts';
-import { type CommandWork, runAll } from '../work.ts';
-import type { WorkingCopies } from '../working-copies.ts';
+import { inAtomicBatch } from '../execution/atomic-batch.ts';
+import { AnswerGathering } from '../execution/gathering.ts';
+import { type CommandWork, runAll } from '../execution/work.ts';
+import type { WorkingCopies } from '../execution/working-copies.ts';
+import { type CommandAnswer, OK, RedisError, type Reply, refusal } from '../protocol/replies.ts';
 
 /** What it takes to remember a key, besides its name. */
 const KEY_BYTES = 128;

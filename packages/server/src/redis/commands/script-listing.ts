@@ -1,7 +1,7 @@
 import type { Client } from '../client.ts';
-import type { Reply } from '../replies.ts';
-import { binaryOfKey } from '../values.ts';
-import type { WorkingCopies } from '../working-copies.ts';
+import type { WorkingCopies } from '../execution/working-copies.ts';
+import type { Reply } from '../protocol/replies.ts';
+import { binaryOfKey } from '../protocol/values.ts';
 import { checkPattern, globOf } from './glob.ts';
 import { allKeys, scanOptionsOf } from './listings.ts';
 

@@ -1,10 +1,12 @@
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import { GuessDeclined } from '../../node/service/several-keys.ts';
 import type { Script, ScriptEnd, ScriptHost, ScriptLimit } from '../../ports/scripts.ts';
-import type { OnCopies } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
-import { binaryOfBytes, ReplyOutput } from '../output.ts';
-import { bytesOfCommand, tooLarge } from '../parser.ts';
+import type { OnCopies } from '../execution/atomic-batch.ts';
+import { type CommandWork, runOn } from '../execution/work.ts';
+import { EndOfAttempt, type WorkingCopies } from '../execution/working-copies.ts';
+import { binaryOfBytes, ReplyOutput } from '../protocol/output.ts';
+import { bytesOfCommand, tooLarge } from '../protocol/parser.ts';
 import {
   encodeList,
   encodeReply,
@@ -16,9 +18,7 @@ import {
   type Reply,
   refusal,
   unsupported,
-} from '../replies.ts';
-import { type CommandWork, runOn } from '../work.ts';
-import { EndOfAttempt, type WorkingCopies } from '../working-copies.ts';
+} from '../protocol/replies.ts';
 import { type Command, quoted } from './command.ts';
 import type { ScriptDeletes } from './script-deletes.ts';
 import { listInScript } from './script-listing.ts';

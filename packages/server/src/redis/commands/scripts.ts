@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { type Coroutine, mapWithPauses } from '@meridian/core/base/coroutine';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { inAtomicBatch, type OnCopies } from '../atomic-batch.ts';
 import type { Client } from '../client.ts';
+import { inAtomicBatch, type OnCopies } from '../execution/atomic-batch.ts';
+import { ALONE, answering, type CommandWork } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { tooLarge } from '../parser.ts';
-import { OK, RedisError, type Reply } from '../replies.ts';
-import { copyOf, keyOf } from '../values.ts';
-import { ALONE, answering, type CommandWork } from '../work.ts';
+import { tooLarge } from '../protocol/parser.ts';
+import { OK, RedisError, type Reply } from '../protocol/replies.ts';
+import { copyOf, keyOf } from '../protocol/values.ts';
 import { type Command, type Commands, quoted, withoutKey, wrongArity } from './command.ts';
 import { integerOf } from './numbers.ts';
 import { ScriptDeletes } from './script-deletes.ts';

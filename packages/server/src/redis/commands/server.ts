@@ -1,8 +1,8 @@
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
 import { DATABASES } from '../client.ts';
-import { OK, type Reply, StatusReply } from '../replies.ts';
-import { answering } from '../work.ts';
+import { answering } from '../execution/work.ts';
+import { OK, type Reply, StatusReply } from '../protocol/replies.ts';
 import { type Command, type Commands, withoutKey, wrongArity } from './command.ts';
 import { checkPattern, globOf } from './glob.ts';
 import { info } from './info.ts';

@@ -1,10 +1,10 @@
 import { type Coroutine, eachWithPauses, mapWithPauses } from '@meridian/core/base/coroutine';
+import type { Draws } from '../execution/seeded-random.ts';
+import { type CommandWork, changing, reading } from '../execution/work.ts';
+import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
 import type { RespLimits } from '../limits.ts';
-import { RedisError, type Reply, refusal } from '../replies.ts';
-import type { Draws } from '../seeded-random.ts';
-import { type CommandWork, changing, reading } from '../work.ts';
-import type { WorkingCopy } from '../working-copy.ts';
+import { RedisError, type Reply, refusal } from '../protocol/replies.ts';
 import { COMBINATIONS } from './combinations.ts';
 import { type Commands, onKey, syntaxError } from './command.ts';
 import { globOf } from './glob.ts';

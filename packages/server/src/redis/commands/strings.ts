@@ -1,14 +1,14 @@
 import { mapWithPauses } from '@meridian/core/base/coroutine';
 import type { PutValue, ReadAnswer, UpdateMutation } from '../../node/service/key-values.ts';
 import type { Client } from '../client.ts';
+import { type CommandWork, changing, changingAll, type PlainCommand, reading, together } from '../execution/work.ts';
+import type { WorkingCopies } from '../execution/working-copies.ts';
+import type { WorkingCopy } from '../execution/working-copy.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
-import { tooLarge } from '../parser.ts';
-import { type CommandAnswer, OK, RedisError, type Reply, type Single } from '../replies.ts';
-import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../values.ts';
-import { type CommandWork, changing, changingAll, type PlainCommand, reading, together } from '../work.ts';
-import type { WorkingCopies } from '../working-copies.ts';
-import type { WorkingCopy } from '../working-copy.ts';
+import { tooLarge } from '../protocol/parser.ts';
+import { type CommandAnswer, OK, RedisError, type Reply, type Single } from '../protocol/replies.ts';
+import { keyOf, replyOf, storedForm, typeOf, wrongType } from '../protocol/values.ts';
 import { type Command, type Commands, type KeyWork, onKey, onKeys, pairsOf, syntaxError } from './command.ts';
 import { EXPIRY_UNITS, type Expiry, type ExpiryUnit, endOf, expiryOf, integerOf } from './numbers.ts';
 

@@ -3,13 +3,13 @@ import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import type { Client, MultiTransaction, Watched } from '../client.ts';
+import { alone, answering, type CommandWork, runAll } from '../execution/work.ts';
+import { versionOf } from '../execution/working-copies.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { LARGE_BYTES } from '../limits.ts';
-import { bytesOfCommand, tooLarge } from '../parser.ts';
-import { OK, RedisError, type Reply, refusal, StatusReply, unsupported } from '../replies.ts';
-import { copyOf, keyOf, utf8TextOf } from '../values.ts';
-import { alone, answering, type CommandWork, runAll } from '../work.ts';
-import { versionOf } from '../working-copies.ts';
+import { bytesOfCommand, tooLarge } from '../protocol/parser.ts';
+import { OK, RedisError, type Reply, refusal, StatusReply, unsupported } from '../protocol/replies.ts';
+import { copyOf, keyOf, utf8TextOf } from '../protocol/values.ts';
 import { type Command, type Commands, onKeys, quoted, withoutKey } from './command.ts';
 import { executing } from './exec.ts';
 

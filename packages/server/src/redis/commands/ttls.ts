@@ -1,6 +1,6 @@
-import { RedisError, type Reply } from '../replies.ts';
-import { changing, reading } from '../work.ts';
-import { touchUntil, type WorkingCopy } from '../working-copy.ts';
+import { changing, reading } from '../execution/work.ts';
+import { touchUntil, type WorkingCopy } from '../execution/working-copy.ts';
+import { RedisError, type Reply } from '../protocol/replies.ts';
 import { type Command, type Commands, onKey } from './command.ts';
 import { type ExpiryUnit, endOf, expiryOf } from './numbers.ts';
 

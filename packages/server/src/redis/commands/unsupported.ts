@@ -1,7 +1,7 @@
 import { type Coroutine, stepsOf } from '@meridian/core/base/coroutine';
 import type { Client } from '../client.ts';
-import { RedisError, Refusal, type Reply, unsupported } from '../replies.ts';
-import { answering } from '../work.ts';
+import { answering } from '../execution/work.ts';
+import { RedisError, Refusal, type Reply, unsupported } from '../protocol/replies.ts';
 import { type Command, quoted, withoutKey } from './command.ts';
 
 /** The commands of Redis that Meridian refuses, by the reason. A test compares docs/guide/redis.md with this. */

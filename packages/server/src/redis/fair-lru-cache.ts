@@ -8,7 +8,7 @@ interface Holdings {
  * What the node keeps for its clients between their commands, up to a number of entries and of bytes in their values. When it is full,
  * whoever has most loses the least recently used. So no client can push out the few entries of another.
  */
-export class Remembered {
+export class FairLruCache {
   readonly #countMax: number;
   readonly #bytesMax: number;
   #bytes = 0;

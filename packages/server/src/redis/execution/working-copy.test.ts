@@ -1,6 +1,6 @@
 import { completed } from '@meridian/core/base/coroutine';
 import { expect, it } from 'vitest';
-import type { SeenValue } from '../node/service/key-values.ts';
+import type { SeenValue } from '../../node/service/key-values.ts';
 import { WorkingCopy } from './working-copy.ts';
 
 const NOW_MS = 1_000_000;

@@ -1,7 +1,7 @@
 import { type Coroutine, Pace } from '@meridian/core/base/coroutine';
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
-import { NotAtomic } from '../node/service/several-keys.ts';
-import { LARGE_BYTES } from './limits.ts';
+import { NotAtomic } from '../../node/service/several-keys.ts';
+import { LARGE_BYTES } from '../limits.ts';
 import { ReplyOutput } from './output.ts';
 
 /** A short word of the server, such as `OK`. */

@@ -1,7 +1,7 @@
 import type { Coroutine } from '@meridian/core/base/coroutine';
-import type { Client } from './client.ts';
-import { ReplyOutput } from './output.ts';
-import { encodeList, isList, type RedisError, type Reply, refusal, type Single } from './replies.ts';
+import type { Client } from '../client.ts';
+import { ReplyOutput } from '../protocol/output.ts';
+import { encodeList, isList, type RedisError, type Reply, refusal, type Single } from '../protocol/replies.ts';
 
 /** Counts what one answer holds while it is put together: for the limit on answers, and for that on the memory of all connections. */
 export class AnswerGathering {

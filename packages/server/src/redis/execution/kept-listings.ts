@@ -1,4 +1,4 @@
-import { LARGE_STEP_KEYS_MAX } from '../node/service/several-keys.ts';
+import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 
 /**
  * What a script has listed in earlier attempts. If each attempt listed anew, a script that uses all matching keys would never finish while

@@ -1,5 +1,5 @@
-/** Bytes that may be in use at once. Those who want more wait, and get them in the order in which they asked. */
-export class Allowance {
+/** Limits the bytes that are in use at once. Callers that exceed the limit wait in FIFO order. */
+export class ByteSemaphore {
   readonly #bytesMax: number;
   #bytes = 0;
   readonly #waiting: { readonly bytes: number; readonly enter: () => void }[] = [];

@@ -1,19 +1,19 @@
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
-import type { ReadAnswer } from '../node/service/key-values.ts';
+import type { ReadAnswer } from '../../node/service/key-values.ts';
 import {
   type KeysUpdated,
   type KeyUpdated,
   LARGE_STEP_KEYS_MAX,
   NotAtomic,
   STEP_BYTES_MAX,
-} from '../node/service/several-keys.ts';
-import type { Reserve } from './budget.ts';
-import type { Client } from './client.ts';
+} from '../../node/service/several-keys.ts';
+import type { Reserve } from '../budget.ts';
+import type { Client } from '../client.ts';
+import { type Keyspace, writtenBytesOf } from '../keyspace.ts';
+import { hasCode, type Reply, refusal } from '../protocol/replies.ts';
 import { KeptListings } from './kept-listings.ts';
-import { type Keyspace, writtenBytesOf } from './keyspace.ts';
-import { hasCode, type Reply, refusal } from './replies.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { EndOfAttempt, MissingKey, WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';

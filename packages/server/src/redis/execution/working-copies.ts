@@ -1,4 +1,4 @@
-import type { AnswerHead, ReadAnswer } from '../node/service/key-values.ts';
+import type { AnswerHead, ReadAnswer } from '../../node/service/key-values.ts';
 import type { KeptListings } from './kept-listings.ts';
 import type { Draws } from './seeded-random.ts';
 import type { WorkingCopy } from './working-copy.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { LARGE_STEP_KEYS_MAX } from '../node/service/several-keys.ts';
+import { LARGE_STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import { KeptListings } from './kept-listings.ts';
 
 it('answers a question as it did the first time, until its room is used up', async () => {

@@ -1,9 +1,9 @@
 import { hashedPartOf } from '@meridian/core/base/hash-tag';
-import { OVERDUE, overloaded } from '../admission/request-queue.ts';
-import type { Client } from './client.ts';
+import { OVERDUE, overloaded } from '../../admission/request-queue.ts';
+import type { Client } from '../client.ts';
+import type { Single } from '../protocol/replies.ts';
 import { type CommandRunOutcome, runLengthOf, runTogether } from './command-run.ts';
 import { KeyOrder } from './key-order.ts';
-import type { Single } from './replies.ts';
 import { attempt, type CommandWork, type EncodedAnswer } from './work.ts';
 
 /** A command that waits for earlier ones, or for later ones to share a run with. */

@@ -1,12 +1,9 @@
 import { type Coroutine, eachWithPauses, stepsOf } from '@meridian/core/base/coroutine';
-import type { ReadAnswer, WriteAnswer } from '../node/service/key-values.ts';
-import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
-import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
-import type { Client } from './client.ts';
-import { AnswerGathering, encoded } from './gathering.ts';
-import { KeyOrder } from './key-order.ts';
-import type { Keyspace } from './keyspace.ts';
-import { ReplyOutput } from './output.ts';
+import type { ReadAnswer, WriteAnswer } from '../../node/service/key-values.ts';
+import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
+import type { Client } from '../client.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { ReplyOutput } from '../protocol/output.ts';
 import {
   bytesOf,
   type CommandAnswer,
@@ -17,7 +14,10 @@ import {
   type Reply,
   type Single,
   unsupported,
-} from './replies.ts';
+} from '../protocol/replies.ts';
+import { inAtomicBatch, mayGoKeyByKey, type OnCopies } from './atomic-batch.ts';
+import { AnswerGathering, encoded } from './gathering.ts';
+import { KeyOrder } from './key-order.ts';
 import { EndOfAttempt, type WorkingCopies } from './working-copies.ts';
 import type { WorkingCopy } from './working-copy.ts';
 

@@ -1,4 +1,4 @@
-import type { WorkQueue } from '../admission/time-slices.ts';
+import type { WorkQueue } from '../../admission/time-slices.ts';
 
 /** Runs tasks on the same key one after another, and all others side by side. */
 export class KeyOrder {

@@ -4,11 +4,11 @@ import { FIELD_ENTRIES_MAX } from '@meridian/core/record/legacy/field-map';
 import { DELETE } from '@meridian/core/record/mutation';
 import { type Amount, amountText } from '@meridian/core/record/values/amount';
 import type { Collection } from '@meridian/core/record/values/object-types';
-import type { PutValue, SeenValue, Updated } from '../node/service/key-values.ts';
-import type { RespLimits } from './limits.ts';
-import { tooLarge } from './parser.ts';
-import { RedisError, refusal } from './replies.ts';
-import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from './values.ts';
+import type { PutValue, SeenValue, Updated } from '../../node/service/key-values.ts';
+import type { RespLimits } from '../limits.ts';
+import { tooLarge } from '../protocol/parser.ts';
+import { RedisError, refusal } from '../protocol/replies.ts';
+import { binaryOf, copyOf, replyOf, storedForm, typeOf, type ValueType, wrongType } from '../protocol/values.ts';
 import { canCount, WorkingFields } from './working-fields.ts';
 
 /**

@@ -5,7 +5,7 @@ import { type Amount, amountOf, bodyOfAmount, isInRange } from '@meridian/core/r
 import { jsonOfEntry, quotedOfBinary } from '@meridian/core/record/values/collection-text';
 import { JSON_NULL, objectOfMembers } from '@meridian/core/record/values/json-members';
 import type { Collection } from '@meridian/core/record/values/object-types';
-import { tooLarge } from './parser.ts';
+import { tooLarge } from '../protocol/parser.ts';
 
 /** What the commands have made of one entry. */
 interface Entry {

@@ -1,6 +1,6 @@
 import { unitAt } from '@meridian/core/base/key-map';
+import type { RespLimits } from '../limits.ts';
 import { lineArguments } from './inline.ts';
-import type { RespLimits } from './limits.ts';
 import { RedisError, refusal } from './replies.ts';
 
 /** Input after which nobody can tell where the next command begins. The connection must end. */

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import { type Collection, collectionOf } from '@meridian/core/record/values/object-types';
-import { checkKey, KEY_BYTES_MAX } from '../admission/check-key.ts';
-import type { SeenValue } from '../node/service/key-values.ts';
-import { LARGE_BYTES } from './limits.ts';
+import { checkKey, KEY_BYTES_MAX } from '../../admission/check-key.ts';
+import type { SeenValue } from '../../node/service/key-values.ts';
+import { LARGE_BYTES } from '../limits.ts';
 import { binaryOfBytes } from './output.ts';
 import { RedisError, refusal } from './replies.ts';
 

@@ -1,5 +1,5 @@
 import { scrambled } from '@meridian/core/record/values/digests';
-import type { Random } from '../ports/random.ts';
+import type { Random } from '../../ports/random.ts';
 
 export type Draws = Pick<Random, 'uint32'>;
 

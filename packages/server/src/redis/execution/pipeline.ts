@@ -1,8 +1,8 @@
 import { appended } from '@meridian/core/base/appended';
-import type { Client } from './client.ts';
+import type { Client } from '../client.ts';
+import { ReplyOutput } from '../protocol/output.ts';
+import { bytesOf, encodeReply, type Single } from '../protocol/replies.ts';
 import { CommandOrder, type WaitingCommand } from './command-order.ts';
-import { ReplyOutput } from './output.ts';
-import { bytesOf, encodeReply, type Single } from './replies.ts';
 import { attempt, type CommandWork, type EncodedAnswer, isAlone } from './work.ts';
 
 /** The place of a command among the answers. */

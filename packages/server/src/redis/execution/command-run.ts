@@ -3,13 +3,13 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { KeyMap } from '@meridian/core/base/key-map';
-import type { ReadAnswer } from '../node/service/key-values.ts';
-import { type Outcome, resultOf } from '../node/service/outcome.ts';
-import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../node/service/several-keys.ts';
+import type { ReadAnswer } from '../../node/service/key-values.ts';
+import { type Outcome, resultOf } from '../../node/service/outcome.ts';
+import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
+import type { Client } from '../client.ts';
+import { hasCode, RedisError, Refusal, type Reply, refusal, type Single } from '../protocol/replies.ts';
 import { inAtomicBatch } from './atomic-batch.ts';
-import type { Client } from './client.ts';
 import { AnswerGathering } from './gathering.ts';
-import { hasCode, RedisError, Refusal, type Reply, refusal, type Single } from './replies.ts';
 import { type CommandWork, type PlainCommand, runEach } from './work.ts';
 import type { WorkingCopies } from './working-copies.ts';
 

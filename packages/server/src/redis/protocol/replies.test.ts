@@ -2,9 +2,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ERRORS, type ErrorCode, MeridianError } from '@meridian/core/base/errors';
 import { describe, expect, it } from 'vitest';
-import { NotAtomic } from '../node/service/several-keys.ts';
+import { NotAtomic } from '../../node/service/several-keys.ts';
+import { openResp } from '../resp.testing.ts';
 import { redisErrorOf } from './replies.ts';
-import { openResp } from './resp.testing.ts';
 
 /** phpredis returns `false` for these, and throws for all others. */
 const HIDDEN = /^(?:ERR|NOSCRIPT|NOQUORUM|NOGOODSLAVE|WRONGTYPE|BUSYGROUP|NOGROUP)/;
@@ -21,9 +21,10 @@ describe("Meridian's own errors", () => {
   });
 
   it('are not given the word ERR by any command', () => {
-    const hiding = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
+    const frontEnd = join(import.meta.dirname, '..');
+    const hiding = readdirSync(frontEnd, { recursive: true, encoding: 'utf8' })
       .filter((file) => /(?<!\.test)\.ts$/.test(file))
-      .flatMap((file) => readFileSync(join(import.meta.dirname, file), 'utf8').match(/['"`]ERR .*/g) ?? [])
+      .flatMap((file) => readFileSync(join(frontEnd, file), 'utf8').match(/['"`]ERR .*/g) ?? [])
       .filter((line) => line.includes('Meridian') || CODES.some((code) => line.includes(code)));
     expect(hiding).toEqual([]);
   });

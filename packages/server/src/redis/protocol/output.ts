@@ -1,4 +1,4 @@
-import { LARGE_BYTES } from './limits.ts';
+import { LARGE_BYTES } from '../limits.ts';
 
 /** Short values are copied here to be decoded, which is cheaper than a `Buffer` for each. */
 const scratch = Buffer.alloc(1024);

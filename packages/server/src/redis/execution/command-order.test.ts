@@ -1,9 +1,9 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { sha256 } from '../adapters/system/sha256.ts';
-import { NotAtomic } from '../node/service/several-keys.ts';
-import { holdWrites, openResp } from './resp.testing.ts';
+import { sha256 } from '../../adapters/system/sha256.ts';
+import { NotAtomic } from '../../node/service/several-keys.ts';
+import { holdWrites, openResp } from '../resp.testing.ts';
 
 const ADMIN = { requestId: 'test', level: 'eventual', timeoutMs: 60_000 } as const;
 const beginning = (text: string) => expect.stringMatching(`^${text}`);

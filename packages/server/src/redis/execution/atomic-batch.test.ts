@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { describe, expect, it, vi } from 'vitest';
-import { openResp } from './resp.testing.ts';
+import { openResp } from '../resp.testing.ts';
 
 const ADMIN = { requestId: 'test', level: 'eventual', timeoutMs: 60_000 } as const;
 const times = <Item>(count: number, make: (at: number) => Item) => Array.from({ length: count }, (_, at) => make(at));
