@@ -3,8 +3,8 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { deriveKey } from '@meridian/server/adapters/system/derive-key';
 import { FrameReader } from '@meridian/server/adapters/tcp/frame-reader';
-import { dialerHandshake } from '@meridian/server/adapters/tcp/handshake';
-import { NONCE_CHARS } from '@meridian/server/adapters/tcp/handshake-frames';
+import { dialerHandshake } from '@meridian/server/adapters/tcp/handshake/handshake';
+import { NONCE_CHARS } from '@meridian/server/adapters/tcp/handshake/handshake-frames';
 import { systemRandom } from './system-random.ts';
 
 export interface Claims {

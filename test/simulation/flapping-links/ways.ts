@@ -1,9 +1,9 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { Dialer } from '@meridian/server/adapters/tcp/dialer';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
-import { OtherWays } from '@meridian/server/adapters/tcp/other-ways';
 import type { PeerConnection } from '@meridian/server/adapters/tcp/peer-connection';
 import type { PeerLink } from '@meridian/server/adapters/tcp/peer-link';
+import { RouteFailover } from '@meridian/server/adapters/tcp/routing/route-failover';
 import { PING_MS } from '@meridian/server/node/runtime/limits';
 import { ProcessClock, type VirtualTime } from '../ports/virtual-time.ts';
 
@@ -83,14 +83,14 @@ export class DialingNode {
   constructor(time: VirtualTime, direct: Way, relayed: Way) {
     this.#time = time;
     this.#ways = { direct, relayed };
-    new OtherWays({
+    new RouteFailover({
       clock: new ProcessClock(time, 0),
       limits: TCP_LIMITS,
       dialers: () => [this.#dialer],
       linkTo: () => this.link as PeerLink | undefined,
       relaysTo: () => [RELAY],
       connect: (_dialer, via, isNeeded, onEnd) => void this.#connectMain(via, isNeeded).then(onEnd),
-      connectTrial: (_node, via, onEnd) =>
+      connectProbe: (_node, via, onEnd) =>
         void this.#connect(via).then((connection) => onEnd(connection as PeerConnection | undefined)),
     }).start();
     this.#ping();

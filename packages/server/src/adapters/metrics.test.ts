@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import { CacheCounters, cacheMetrics } from './cache/metrics.ts';
 import { newCounters, postgresMetrics } from './postgres/metrics.ts';
-import { compressionMetric, noFigures, peerMetrics } from './tcp/metrics.ts';
+import { compressionMetric, emptyMetrics, peerMetrics } from './tcp/metrics.ts';
 
 /** The values above 0, by the name of the counter and its labels, or else by that of the gauge. */
 function shown(metrics: readonly AdapterMetric[]) {
@@ -14,7 +14,7 @@ function shown(metrics: readonly AdapterMetric[]) {
 
 describe('monitoring shows the present figures', () => {
   it('of the links to peers', () => {
-    const figures = { ...noFigures(), bytesIn: 1, bytesOut: 2 };
+    const figures = { ...emptyMetrics(), bytesIn: 1, bytesOut: 2 };
     const metrics = peerMetrics(() => figures);
     const peers = ['a', 'b'].map((node) => ({ node: node as NodeName, region: 'eu' }));
     figures.rejected.secret = 3;

@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
 import { cacheMetrics } from '../adapters/cache/metrics.ts';
 import { newCounters, postgresMetrics } from '../adapters/postgres/metrics.ts';
-import { compressionMetric, noFigures, peerMetrics } from '../adapters/tcp/metrics.ts';
+import { compressionMetric, emptyMetrics, peerMetrics } from '../adapters/tcp/metrics.ts';
 import type { MeridianNode } from '../node/node.ts';
 import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import { Metrics } from './metrics.ts';
@@ -23,13 +23,13 @@ const cacheCounts = {
   breakerOpened: 12,
 } as const;
 const tcpFigures = () => ({
-  ...noFigures(),
+  ...emptyMetrics(),
   bytesIn: 70,
   links: new Map([
     ['eu-1' as NodeName, { bytesWritten: 900, bytesSaved: 600 }],
     ['us-2' as NodeName, { bytesWritten: 50, bytesSaved: 10 }],
   ]),
-  rejected: { ...noFigures().rejected, 'wrong-node': 3 },
+  rejected: { ...emptyMetrics().rejected, 'wrong-node': 3 },
 });
 const peers = [
   { node: 'eu-1' as NodeName, region: 'eu-central' },

@@ -6,9 +6,9 @@ import { deriveKey } from '../system/derive-key.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { Connector } from './connector.ts';
-import { NONCE_CHARS } from './handshake-frames.ts';
+import { NONCE_CHARS } from './handshake/handshake-frames.ts';
 import { TCP_LIMITS } from './limits.ts';
-import { noFigures } from './metrics.ts';
+import { emptyMetrics } from './metrics.ts';
 import type { ConnectionParts } from './peer-connection.ts';
 import type { TcpOptions } from './tcp-transport.ts';
 import { VERSIONS } from './transports.testing.ts';
@@ -39,7 +39,7 @@ async function detourWith(options: Partial<Record<NodeName, Partial<TcpOptions>>
   const [relay, peer] = [await start(C), await start(B)];
   await expect.poll(() => relay.isUp(B)).toBe(true);
   const owner = { onClosed() {}, onPartialMessage() {} } as unknown as ConnectionParts['owner'];
-  const parts = { clock: systemClock, limits: LIMITS, figures: noFigures(), isFar: () => false, owner };
+  const parts = { clock: systemClock, limits: LIMITS, metrics: emptyMetrics(), isFar: () => false, owner };
   const connector = new Connector(parts, () => ({ ...SELF, nonce: systemRandom.id(NONCE_CHARS) }), undefined);
   const stopAt = (node: NodeName) => ({
     address: { node, host: '127.0.0.1', port: network.ports.get(node)! },

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
-import { type DialerHandshake, type DialPurpose, dialerHandshake, type HandshakeSelf } from './handshake.ts';
+import { type DialerHandshake, type DialPurpose, dialerHandshake, type HandshakeSelf } from './handshake/handshake.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
 import { type ConnectionOwner, type ConnectionParts, PeerConnection } from './peer-connection.ts';
 

@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { splitAddress } from './address.ts';
 import { Dialer, isSameList, refusalOf } from './dialer.ts';
-import { PEER_REFUSED } from './handshake.ts';
+import { PEER_REFUSED } from './handshake/handshake.ts';
 import { TCP_LIMITS } from './limits.ts';
 
 const NODE = 'b' as NodeName;
@@ -28,7 +28,7 @@ describe('a dialer', () => {
     expect(lastedMs.map((nowMs) => dialer.nextPauseMs(nowMs, TCP_LIMITS, RANDOM))).toEqual([
       50, 100, 200, 375, 375, 50,
     ]);
-    expect(new Dialer(NODE, [], true).nextPauseMs(0, TCP_LIMITS, RANDOM)).toBe(TCP_LIMITS.probeMs);
+    expect(new Dialer(NODE, [], true).nextPauseMs(0, TCP_LIMITS, RANDOM)).toBe(TCP_LIMITS.passiveDialMs);
   });
 
   it('notices any change of the addresses, except of their order', () => {

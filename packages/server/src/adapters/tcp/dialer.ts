@@ -4,7 +4,7 @@ import type { CancelTimer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { ConnectionRefusal } from '../../ports/transport.ts';
 import type { Address } from './address.ts';
-import { PEER_REFUSED } from './handshake.ts';
+import { PEER_REFUSED } from './handshake/handshake.ts';
 import type { TcpLimits } from './limits.ts';
 import type { Rejection } from './metrics.ts';
 import type { PeerConnection } from './peer-connection.ts';
@@ -17,10 +17,10 @@ export interface TcpPeer extends Address {
 export class Dialer {
   readonly node: NodeName;
   /**
-   * The peer has the smaller name, so it is the one to connect. This node only probes it while it does not: the peer ends every such
+   * The peer has the smaller name, so it is the one to connect. This node only dials it while it does not: the peer ends every such
    * handshake, but its reason tells whether it refuses this node. A peer that does not know this node would never connect to say so.
    */
-  readonly isProbe: boolean;
+  readonly isPassive: boolean;
   /** Tried in turn until one of them is the peer's. The first is the one to try next. */
   addresses: readonly TcpPeer[];
   failures = 0;
@@ -32,24 +32,24 @@ export class Dialer {
   refusal: string | undefined;
   /** Since when the peer has refused this node, because another one of its name is connected. */
   secondSinceMs: number | undefined;
-  /** A connection is being made on a way that has passed its trial. No other attempt may take its place. */
+  /** A connection is being made on a route that has passed its probe. No other attempt may take its place. */
   isMoving = false;
   cancelRetry: CancelTimer | undefined;
   /** Reasons already logged since the peer was last connected, so that each is logged once. */
   readonly loggedReasons = new Set<string>();
 
-  constructor(node: NodeName, addresses: readonly TcpPeer[], isProbe: boolean) {
+  constructor(node: NodeName, addresses: readonly TcpPeer[], isPassive: boolean) {
     this.node = node;
-    this.isProbe = isProbe;
+    this.isPassive = isPassive;
     this.addresses = addresses;
   }
 
   /** After a connection or an attempt has ended: chooses the address of the next attempt, and returns the pause before it. */
   nextPauseMs(nowMs: number, limits: TcpLimits, random: Random): number {
-    const { settledMs, backoffMinMs, backoffMaxMs, probeMs } = limits;
+    const { settledMs, backoffMinMs, backoffMaxMs, passiveDialMs } = limits;
     if (this.provedAtMs === undefined) this.addresses = [...this.addresses.slice(1), ...this.addresses.slice(0, 1)];
     else if (nowMs - this.provedAtMs >= settledMs) this.failures = 0;
-    return this.isProbe ? probeMs : jitteredBackoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
+    return this.isPassive ? passiveDialMs : jitteredBackoffMs(this.failures++, backoffMinMs, backoffMaxMs, random);
   }
 }
 

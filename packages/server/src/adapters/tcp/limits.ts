@@ -49,7 +49,7 @@ export interface TcpLimits {
    * A node that has waited this long for a peer to connect asks that peer whether it would be accepted. Peers that can connect do so
    * sooner, and a new node has the answer before it says that it is ready.
    */
-  readonly probeMs: number;
+  readonly passiveDialMs: number;
   /** After a connection that lasted this long, the next pause is the shortest again. */
   readonly settledMs: number;
 }
@@ -71,6 +71,6 @@ export const TCP_LIMITS: TcpLimits = {
   unprovedMax: 64,
   backoffMinMs: 100,
   backoffMaxMs: 750,
-  probeMs: 2_000,
+  passiveDialMs: 2_000,
   settledMs: 5_000,
 };

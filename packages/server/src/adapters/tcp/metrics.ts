@@ -29,9 +29,9 @@ export interface LinkMetrics {
 }
 
 /** Counted since the start of the transport. Bytes include handshakes. */
-export type TcpMetrics = ReturnType<typeof noFigures>;
+export type TcpMetrics = ReturnType<typeof emptyMetrics>;
 
-export function noFigures() {
+export function emptyMetrics() {
   return {
     framesIn: 0,
     framesOut: 0,
@@ -74,11 +74,11 @@ const COUNTERS: Readonly<Record<Counted, readonly [gauge: string, counter: strin
 };
 
 export function peerMetrics(metrics: () => TcpMetrics): readonly AdapterMetric[] {
-  const counted = Object.entries(COUNTERS).map(([figure, [gauge, counter, help]]) => ({
+  const counted = Object.entries(COUNTERS).map(([metric, [gauge, counter, help]]) => ({
     gauge,
     counter,
     help,
-    read: () => metrics()[figure as Counted],
+    read: () => metrics()[metric as Counted],
   }));
   const rejections = REJECTIONS.map((reason) => ({
     gauge: `peer_rejected_${reason.replaceAll('-', '_')}`,

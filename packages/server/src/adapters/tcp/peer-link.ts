@@ -1,7 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Message } from '@meridian/core/protocol/messages';
 import type { Lane } from '../../ports/transport.ts';
-import type { Purpose } from './handshake-frames.ts';
+import type { Purpose } from './handshake/handshake-frames.ts';
 import { messageBytesAtMost } from './message-size.ts';
 import type { PeerConnection } from './peer-connection.ts';
 

@@ -11,7 +11,7 @@ import { freeBasePort } from '../../../../../test/support/free-ports.ts';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
 import type { ConnectionRefusal } from '../../ports/transport.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { encodeHello, encodeRefusal, NONCE_CHARS } from './handshake-frames.ts';
+import { encodeHello, encodeRefusal, NONCE_CHARS } from './handshake/handshake-frames.ts';
 import type { TcpOptions } from './tcp-transport.ts';
 import { A, B, framed, lastStep, pause, Stranger, TestTransports, until, VERSIONS } from './transports.testing.ts';
 
@@ -542,11 +542,11 @@ describe('the tcp transport', () => {
       expect(b.listener.messages.map(({ message }) => idOf(message))).toEqual([1]);
     });
 
-    /** Starts a node that probes often, and collects what it is told of refusals. */
+    /** Starts a node that makes frequent passive dials, and collects what it is told of refusals. */
     async function startRefused(node: NodeName, change: Partial<TcpOptions> = {}) {
       const refusals: (ConnectionRefusal | undefined)[] = [];
       const onRefused = (_node: NodeName, refusal: ConnectionRefusal | undefined) => refusals.push(refusal);
-      return { ...(await start(node, { limits: { probeMs: 10 }, ...change }, { onRefused })), refusals };
+      return { ...(await start(node, { limits: { passiveDialMs: 10 }, ...change }, { onRefused })), refusals };
     }
 
     describe.each([

@@ -19,9 +19,9 @@ import type {
 import { deriveKey } from '../system/derive-key.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
 import { type Address, splitAddress } from './address.ts';
-import { askVersions } from './ask-versions.ts';
 import { Connector, type DialTarget, dial } from './connector.ts';
 import { Dialer, isSameList, isSamePlace, refusalOf, type TcpPeer } from './dialer.ts';
+import { askVersions } from './handshake/ask-versions.ts';
 import {
   dialerHandshake,
   type HandshakeSelf,
@@ -29,16 +29,16 @@ import {
   isDialer,
   listenerHandshake,
   secondNode,
-} from './handshake.ts';
-import { checkName, NONCE_CHARS, type Purpose } from './handshake-frames.ts';
+} from './handshake/handshake.ts';
+import { checkName, NONCE_CHARS, type Purpose } from './handshake/handshake-frames.ts';
+import { addressIn, oldestOfMost } from './handshake/oldest-of-most.ts';
 import { SOCKET_OPTIONS, TCP_LIMITS, type TcpLimits } from './limits.ts';
-import { noFigures, type Rejection, type TcpMetrics } from './metrics.ts';
-import { addressIn, oldestOfMost } from './oldest-of-most.ts';
-import { OtherWays } from './other-ways.ts';
+import { emptyMetrics, type Rejection, type TcpMetrics } from './metrics.ts';
 import { type ConnectionParts, PeerConnection } from './peer-connection.ts';
 import { PeerLink } from './peer-link.ts';
 import { RateLimitedLog } from './rate-limited-log.ts';
-import { Relays } from './relays.ts';
+import { Relays } from './routing/relays.ts';
+import { RouteFailover } from './routing/route-failover.ts';
 
 export interface TcpOptions {
   readonly cluster: string;
@@ -89,13 +89,13 @@ class TcpNode implements TcpTransport {
   readonly #limits: TcpLimits;
   readonly #key: Uint8Array;
   readonly #otherKeys: readonly Uint8Array[];
-  readonly #figures = noFigures();
+  readonly #metrics = emptyMetrics();
   readonly #parts: ConnectionParts;
   readonly #limitedLog: RateLimitedLog;
   readonly #dialers = new Map<NodeName, Dialer>();
   readonly #live = new Map<NodeName, PeerLink>();
   readonly #connector: Connector;
-  readonly #otherWays: OtherWays;
+  readonly #failover: RouteFailover;
   readonly #relays: Relays;
   /** See `Purpose`. */
   readonly #session: string;
@@ -104,8 +104,8 @@ class TcpNode implements TcpTransport {
   /** Incoming connections without a proof, oldest first. */
   readonly #unproved = new Set<PeerConnection>();
   readonly #open = new Set<PeerConnection>();
-  /** The latest incoming trial of each peer and way. The end of one that has failed may never arrive here. */
-  readonly #trials = new Map<string, PeerConnection>();
+  /** The latest incoming probe of each peer and route. The end of one that has failed may never arrive here. */
+  readonly #probes = new Map<string, PeerConnection>();
   #server: Server | undefined;
   #handler: TransportHandler | undefined;
   #isListening = false;
@@ -125,7 +125,7 @@ class TcpNode implements TcpTransport {
     this.#parts = {
       clock: options.clock,
       limits: this.#limits,
-      figures: this.#figures,
+      metrics: this.#metrics,
       isFar: (node) => this.#regionOf(node) !== this.#regionOf(options.node),
       owner: {
         onClaimed: (connection, peer, decide) => this.#claimed(connection, peer, decide),
@@ -141,15 +141,15 @@ class TcpNode implements TcpTransport {
     };
     this.#session = options.random.id(SESSION_CHARS);
     this.#connector = new Connector(this.#parts, (isSecure) => this.#self(isSecure), options.tls);
-    this.#relays = new Relays(this.#limits, this.#figures);
-    this.#otherWays = new OtherWays({
+    this.#relays = new Relays(this.#limits, this.#metrics);
+    this.#failover = new RouteFailover({
       clock: options.clock,
       limits: this.#limits,
       dialers: () => this.#dialers.values(),
       linkTo: (node) => this.#live.get(node),
       relaysTo: (node) => this.#relaysTo(node),
       connect: (...attempt) => this.#connectAnew(...attempt),
-      connectTrial: (...attempt) => this.#connectTrial(...attempt),
+      connectProbe: (...attempt) => this.#connectProbe(...attempt),
     });
     this.#connectTo(options.peers);
   }
@@ -168,7 +168,7 @@ class TcpNode implements TcpTransport {
       this.#options.log.error({ code: code ?? name }, 'the server for other nodes has failed'),
     );
     this.#isListening = true;
-    this.#otherWays.start();
+    this.#failover.start();
     for (const dialer of this.#dialers.values()) this.#begin(dialer);
   }
 
@@ -181,7 +181,7 @@ class TcpNode implements TcpTransport {
   }
 
   #handlerOf({ purpose }: PeerConnection): TransportHandler | undefined {
-    return purpose?.kind === 'trial' ? undefined : this.#handler;
+    return purpose?.kind === 'probe' ? undefined : this.#handler;
   }
 
   #regionOf(node: NodeName): RegionName {
@@ -209,15 +209,15 @@ class TcpNode implements TcpTransport {
   /** Connects at once, or gives a peer that is to connect the time for it. */
   #begin(dialer: Dialer): void {
     dialer.cancelRetry?.();
-    if (!dialer.isProbe) this.#dial(dialer);
+    if (!dialer.isPassive) this.#dial(dialer);
     else if (!this.#isStopping)
-      dialer.cancelRetry = this.#options.clock.timer(this.#limits.probeMs, () => this.#dial(dialer));
+      dialer.cancelRetry = this.#options.clock.timer(this.#limits.passiveDialMs, () => this.#dial(dialer));
   }
 
   /** Its connection is not closed here, because it may still carry messages. */
   #forget(dialer: Dialer): void {
     this.#dialers.delete(dialer.node);
-    this.#otherWays.forget(dialer);
+    this.#failover.forget(dialer);
     dialer.cancelRetry?.();
     if (dialer.provedAtMs === undefined) dialer.connection?.close('it is not in the layout any more');
   }
@@ -235,7 +235,7 @@ class TcpNode implements TcpTransport {
   async stop(): Promise<void> {
     this.#isStopping = true;
     for (const dialer of this.#dialers.values()) dialer.cancelRetry?.();
-    for (const part of [this.#otherWays, this.#connector, this.#relays]) part.stop();
+    for (const part of [this.#failover, this.#connector, this.#relays]) part.stop();
     const server = this.#server;
     const serverClosed = server?.listening ? new Promise((done) => server.close(done)) : undefined;
     this.#options.tls?.port.closeUnfinished();
@@ -248,7 +248,7 @@ class TcpNode implements TcpTransport {
 
   send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
     const isTaken = this.#live.get(to)?.send(message, lane) ?? false;
-    if (!isTaken) this.#figures.sendsRefused++;
+    if (!isTaken) this.#metrics.sendsRefused++;
     return isTaken;
   }
 
@@ -262,7 +262,7 @@ class TcpNode implements TcpTransport {
 
   isFailing(node: NodeName): boolean {
     const dialer = this.#dialers.get(node);
-    return dialer !== undefined && this.#otherWays.isFailing(dialer);
+    return dialer !== undefined && this.#failover.isFailing(dialer);
   }
 
   requireVersion(version: number): void {
@@ -288,7 +288,7 @@ class TcpNode implements TcpTransport {
   }
 
   metrics(): TcpMetrics {
-    return { ...this.#figures, rejected: { ...this.#figures.rejected } };
+    return { ...this.#metrics, rejected: { ...this.#metrics.rejected } };
   }
 
   #self(isSecure: boolean): HandshakeSelf {
@@ -328,7 +328,7 @@ class TcpNode implements TcpTransport {
   }
 
   #dial(dialer: Dialer): void {
-    if (this.#isStopping || this.#live.has(dialer.node) || (dialer.isProbe && dialer.connection)) return;
+    if (this.#isStopping || this.#live.has(dialer.node) || (dialer.isPassive && dialer.connection)) return;
     if (dialer.isMoving) {
       dialer.cancelRetry = this.#options.clock.timer(this.#limits.backoffMinMs, () => this.#dial(dialer));
       return;
@@ -373,8 +373,8 @@ class TcpNode implements TcpTransport {
     });
   }
 
-  #connectTrial(peer: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void {
-    const purpose = { kind: 'trial', session: this.#session, number: 0, other: via ?? '' } as const;
+  #connectProbe(peer: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void {
+    const purpose = { kind: 'probe', session: this.#session, number: 0, other: via ?? '' } as const;
     this.#connector.connect({
       ...(this.#stopAt(peer) as DialTarget),
       relay: via && this.#stopAt(via),
@@ -461,10 +461,10 @@ class TcpNode implements TcpTransport {
     const link = this.#live.get(peer);
     const former = link?.main;
     const isOfFormer = purpose !== undefined && purpose.session === former?.purpose?.session;
-    const isWayAllowed = (): boolean => !purpose?.other || this.#mayRelay(purpose.other as NodeName, peer);
+    const isRouteAllowed = (): boolean => !purpose?.other || this.#mayRelay(purpose.other as NodeName, peer);
     const isWanted = {
-      main: () => !this.#isOutdated(connection, peer) && isWayAllowed(),
-      trial: () => (!former || isOfFormer) && isWayAllowed(),
+      main: () => !this.#isOutdated(connection, peer) && isRouteAllowed(),
+      probe: () => (!former || isOfFormer) && isRouteAllowed(),
       bulk: () => link?.awaits(purpose as Purpose),
       relay: () => this.#mayCarry(peer, purpose?.other as NodeName),
     }[purpose?.kind ?? 'main']();
@@ -484,10 +484,10 @@ class TcpNode implements TcpTransport {
   #proved(connection: PeerConnection, peer: NodeName, version: number): void {
     this.#unproved.delete(connection);
     const { purpose } = connection;
-    if (purpose?.kind === 'trial') {
-      const way = `${peer} ${purpose.other}`;
-      this.#trials.get(way)?.close('the next trial has begun');
-      this.#trials.set(way, connection);
+    if (purpose?.kind === 'probe') {
+      const route = `${peer} ${purpose.other}`;
+      this.#probes.get(route)?.close('the next probe has begun');
+      this.#probes.set(route, connection);
       return;
     }
     if (purpose?.kind === 'bulk') {
@@ -496,7 +496,7 @@ class TcpNode implements TcpTransport {
     }
     const dialer = this.#dialers.get(peer);
     if (dialer) {
-      if (!dialer.isProbe) dialer.provedAtMs = this.#options.clock.monotonicMs();
+      if (!dialer.isPassive) dialer.provedAtMs = this.#options.clock.monotonicMs();
       dialer.secondSinceMs = undefined;
       this.#noteRefusal(dialer, undefined);
       dialer.loggedReasons.clear();
@@ -506,8 +506,8 @@ class TcpNode implements TcpTransport {
     const link = new PeerLink(connection, this.#limits.bytesBufferedMax);
     this.#live.set(peer, link);
     if (purpose?.session === this.#session) this.#connectBulk(peer, link, purpose);
-    this.#figures.connects++;
-    if (this.#wasUp.has(peer)) this.#figures.reconnects++;
+    this.#metrics.connects++;
+    if (this.#wasUp.has(peer)) this.#metrics.reconnects++;
     this.#wasUp.add(peer);
     this.#options.log.info({ peer, remote: connection.remote, ...(link.via && { via: link.via }) }, 'peer is up');
     this.#handler?.onUp(peer, version);
@@ -525,7 +525,7 @@ class TcpNode implements TcpTransport {
   #closed(connection: PeerConnection, reason: string, blamed: Rejection | undefined): void {
     this.#unproved.delete(connection);
     void connection.closed().then(() => this.#open.delete(connection));
-    if (connection.purpose?.kind === 'trial') return;
+    if (connection.purpose?.kind === 'probe') return;
     const dialer = this.#dialerOf(connection);
     const { peer, remote } = connection;
     const link = peer && this.#live.get(peer);
@@ -533,11 +533,11 @@ class TcpNode implements TcpTransport {
       if (link?.bulk === connection) link.main.finishSoon(reason, blamed);
       return;
     }
-    // A probe that ends for its direction has found nothing wrong. Nor is a timeout of a connection that this node made the peer's fault.
-    const isFine = blamed === 'wrong-direction' || (dialer?.isProbe === true && this.#live.has(dialer.node));
+    // A passive dial that ends for its direction has found nothing wrong. Nor is a timeout of a connection that this node made the peer's fault.
+    const isFine = blamed === 'wrong-direction' || (dialer?.isPassive === true && this.#live.has(dialer.node));
     const rejection = isFine || (dialer && blamed === 'timeout') ? undefined : blamed;
-    if (rejection) this.#figures.rejected[rejection]++;
-    else if (blamed === 'wrong-direction' && !dialer) this.#figures.rejected[blamed]++;
+    if (rejection) this.#metrics.rejected[rejection]++;
+    else if (blamed === 'wrong-direction' && !dialer) this.#metrics.rejected[blamed]++;
     const wasUp = peer !== undefined && link?.main === connection;
     if (wasUp) {
       this.#live.delete(peer);
@@ -563,8 +563,8 @@ class TcpNode implements TcpTransport {
       this.#retry(dialer);
     }
     if (!wasUp) return;
-    const probe = this.#dialers.get(peer);
-    if (probe?.isProbe) this.#begin(probe);
+    const known = this.#dialers.get(peer);
+    if (known?.isPassive) this.#begin(known);
     this.#handler?.onDown(peer, reason);
   }
 

@@ -7,8 +7,8 @@ import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-n
 import type { SpokenVersions, TransportHandler } from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { dialerHandshake, type HandshakeStep } from './handshake.ts';
-import { NONCE_CHARS } from './handshake-frames.ts';
+import { dialerHandshake, type HandshakeStep } from './handshake/handshake.ts';
+import { NONCE_CHARS } from './handshake/handshake-frames.ts';
 import type { TcpOptions, TcpTransport } from './tcp-transport.ts';
 
 export const A = 'a' as NodeName;

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
-import type { SpokenVersions } from '../../ports/transport.ts';
+import type { SpokenVersions } from '../../../ports/transport.ts';
 
 /** A nonce has this many letters and digits, which is 201 bits. */
 export const NONCE_CHARS = 39;
@@ -36,17 +36,17 @@ export interface Hello {
   readonly offersTls: boolean;
 }
 
-const PURPOSES = ['main', 'bulk', 'relay', 'trial'] as const;
+const PURPOSES = ['main', 'bulk', 'relay', 'probe'] as const;
 
 /** What a connection is for. The dialer says so with its proof. */
 export interface Purpose {
-  /** `relay` asks the listener to pass all further bytes on to the node `other`. A `trial` carries only echoes. */
+  /** `relay` asks the listener to pass all further bytes on to the node `other`. A `probe` carries only echoes. */
   readonly kind: (typeof PURPOSES)[number];
   /** A random id of the dialer's process. By it the listener tells a new connection of its peer from a second node with that name. */
   readonly session: string;
   /** Of two main connections of a process, the one with the higher number stays. A bulk connection has the number of its main one. */
   readonly number: number;
-  /** For a main connection or a trial, the node that carries it. It is empty if there is none. */
+  /** For a main connection or a probe, the node that carries it. It is empty if there is none. */
   readonly other: string;
 }
 

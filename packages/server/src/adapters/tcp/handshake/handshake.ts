@@ -2,7 +2,8 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
-import type { SpokenVersions } from '../../ports/transport.ts';
+import type { SpokenVersions } from '../../../ports/transport.ts';
+import type { Rejection } from '../metrics.ts';
 import {
   decodeHandshakeFrame,
   encodeHello,
@@ -15,7 +16,6 @@ import {
   type RefusalReason,
   writePurpose,
 } from './handshake-frames.ts';
-import type { Rejection } from './metrics.ts';
 
 /** What this node contributes to a handshake. */
 export interface HandshakeSelf {
@@ -170,7 +170,7 @@ function admit(
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose?.kind === 'relay')
     return { kind: 'proved', peer, version: newestOfBoth(self, hello), purpose, reply: proof() };
-  // This is a probe (`Dialer.isProbe`), which no node sends while it is connected.
+  // This is a passive dial (`Dialer.isPassive`), which no node makes while it is connected.
   const former = self.connectedAt?.(peer);
   if (former !== undefined) return secondNode(self, peer, former);
   return refusing(self, 'wrong-direction', `${quoted(peer)} has the larger name, so it must not connect`);

@@ -11,12 +11,12 @@ import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { ANSWER, ANSWER_FIELD, PONG } from '@meridian/core/protocol/messages';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../test/conformance/transport.ts';
-import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
-import { Authority } from '../../../../../test/support/certificates.ts';
-import type { Lane } from '../../ports/transport.ts';
-import { openPeerTls } from '../tls/peer-tls.testing.ts';
-import type { TcpOptions } from './tcp-transport.ts';
+import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../../test/conformance/transport.ts';
+import { KeptLog, TcpNetwork } from '../../../../../../test/conformance/transport-networks.ts';
+import { Authority } from '../../../../../../test/support/certificates.ts';
+import type { Lane } from '../../../ports/transport.ts';
+import { openPeerTls } from '../../tls/peer-tls.testing.ts';
+import type { TcpOptions } from '../tcp-transport.ts';
 
 const { until, pause } = realTime;
 const REDIAL_MS = 200;
@@ -73,7 +73,7 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
         port: self === A && node === B ? firewall.port : port,
       })),
       regionOf: (node) => node as string as RegionName,
-      // Only the ways under test can replace a silent connection in time.
+      // Only the routes under test can replace a silent connection in time.
       limits: { redialMs: REDIAL_MS, silentMs: 600_000 },
       ...optionsOf(self),
     });

@@ -1,22 +1,22 @@
 import { randomBytes } from 'node:crypto';
-import type { PeerConnection } from './peer-connection.ts';
+import type { PeerConnection } from '../peer-connection.ts';
 
 /** More than the largest packet, and less than TCP sends before its first acknowledgement. Compression cannot shorten it. */
 const LARGE = randomBytes(10 * 1024);
-/** An echo is late if it is still missing at the second look. At the third a new connection is made, because TCP repeats ever more rarely. */
-const ECHO_LOOKS = { late: 2, lost: 3 };
+/** An echo is late if it is still missing at the second tick. At the third a new connection is made, because TCP repeats ever more rarely. */
+const ECHO_TICKS = { late: 2, lost: 3 };
 
-/** Tests one way to a peer, on a connection that carries nothing else: large data crosses in both directions, once for each look. */
-export class Trial {
+/** Tests one route to a peer, on a connection that carries nothing else: large data crosses in both directions, once for each tick. */
+export class RouteProbe {
   readonly #connect: (onEnd: (connection?: PeerConnection) => void) => void;
   #connection: PeerConnection | undefined;
   #isConnecting = false;
   #isStopped = false;
   #hasDelivered = false;
   #asked = 0;
-  #waitedLooks = 0;
-  /** For how many looks all echoes have come in time, counted from the first one. */
-  goodLooks = 0;
+  #waitedTicks = 0;
+  /** For how many ticks all echoes have come in time, counted from the first one. */
+  goodTicks = 0;
   /** How many of its connections have failed, or could not be made. */
   failures = 0;
 
@@ -24,33 +24,33 @@ export class Trial {
     this.#connect = connect;
   }
 
-  /** Whether an echo was missing at the last look. */
+  /** Whether an echo was missing at the last tick. */
   get isWaiting(): boolean {
-    return this.#waitedLooks > 0;
+    return this.#waitedTicks > 0;
   }
 
-  /** Whether the way does not deliver at present. It is false until the first result. */
+  /** Whether the route does not deliver at present. It is false until the first result. */
   get isFailing(): boolean {
-    return this.goodLooks === 0 && (this.#hasDelivered || this.failures > 0);
+    return this.goodTicks === 0 && (this.#hasDelivered || this.failures > 0);
   }
 
-  look(): void {
+  tick(): void {
     const connection = this.#connection;
     if (connection?.isClosed) this.#fail();
     else if (connection?.echoes === this.#asked) {
-      this.goodLooks += this.goodLooks === 0 ? 1 : 1 + this.#waitedLooks;
+      this.goodTicks += this.goodTicks === 0 ? 1 : 1 + this.#waitedTicks;
       this.#hasDelivered = true;
       this.#ask(connection);
     } else if (connection) {
-      if (++this.#waitedLooks >= ECHO_LOOKS.late) this.goodLooks = 0;
-      if (this.#waitedLooks >= ECHO_LOOKS.lost) this.#fail();
+      if (++this.#waitedTicks >= ECHO_TICKS.late) this.goodTicks = 0;
+      if (this.#waitedTicks >= ECHO_TICKS.lost) this.#fail();
     }
     if (!this.#connection && !this.#isConnecting) this.#begin();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#connection?.close('its trial is over');
+    this.#connection?.close('its probe is over');
   }
 
   #begin(): void {
@@ -66,14 +66,14 @@ export class Trial {
 
   #ask(connection: PeerConnection): void {
     this.#asked = connection.echoes + 1;
-    this.#waitedLooks = 0;
+    this.#waitedTicks = 0;
     connection.askForEcho(LARGE);
   }
 
   #fail(): void {
-    this.#connection?.close('its trial has failed');
+    this.#connection?.close('its probe has failed');
     this.#connection = undefined;
-    this.goodLooks = 0;
+    this.goodTicks = 0;
     this.failures += 1;
   }
 }

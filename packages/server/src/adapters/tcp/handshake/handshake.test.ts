@@ -3,8 +3,8 @@ import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { deriveKey } from '../system/derive-key.ts';
-import { systemRandom } from '../system/system-random.ts';
+import { deriveKey } from '../../system/derive-key.ts';
+import { systemRandom } from '../../system/system-random.ts';
 import { dialerHandshake, type HandshakeSelf, type HandshakeStep, listenerHandshake } from './handshake.ts';
 import { encodeHello, encodeProof, encodeRefusal, NONCE_CHARS } from './handshake-frames.ts';
 

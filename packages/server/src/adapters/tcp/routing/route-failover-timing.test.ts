@@ -1,14 +1,14 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { systemClock } from '../system/system-clock.ts';
-import { Dialer } from './dialer.ts';
-import { TCP_LIMITS } from './limits.ts';
-import { OtherWays } from './other-ways.ts';
-import type { PeerLink } from './peer-link.ts';
+import { systemClock } from '../../system/system-clock.ts';
+import { Dialer } from '../dialer.ts';
+import { TCP_LIMITS } from '../limits.ts';
+import type { PeerLink } from '../peer-link.ts';
+import { RouteFailover } from './route-failover.ts';
 
 type Peer = 'well' | 'idle' | 'silent' | 'deaf' | 'down' | 'refusing';
 
-/** The attempts to connect in eight seconds, none of which succeeds, each with its way and its second. */
+/** The attempts to connect in eight seconds, none of which succeeds, each with its route and its second. */
 function attemptsFor(peer: Peer, via?: string): string {
   vi.useFakeTimers({ now: 0 });
   onTestFinished(() => void vi.useRealTimers());
@@ -20,7 +20,7 @@ function attemptsFor(peer: Peer, via?: string): string {
     isAwaitingData: peer !== 'idle',
   });
   const attempts: string[] = [];
-  const ways = new OtherWays({
+  const routes = new RouteFailover({
     clock: systemClock,
     limits: TCP_LIMITS,
     dialers: () => [dialer],
@@ -30,16 +30,16 @@ function attemptsFor(peer: Peer, via?: string): string {
       if (isNeeded()) attempts.push(`${relay ?? 'direct'} ${Date.now() / 1_000}`);
       onEnd();
     },
-    connectTrial: (_node, _via, onEnd) => onEnd(),
+    connectProbe: (_node, _via, onEnd) => onEnd(),
   });
-  ways.start();
+  routes.start();
   vi.advanceTimersByTime(8_000);
-  ways.stop();
+  routes.stop();
   expect(vi.getTimerCount()).toBe(0);
   return attempts.join(', ');
 }
 
-describe('other ways to a peer whose trials all fail', () => {
+describe('other routes to a peer whose probes all fail', () => {
   it.each(['well', 'idle', 'refusing'] as const)('are not tried if it is %s', (peer) => {
     expect(attemptsFor(peer)).toBe('');
   });

@@ -1,22 +1,22 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { CancelTimer, Clock } from '../../ports/clock.ts';
-import type { Dialer } from './dialer.ts';
-import type { TcpLimits } from './limits.ts';
-import type { PeerConnection } from './peer-connection.ts';
-import type { PeerLink } from './peer-link.ts';
-import { Trial } from './trial.ts';
-import { WayChoice } from './way-choice.ts';
+import type { CancelTimer, Clock } from '../../../ports/clock.ts';
+import type { Dialer } from '../dialer.ts';
+import type { TcpLimits } from '../limits.ts';
+import type { PeerConnection } from '../peer-connection.ts';
+import type { PeerLink } from '../peer-link.ts';
+import { RouteChoice } from './route-choice.ts';
+import { RouteProbe } from './route-probe.ts';
 
-/** Time is counted in looks, so that a process that was paused does not blame its peers. There are so many in `redialMs`. */
-const LOOKS = 4;
-/** A relay is tried after so many looks without a sign of life. By then a new direct connection would have been made. */
-const RELAY_AFTER_LOOKS = 7;
-/** A peer that speaks but answers no ping for so many looks does not hear this node. A full link may delay an answer by seconds. */
-const DEAF_AFTER_LOOKS = 10;
+/** Time is counted in ticks, so that a process that was paused does not blame its peers. There are this many in `redialMs`. */
+const TICKS = 4;
+/** A relay is tried after this many ticks without a sign of life. By then a new direct connection would have been made. */
+const RELAY_AFTER_TICKS = 7;
+/** A peer that speaks but answers no ping for this many ticks does not hear this node. A full link may delay an answer by seconds. */
+const DEAF_AFTER_TICKS = 10;
 /** The pauses after an attempt. A relay that cannot help says so at once, and the next one may. */
-const PAUSE_LOOKS = { direct: 4, relay: 1, afterAllRelays: 6 };
+const PAUSE_TICKS = { direct: 4, relay: 1, afterAllRelays: 6 };
 
-export interface OtherWaysParts {
+export interface RouteFailoverParts {
   readonly clock: Clock;
   readonly limits: TcpLimits;
   dialers(): Iterable<Dialer>;
@@ -26,48 +26,48 @@ export interface OtherWaysParts {
   /** Makes a new main connection in place of the present one, unless `isNeeded` says no by then. Calls `onEnd` in either case. */
   connect(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void;
   /** Makes a connection that carries only echoes. `onEnd` gets none if that fails. */
-  connectTrial(node: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void;
+  connectProbe(node: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void;
 }
 
-interface Way {
-  /** Looks until the next attempt. It is infinite while one is under way. */
+interface Route {
+  /** Ticks until the next attempt. It is infinite while one is under way. */
   pause: number;
 }
 
 interface Trouble {
-  /** For how many looks the peer has been silent or down. */
-  looks: number;
+  /** For how many ticks the peer has been silent or down. */
+  ticks: number;
   heard: number | undefined;
   pongs: number | undefined;
-  /** In how many looks since its last pong the peer has sent something else. */
-  unansweredLooks: number;
+  /** In how many ticks since its last pong the peer has sent something else. */
+  unansweredTicks: number;
   wasRelayed: boolean;
   relaysTried: number;
-  readonly direct: Way;
-  readonly relayed: Way;
+  readonly direct: Route;
+  readonly relayed: Route;
   /** Made with the first connection. */
-  choice?: WayChoice;
+  choice?: RouteChoice;
 }
 
 /**
- * Finds another way to a peer that this node is to connect to:
+ * Finds another route to a peer that this node is to connect to:
  * - If its connection is silent in either direction, it dials again while the old one is still open. A firewall may have forgotten that one.
  * - If that does not help, or there is no connection, it asks a third node to carry one.
- * - If a way works only in part, or the direct link is back, it moves to the way that `WayChoice` names.
+ * - If a route works only in part, or the direct link is back, it moves to the route that `RouteChoice` names.
  */
-export class OtherWays {
-  readonly #parts: OtherWaysParts;
+export class RouteFailover {
+  readonly #parts: RouteFailoverParts;
   readonly #troubles = new WeakMap<Dialer, Trouble>();
   #cancelTimer: CancelTimer = () => {};
 
-  constructor(parts: OtherWaysParts) {
+  constructor(parts: RouteFailoverParts) {
     this.#parts = parts;
   }
 
   start(): void {
-    this.#cancelTimer = this.#parts.clock.timer(this.#parts.limits.redialMs / LOOKS, () => {
+    this.#cancelTimer = this.#parts.clock.timer(this.#parts.limits.redialMs / TICKS, () => {
       this.start();
-      for (const dialer of this.#parts.dialers()) if (!dialer.isProbe) this.#look(dialer);
+      for (const dialer of this.#parts.dialers()) if (!dialer.isPassive) this.#tick(dialer);
     });
   }
 
@@ -75,7 +75,7 @@ export class OtherWays {
     this.#cancelTimer();
   }
 
-  /** Ends the trials of a peer that has left the layout. */
+  /** Ends the probes of a peer that has left the layout. */
   forget(dialer: Dialer): void {
     this.#troubles.get(dialer)?.choice?.stop();
   }
@@ -84,48 +84,48 @@ export class OtherWays {
     return this.#troubles.get(dialer)?.choice?.isFailing ?? false;
   }
 
-  #look(dialer: Dialer): void {
+  #tick(dialer: Dialer): void {
     const link = this.#parts.linkTo(dialer.node);
     const trouble = this.#troubleOf(dialer);
     const [heard, pongs] = [link?.main.heardAtMs, link?.main.pongs];
     const speaks = heard !== trouble.heard;
-    if (!pongs || pongs !== trouble.pongs) trouble.unansweredLooks = 0;
-    else if (speaks) trouble.unansweredLooks += 1;
+    if (!pongs || pongs !== trouble.pongs) trouble.unansweredTicks = 0;
+    else if (speaks) trouble.unansweredTicks += 1;
     trouble.pongs = pongs;
-    const isDeaf = trouble.unansweredLooks >= DEAF_AFTER_LOOKS;
+    const isDeaf = trouble.unansweredTicks >= DEAF_AFTER_TICKS;
     const isWell = link && !isDeaf && (speaks || !link.main.isAwaitingData);
-    trouble.looks = isWell ? 0 : trouble.looks + 1;
+    trouble.ticks = isWell ? 0 : trouble.ticks + 1;
     // If a relay has gone, the direct link is already known to be down.
-    if (!link && trouble.wasRelayed) trouble.looks = RELAY_AFTER_LOOKS;
+    if (!link && trouble.wasRelayed) trouble.ticks = RELAY_AFTER_TICKS;
     trouble.wasRelayed = link?.via !== undefined;
     trouble.heard = heard;
-    for (const way of [trouble.direct, trouble.relayed]) way.pause -= 1;
+    for (const route of [trouble.direct, trouble.relayed]) route.pause -= 1;
     this.#choose(dialer, link, trouble);
     if (dialer.isMoving) return;
-    // A refusal is the same on every way.
+    // A refusal is the same on every route.
     if (dialer.refusal !== undefined) return;
     const isUnchanged = (): boolean => {
       const main = this.#parts.linkTo(dialer.node)?.main;
       return isDeaf ? main?.pongs === pongs : main?.heardAtMs === heard;
     };
-    // Without a connection, the dialer itself tries the direct way.
-    if (link && trouble.looks >= LOOKS && trouble.direct.pause <= 0)
-      this.#try(dialer, trouble.direct, undefined, PAUSE_LOOKS.direct, isUnchanged);
-    if (trouble.looks < RELAY_AFTER_LOOKS || trouble.relayed.pause > 0) return;
+    // Without a connection, the dialer itself tries the direct route.
+    if (link && trouble.ticks >= TICKS && trouble.direct.pause <= 0)
+      this.#try(dialer, trouble.direct, undefined, PAUSE_TICKS.direct, isUnchanged);
+    if (trouble.ticks < RELAY_AFTER_TICKS || trouble.relayed.pause > 0) return;
     const relays = this.#parts.relaysTo(dialer.node);
     if (relays.length === 0) return;
     const via = relays[trouble.relaysTried++ % relays.length];
-    const pause = trouble.relaysTried % relays.length === 0 ? PAUSE_LOOKS.afterAllRelays : PAUSE_LOOKS.relay;
+    const pause = trouble.relaysTried % relays.length === 0 ? PAUSE_TICKS.afterAllRelays : PAUSE_TICKS.relay;
     this.#try(dialer, trouble.relayed, via, pause, () => isUnchanged() || !this.#parts.linkTo(dialer.node));
   }
 
   #choose(dialer: Dialer, link: PeerLink | undefined, trouble: Trouble): void {
     if (link)
-      trouble.choice ??= new WayChoice({
+      trouble.choice ??= new RouteChoice({
         relays: () => this.#parts.relaysTo(dialer.node),
-        newTrial: (via) => new Trial((onEnd) => this.#parts.connectTrial(dialer.node, via, onEnd)),
+        newProbe: (via) => new RouteProbe((onEnd) => this.#parts.connectProbe(dialer.node, via, onEnd)),
       });
-    const better = trouble.choice?.look(link, Math.max(trouble.looks, trouble.unansweredLooks));
+    const better = trouble.choice?.tick(link, Math.max(trouble.ticks, trouble.unansweredTicks));
     if (!better || dialer.isMoving || dialer.refusal !== undefined) return;
     dialer.isMoving = true;
     const onEnd = (): void => {
@@ -139,10 +139,10 @@ export class OtherWays {
     this.#parts.connect(dialer, better.via, isNeeded, onEnd);
   }
 
-  #try(dialer: Dialer, way: Way, via: NodeName | undefined, pause: number, isNeeded: () => boolean): void {
-    way.pause = Number.POSITIVE_INFINITY;
+  #try(dialer: Dialer, route: Route, via: NodeName | undefined, pause: number, isNeeded: () => boolean): void {
+    route.pause = Number.POSITIVE_INFINITY;
     this.#parts.connect(dialer, via, isNeeded, () => {
-      way.pause = pause;
+      route.pause = pause;
     });
   }
 
@@ -150,10 +150,10 @@ export class OtherWays {
     let trouble = this.#troubles.get(dialer);
     if (!trouble) {
       trouble = {
-        looks: 0,
+        ticks: 0,
         heard: undefined,
         pongs: undefined,
-        unansweredLooks: 0,
+        unansweredTicks: 0,
         wasRelayed: false,
         relaysTried: 0,
         direct: { pause: 0 },

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
-import type { Address } from './address.ts';
-import { SOCKET_OPTIONS, type TcpLimits } from './limits.ts';
-import type { TcpMetrics } from './metrics.ts';
+import type { Address } from '../address.ts';
+import { SOCKET_OPTIONS, type TcpLimits } from '../limits.ts';
+import type { TcpMetrics } from '../metrics.ts';
 
 /**
  * Carries connections between two other nodes whose own link is down. It passes bytes on without reading them, so the two prove themselves
@@ -10,12 +10,12 @@ import type { TcpMetrics } from './metrics.ts';
  */
 export class Relays {
   readonly #limits: TcpLimits;
-  readonly #figures: TcpMetrics;
+  readonly #metrics: TcpMetrics;
   readonly #sockets = new Set<Socket>();
 
-  constructor(limits: TcpLimits, figures: TcpMetrics) {
+  constructor(limits: TcpLimits, metrics: TcpMetrics) {
     this.#limits = limits;
-    this.#figures = figures;
+    this.#metrics = metrics;
   }
 
   get hasRoom(): boolean {
@@ -36,7 +36,7 @@ export class Relays {
     this.#sockets.add(from);
     from.pipe(to);
     from.on('data', ({ length }: Buffer) => {
-      this.#figures.bytesRelayed += length;
+      this.#metrics.bytesRelayed += length;
     });
     // Nodes that are connected never stay silent for this long.
     from.setTimeout(this.#limits.stallMs, () => from.destroy());

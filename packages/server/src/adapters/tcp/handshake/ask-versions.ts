@@ -1,10 +1,10 @@
-import type { SpokenVersions } from '../../ports/transport.ts';
-import type { PeerTls } from '../tls/peer-tls.ts';
-import { dial } from './connector.ts';
-import type { TcpPeer } from './dialer.ts';
+import type { SpokenVersions } from '../../../ports/transport.ts';
+import type { PeerTls } from '../../tls/peer-tls.ts';
+import { dial } from '../connector.ts';
+import type { TcpPeer } from '../dialer.ts';
+import { emptyMetrics } from '../metrics.ts';
+import type { ConnectionParts } from '../peer-connection.ts';
 import { askingHandshake, type HandshakeSelf } from './handshake.ts';
-import { noFigures } from './metrics.ts';
-import type { ConnectionParts } from './peer-connection.ts';
 
 /** The start of a node waits this long for a peer that does not answer. It leaves time for TLS with the farthest region. */
 const ANSWER_MS_MAX = 2_000;
@@ -24,7 +24,7 @@ export function askVersions(
     const parts = {
       clock,
       limits: { ...limits, handshakeMs: ANSWER_MS_MAX },
-      figures: noFigures(),
+      metrics: emptyMetrics(),
       isFar: () => false,
       owner: {
         onClosed: () => resolve(undefined),

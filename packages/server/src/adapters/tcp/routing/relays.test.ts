@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { TCP_LIMITS } from './limits.ts';
-import { noFigures } from './metrics.ts';
+import { TCP_LIMITS } from '../limits.ts';
+import { emptyMetrics } from '../metrics.ts';
 import { Relays } from './relays.ts';
 
 async function listen(onSocket: (socket: Socket) => void) {
@@ -14,17 +14,17 @@ async function listen(onSocket: (socket: Socket) => void) {
 
 /** A connection to an echo server, through a relay that has room for one. */
 async function relayed(stallMs = 3_600_000) {
-  const figures = noFigures();
-  const relays = new Relays({ ...TCP_LIMITS, relayedMax: 1, stallMs }, figures);
+  const metrics = emptyMetrics();
+  const relays = new Relays({ ...TCP_LIMITS, relayedMax: 1, stallMs }, metrics);
   const echo = await listen((socket) => socket.pipe(socket));
-  return { relays, figures, socket: connect(await listen((near) => relays.carry(near, echo))) };
+  return { relays, metrics, socket: connect(await listen((near) => relays.carry(near, echo))) };
 }
 
 describe('a relay', () => {
   it.each(['the connection breaks', 'it stops'])('passes bytes both ways, and has room again when %s', async (end) => {
-    const { relays, figures, socket } = await relayed();
+    const { relays, metrics, socket } = await relayed();
     socket.write('hello');
-    expect([String(await once(socket, 'data')), figures.bytesRelayed, relays.hasRoom]).toEqual(['hello', 10, false]);
+    expect([String(await once(socket, 'data')), metrics.bytesRelayed, relays.hasRoom]).toEqual(['hello', 10, false]);
     if (end === 'it stops') relays.stop();
     else socket.resetAndDestroy();
     await expect.poll(() => relays.hasRoom).toBe(true);

@@ -1,0 +1,142 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { PeerLink } from '../peer-link.ts';
+import { LinkTrust, STABLE_TICKS } from './link-trust.ts';
+import type { RouteProbe } from './route-probe.ts';
+
+/** After this many ticks without an answer, the route is probed. */
+const STUCK_TICKS = 2;
+/** Probing continues for this many ticks after the last reason for it. Two connections that break within that time are a reason too. */
+const DOUBT_TICKS = 20;
+/** A relay takes over once it has delivered in this many ticks in which the present route has not. A slow peer is slow on both. */
+const LEAD_TICKS = 4;
+/** A bulk connection that is stuck for this many ticks is replaced as soon as its route delivers. */
+const REPLACE_TICKS = 8;
+
+/** The node that carries a connection, or `undefined` for the direct link. */
+type Via = NodeName | undefined;
+
+export interface RouteChoiceParts {
+  /** The nodes that may carry a connection to the peer, the best first. */
+  relays(): readonly NodeName[];
+  newProbe(via: Via): RouteProbe;
+}
+
+/**
+ * Chooses the route to one peer by what it delivers. A handshake proves little: it also succeeds on a link that drops large packets, loses
+ * a third of all, or is up for a moment. A connection that is stuck proves little too, because the link may be full or the peer busy. So
+ * it only starts probes of the present route and of a relay, and these decide.
+ */
+export class RouteChoice {
+  readonly #parts: RouteChoiceParts;
+  readonly #probes = new Map<Via, RouteProbe>();
+  readonly #trust = new LinkTrust();
+  #ticks = 0;
+  #link: PeerLink | undefined;
+  #via: Via;
+  #echoes: number | undefined;
+  #bulkStuckTicks = 0;
+  #doubtUntil = 0;
+  #brokeAt = Number.NEGATIVE_INFINITY;
+  #relaysTried = 0;
+  #lead = 0;
+  /** The failures of the present route's probe: all, and those since it last delivered during which the peer was heard. */
+  readonly #failures = { all: 0, whileHeard: 0 };
+
+  constructor(parts: RouteChoiceParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether the peer is heard, but the present route fails its probe again and again. */
+  get isFailing(): boolean {
+    return this.#failures.whileHeard > 1;
+  }
+
+  /** Returns the route on which a new connection should replace the present one, if any. */
+  tick(link: PeerLink | undefined, mainStuckTicks: number): { readonly via: Via } | undefined {
+    this.#ticks += 1;
+    if (link !== this.#link) this.#onChange(link);
+    if (link) this.#watch(link, mainStuckTicks);
+    const isSuspect = !this.#via && this.#trust.isSuspect && this.#parts.relays().length > 0;
+    const isInDoubt = isSuspect || this.#ticks < this.#doubtUntil;
+    const relays = isInDoubt ? this.#parts.relays().filter((relay) => relay !== this.#via) : [];
+    const relay = relays[this.#relaysTried % relays.length];
+    this.#runProbes(isInDoubt ? [undefined, this.#via, relay] : link?.via ? [undefined] : []);
+    const present = this.#probes.get(this.#via);
+    const delivers = !present || isStable(present);
+    if (delivers) this.#failures.whileHeard = 0;
+    else if (link && mainStuckTicks < STUCK_TICKS && present.failures > this.#failures.all) this.#failures.whileHeard++;
+    this.#failures.all = present?.failures ?? 0;
+    const relayed = relay && this.#probes.get(relay);
+    this.#judgeDirect(mainStuckTicks, relayed);
+    if (link?.via && this.#mayReturn(present)) return { via: undefined };
+    if (this.#isAhead(relayed, present)) {
+      if (!this.#via) this.#trust.blame();
+      return { via: relay };
+    }
+    // Any handshake can bring traffic back to a link that is avoided, for example after a restart of the relay.
+    if (!this.#via && this.#trust.isAvoided && isStable(relayed) && !relayed?.failures) return { via: relay };
+    return delivers && this.#bulkStuckTicks >= REPLACE_TICKS ? { via: this.#via } : undefined;
+  }
+
+  stop(): void {
+    this.#runProbes([]);
+  }
+
+  #judgeDirect(mainStuckTicks: number, relayed: RouteProbe | undefined): void {
+    const direct = this.#probes.get(undefined);
+    const isFlowing = this.#link !== undefined && Math.max(mainStuckTicks, this.#bulkStuckTicks) < STUCK_TICKS;
+    if (this.#via) {
+      // There is no connection for a moment while traffic returns, which is no outage.
+      if (this.#link || this.#ticks - this.#brokeAt > STUCK_TICKS)
+        this.#trust.tick(Boolean(direct?.goodTicks), isFlowing);
+    } else this.#trust.tick(isFlowing && !direct?.isFailing, Boolean(relayed?.goodTicks) && !relayed?.isWaiting);
+  }
+
+  /** A link that is avoided is still better than a relay that fails. A probe of the relay that has only just begun says nothing yet. */
+  #mayReturn(present: RouteProbe | undefined): boolean {
+    return isStable(this.#probes.get(undefined)) && (!this.#trust.isAvoided || present?.isFailing === true);
+  }
+
+  #onChange(link: PeerLink | undefined): void {
+    const former = this.#link;
+    this.#link = link;
+    this.#bulkStuckTicks = 0;
+    if (former) {
+      if (this.#ticks - this.#brokeAt < DOUBT_TICKS) this.#doubtUntil = this.#ticks + DOUBT_TICKS;
+      this.#brokeAt = this.#ticks;
+    }
+    if (!link || link.via === this.#via) return;
+    this.#via = link.via;
+    this.#doubtUntil = 0;
+  }
+
+  /** It asks at every tick, even while answers are missing. So they keep coming through a queue of any length, as long as that moves. */
+  #watch({ bulk }: PeerLink, mainStuckTicks: number): void {
+    this.#bulkStuckTicks = bulk && bulk.echoes === this.#echoes ? this.#bulkStuckTicks + 1 : 0;
+    this.#echoes = bulk?.echoes;
+    bulk?.askForEcho();
+    if (Math.max(mainStuckTicks, this.#bulkStuckTicks) >= STUCK_TICKS) this.#doubtUntil = this.#ticks + DOUBT_TICKS;
+  }
+
+  #runProbes(routes: readonly Via[]): void {
+    for (const via of routes) if (!this.#probes.has(via)) this.#probes.set(via, this.#parts.newProbe(via));
+    for (const [via, probe] of this.#probes) {
+      if (routes.includes(via)) probe.tick();
+      else {
+        probe.stop();
+        this.#probes.delete(via);
+      }
+    }
+  }
+
+  #isAhead(relayed: RouteProbe | undefined, present: RouteProbe | undefined): boolean {
+    if (relayed?.failures) this.#relaysTried += 1;
+    if (!relayed?.goodTicks) this.#lead = 0;
+    else if (present?.goodTicks === 0 || (present?.isWaiting && !relayed.isWaiting)) this.#lead += 1;
+    return this.#lead >= LEAD_TICKS;
+  }
+}
+
+function isStable(probe: RouteProbe | undefined): boolean {
+  return (probe?.goodTicks ?? 0) >= STABLE_TICKS.min;
+}
