@@ -45,6 +45,6 @@ it('uses no filter if the index lacks a key', async () => {
   await database.correct([Buffer.from(KIND.index + numberText(1))], new Map(), []);
   database.keepKeysFiltered();
   // This waits for the filter.
-  await database.eraseRemoved();
+  await database.compactor.eraseRemoved();
   expect(database.mayHold(KEYS[0] as RecordKey)).toBe(true);
 });

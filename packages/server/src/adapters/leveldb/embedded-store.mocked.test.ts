@@ -13,6 +13,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { Batch } from './batch.ts';
+import { Compactor } from './compactor.ts';
 import { Database } from './database.ts';
 import { FIGURE_MS } from './directory/disk-space.ts';
 import type { EmbeddedStoreOptions } from './embedded-store.ts';
@@ -411,8 +412,8 @@ describe('an embedded store', () => {
     const again = await open({ reserveBytes: 128 * MEBIBYTE });
     disk.free = 120 * MEBIBYTE;
     await sleep(ASKED_AGAIN_MS);
-    const erase = Reflect.get(Database.prototype, 'eraseRemoved') as (this: Database) => Promise<void>;
-    vi.spyOn(Database.prototype, 'eraseRemoved').mockImplementation(async function (this: Database) {
+    const erase = Reflect.get(Compactor.prototype, 'eraseRemoved') as (this: Compactor) => Promise<void>;
+    vi.spyOn(Compactor.prototype, 'eraseRemoved').mockImplementation(async function (this: Compactor) {
       await erase.call(this);
       disk.free = undefined;
     });

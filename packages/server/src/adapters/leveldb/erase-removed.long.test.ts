@@ -13,7 +13,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { Batch } from './batch.ts';
-import { Database } from './database.ts';
+import { Compactor } from './compactor.ts';
 import { CommitLog } from './log/commit-log.ts';
 import { openEmbeddedStore } from './open-store.ts';
 
@@ -101,8 +101,8 @@ it('serves reads and takes writes and removals meanwhile, also while LevelDB tak
   const expected = new Map(keysOf(KEPT).map((key) => [key, bytesOf(key)]));
   let isDone = false;
   let count = 0;
-  const eraseRemoved = Reflect.get(Database.prototype, 'eraseRemoved') as (this: Database) => Promise<void>;
-  vi.spyOn(Database.prototype, 'eraseRemoved').mockImplementationOnce(async function (this: Database) {
+  const eraseRemoved = Reflect.get(Compactor.prototype, 'eraseRemoved') as (this: Compactor) => Promise<void>;
+  vi.spyOn(Compactor.prototype, 'eraseRemoved').mockImplementationOnce(async function (this: Compactor) {
     // Enough for two rotations of the log, however fast the disk is.
     const enough = count + 12;
     await expect.poll(() => count).toBeGreaterThan(enough);

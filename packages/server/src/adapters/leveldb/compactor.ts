@@ -1,0 +1,133 @@
+import type { LevelKeyRange } from './garbage.ts';
+import type { LevelHandle } from './level-handle.ts';
+import { FIRST_KEY, LAST_KEY, NOTHING } from './stored-form.ts';
+import type { VerifiedTables } from './verified/verified-tables.ts';
+
+/** The largest number of SSTables that one compaction is expected to rewrite. */
+const SORTED_FILES_MAX = 26;
+const PIECE_TABLES = 8;
+/** Appended to a key, this makes one that follows closely and cannot exist, because it is not UTF-8. */
+const JUST_BEHIND = Buffer.of(0, 0xff);
+
+export interface CompactionLimits {
+  /** The size of LevelDB's own memtable, which it writes to an SSTable when it is full. LevelDB keeps at most two of them. */
+  readonly bufferBytes: number;
+  readonly fileBytes: number;
+  /** The size of the tables that flushes and earlier releases write, if that is more. A compaction needs room for them. */
+  readonly largeFileBytes?: number;
+}
+
+interface CompactedDatabase {
+  records(): number;
+  /** Runs a write in order with all others, unless an earlier one has failed. */
+  write(write: () => Promise<void>): Promise<void>;
+  /** See `Database.settle`. */
+  settle(): Promise<void>;
+  /** Resolves once the database's background scans have ended. */
+  closeOwnCursors(): Promise<void>;
+}
+
+/** Erases replaced and removed rows from a database's files, and estimates the disk space that compactions need. */
+export class Compactor {
+  readonly #level: LevelHandle;
+  readonly #tables: VerifiedTables;
+  readonly #limits: CompactionLimits;
+  readonly #database: CompactedDatabase;
+  #bytes = 0;
+  /** The number of rows that were replaced or removed since the last full compaction. LevelDB may have dropped some of them by itself. */
+  #stale = 0;
+  /** Whether the files may hold replaced or removed rows from before LevelDB was opened. `#stale` does not count those. */
+  #mayHaveOlder = true;
+  /** The disk space that LevelDB may need at any moment: for flushing its own memtables, and for the output of one compaction. */
+  bytesToSort = 0;
+
+  constructor(level: LevelHandle, tables: VerifiedTables, limits: CompactionLimits, database: CompactedDatabase) {
+    this.#level = level;
+    this.#tables = tables;
+    this.#limits = limits;
+    this.#database = database;
+  }
+
+  /** Call it after each batch, with the number of rows that it replaced or removed. */
+  onBatch(stale: number): Promise<void> {
+    this.#stale += stale;
+    return this.measure();
+  }
+
+  /** Updates the estimates from the current size of the files. */
+  async measure(): Promise<void> {
+    this.#bytes = await this.#level.bytesIn(FIRST_KEY, LAST_KEY);
+    const { bufferBytes, fileBytes, largeFileBytes = fileBytes } = this.#limits;
+    this.bytesToSort = 2 * bufferBytes + Math.min(this.#bytes, SORTED_FILES_MAX * largeFileBytes);
+  }
+
+  bytesIn({ first, last }: LevelKeyRange): Promise<number> {
+    return this.#level.bytesIn(first, last);
+  }
+
+  /** Splits a range into pieces that `compact` handles in about a second each. */
+  async piecesOf({ first, last }: LevelKeyRange): Promise<readonly LevelKeyRange[]> {
+    const all = await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last));
+    const starts = [first, ...all.filter((_key, at) => at % PIECE_TABLES === PIECE_TABLES - 1)];
+    return starts.map((start, at) => ({ first: start, last: starts[at + 1] ?? last }));
+  }
+
+  /** Drops the replaced and removed rows of a range. LevelDB does that a few SSTables at a time, so it needs only `bytesToSort`. */
+  async compact({ first, last }: LevelKeyRange): Promise<void> {
+    await this.#level.compact(first, last);
+    await this.measure();
+  }
+
+  /** Call it after all keys were compacted. */
+  onAllCompacted(): void {
+    this.#stale = 0;
+    this.#mayHaveOlder = false;
+  }
+
+  /** Estimates the disk space that `eraseRemoved` needs: it may rewrite all live rows before LevelDB deletes any old file. */
+  get bytesToErase(): number {
+    const share = (this.#database.records() + 1) / (this.#database.records() + this.#stale + 1);
+    return 2 * this.#limits.bufferBytes + this.#bytes * share;
+  }
+
+  /** An upper bound for the share of the rows on disk that are garbage, because they were replaced or removed. */
+  get staleShare(): number {
+    return this.#mayHaveOlder ? 1 : this.#stale / (this.#database.records() + this.#stale + 1);
+  }
+
+  /**
+   * Runs a full compaction, which erases replaced and removed rows from the disk. No older cursor may be open, because LevelDB would keep the
+   * replaced SSTables for it. Writes wait while a piece is compacted, and `beforePiece` can let them finish first.
+   * @throws what LevelDB fails with
+   */
+  async eraseRemoved(beforePiece?: () => Promise<void> | undefined): Promise<void> {
+    await this.#database.closeOwnCursors();
+    await this.#database.settle();
+    for (const piece of await this.piecesOf({ first: FIRST_KEY, last: LAST_KEY })) {
+      await beforePiece?.();
+      await this.#rewriteTables(piece);
+    }
+    // The manifest records the key at which the last compaction of each level ended. That must not be a removed key.
+    const writeLastKey = () => this.#database.write(() => this.#level.put(LAST_KEY, NOTHING, { sync: true }));
+    await writeLastKey();
+    await this.#level.compact(LAST_KEY, LAST_KEY);
+    // A compaction does not report failures, so make another write, which does.
+    await writeLastKey();
+    this.onAllCompacted();
+    await this.measure();
+  }
+
+  async #rewriteTables({ first, last }: LevelKeyRange): Promise<void> {
+    // LevelDB rewrites an SSTable of the deepest level only if one above overlaps it. So delete an impossible key in each.
+    await this.#database.write(async () => {
+      this.#tables.list();
+      const starts = [first, ...(await this.#tables.coldReads.run(() => this.#tables.tableStarts(first, last)))];
+      const batch = this.#level.batch();
+      for (const start of starts) batch.del(Buffer.concat([Buffer.from(start), JUST_BEHIND]));
+      return batch.write({ sync: true });
+    });
+    await this.#database.settle();
+    // The first round misses the deepest level if LevelDB has begun that level meanwhile.
+    for (let round = 0; round < 2; round++) await this.#level.compact(first, last);
+  }
+}

@@ -1,0 +1,65 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { keyStartIn } from './stored-form.ts';
+import { StoredKeys } from './stored-keys.ts';
+
+/** The filter of keys rests after each page, which takes about 1 ms. So it leaves most of the time to requests. */
+const KEY_PAGE = { keys: 512, restMs: 10 };
+
+/** Yields the values of the index by sequence, in pages of at most `atOnce`. */
+type IndexScan = (atOnce: number) => AsyncIterable<readonly string[]>;
+
+/** Keeps a Bloom filter of all keys in a database, and replaces it with a larger one when it is full. */
+export class KeyFilter {
+  /** The filter that has all keys, and the one that is being filled from LevelDB to replace it. */
+  #keys: StoredKeys | undefined;
+  #nextKeys: StoredKeys | undefined;
+  #renewing: Promise<void> | undefined;
+  #isFilterAwaited = false;
+
+  /** Only for a database that was never written, which needs no scan. */
+  startEmpty(): void {
+    this.#keys = new StoredKeys(0);
+  }
+
+  readonly add = (key: RecordKey): void => {
+    this.#keys?.add(key);
+    this.#nextKeys?.add(key);
+  };
+
+  /** Always `true` until the first filter is complete. */
+  mayHold(key: RecordKey): boolean {
+    return this.#keys?.mayHold(key) !== false;
+  }
+
+  renewIfNeeded(records: number, scanIndex: IndexScan): void {
+    if (!this.#nextKeys && (this.#keys?.isFull ?? true))
+      this.#renewing = this.#renew(records, scanIndex).catch(() => undefined);
+  }
+
+  /** Lets a running renewal finish without pauses, so that its cursor is closed. */
+  async finishRenewal(): Promise<void> {
+    this.#isFilterAwaited = true;
+    await this.#renewing;
+    this.#isFilterAwaited = false;
+  }
+
+  /**
+   * Fills a new filter in the background, which takes about half a minute for each million keys. It must begin between two batches, since
+   * it would miss the keys of one that is not written yet. If LevelDB fails or is closed meanwhile, the filter is never used.
+   *
+   * The keys come from the index by sequence. A scan of the records would read and verify all their values too.
+   */
+  async #renew(records: number, scanIndex: IndexScan): Promise<void> {
+    const filter = new StoredKeys(2 * records);
+    this.#nextKeys = filter;
+    let missing = records;
+    for await (const entries of scanIndex(KEY_PAGE.keys)) {
+      for (const entry of entries) filter.add(entry, keyStartIn(entry));
+      missing -= entries.length;
+      if (missing > 0 && !this.#isFilterAwaited) await sleep(KEY_PAGE.restMs);
+    }
+    // A filter that lacks a key would hide its row.
+    if (missing <= 0) [this.#keys, this.#nextKeys] = [filter, undefined];
+  }
+}
