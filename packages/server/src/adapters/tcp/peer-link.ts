@@ -54,4 +54,10 @@ export class PeerLink {
     this.#waitingBytes += messageBytesAtMost(message);
     return true;
   }
+
+  /** Whether this link comes from a later attempt than the connection. Two attempts can succeed at once, and both ends must keep the same. */
+  supersedes({ purpose }: PeerConnection): boolean {
+    const present = this.main.purpose;
+    return purpose !== undefined && present?.session === purpose.session && present.number > purpose.number;
+  }
 }

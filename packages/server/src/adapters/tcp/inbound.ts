@@ -1,0 +1,102 @@
+import { once } from 'node:events';
+import { createServer, type Server, type Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import type { NodeName } from '@meridian/core/base/ids';
+import { type HandshakeStep, listenerHandshake, secondNode } from './handshake/handshake.ts';
+import type { Purpose } from './handshake/handshake-frames.ts';
+import { oldestOfMost } from './handshake/oldest-of-most.ts';
+import { SOCKET_OPTIONS } from './limits.ts';
+import { PeerConnection } from './peer-connection.ts';
+import type { TransportContext } from './transport-context.ts';
+
+/** Listens for peers, limits unauthenticated connections, and decides which connections are admitted. */
+export class Inbound {
+  readonly #context: TransportContext;
+  readonly #isOutbound: (connection: PeerConnection) => boolean;
+  /** Incoming connections without a proof, oldest first. */
+  readonly #unproved = new Set<PeerConnection>();
+  /** The latest incoming probe of each peer and route. The end of one that has failed may never arrive here. */
+  readonly #probes = new Map<string, PeerConnection>();
+  #server: Server | undefined;
+
+  constructor(context: TransportContext, isOutbound: (connection: PeerConnection) => boolean) {
+    this.#context = context;
+    this.#isOutbound = isOutbound;
+  }
+
+  /** Rejects if the address cannot be bound. */
+  async listen(): Promise<void> {
+    const { tls } = this.#context;
+    const accept = (socket: Socket): void => this.#accept(socket);
+    const server = createServer(SOCKET_OPTIONS, (socket) => (tls ? tls.port.take(socket) : accept(socket)));
+    this.#server = server;
+    tls?.port.start({ onSecure: accept, onPlain: accept });
+    const { host, port } = this.#context.listen;
+    await once(server.listen(port, host), 'listening');
+    server.on('error', ({ code, name }: NodeJS.ErrnoException) =>
+      this.#context.log.error({ code: code ?? name }, 'the server for other nodes has failed'),
+    );
+  }
+
+  /** Stops listening at once, and resolves when all accepted sockets have closed. */
+  async stop(): Promise<void> {
+    const server = this.#server;
+    const serverClosed = server?.listening ? new Promise((done) => server.close(done)) : undefined;
+    this.#context.tls?.port.closeUnfinished();
+    await serverClosed;
+  }
+
+  #accept(socket: Socket): void {
+    const remote = `${socket.remoteAddress ?? 'unknown'}:${socket.remotePort ?? 0}`;
+    const connection = new PeerConnection(
+      socket,
+      remote,
+      listenerHandshake(this.#context.self(socket instanceof TLSSocket)),
+      this.#context.parts,
+    );
+    this.#context.open.add(connection);
+    this.#unproved.add(connection);
+    if (this.#context.isStopping()) connection.finish('this node is stopping');
+    const { unprovedMax } = this.#context.limits;
+    if (this.#unproved.size <= unprovedMax) return;
+    oldestOfMost(this.#unproved)?.close(`more than ${unprovedMax} connections have not proved themselves`, 'crowded');
+  }
+
+  /** A node that has restarted or moved may have left a dead connection behind. One that is alive belongs to another node. */
+  admit(connection: PeerConnection, peer: NodeName, decide: (refusal?: HandshakeStep) => void): void {
+    const { purpose } = connection;
+    const link = this.#context.live.get(peer);
+    const former = link?.main;
+    const isOfFormer = purpose !== undefined && purpose.session === former?.purpose?.session;
+    const isRouteAllowed = (): boolean =>
+      !purpose?.other || this.#context.relayPolicy.mayRelay(purpose.other as NodeName, peer);
+    const isWanted = {
+      main: () => !link?.supersedes(connection) && isRouteAllowed(),
+      probe: () => (!former || isOfFormer) && isRouteAllowed(),
+      bulk: () => link?.awaits(purpose as Purpose),
+      relay: () => this.#context.relayPolicy.mayCarry(peer, purpose?.other as NodeName),
+    }[purpose?.kind ?? 'main']();
+    if (!isWanted) connection.close('it is not wanted');
+    else if (!former || isOfFormer || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
+    else
+      former.askForLife((isAlive) => {
+        if (connection.isClosed) return;
+        if (isAlive) decide(secondNode(this.#context.self(false), peer, former.remote));
+        else {
+          former.close('the peer has connected again');
+          this.admit(connection, peer, decide);
+        }
+      });
+  }
+
+  /** The connection no longer counts against `unprovedMax`. */
+  onHandshakeEnded(connection: PeerConnection): void {
+    this.#unproved.delete(connection);
+  }
+
+  keepProbe(connection: PeerConnection, peer: NodeName, purpose: Purpose): void {
+    const route = `${peer} ${purpose.other}`;
+    this.#probes.get(route)?.close('the next probe has begun');
+    this.#probes.set(route, connection);
+  }
+}

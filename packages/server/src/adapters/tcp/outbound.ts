@@ -1,0 +1,268 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { ConnectionRefusal, TransportNode } from '../../ports/transport.ts';
+import { splitAddress } from './address.ts';
+import { Connector, type DialTarget, dial } from './connector.ts';
+import { Dialer, isSameList, isSamePlace, refusalOf, type TcpPeer } from './dialer.ts';
+import { dialerHandshake, isDialer } from './handshake/handshake.ts';
+import type { Purpose } from './handshake/handshake-frames.ts';
+import type { Rejection } from './metrics.ts';
+import type { PeerConnection } from './peer-connection.ts';
+import type { PeerLink } from './peer-link.ts';
+import { RouteFailover } from './routing/route-failover.ts';
+import type { TransportContext } from './transport-context.ts';
+
+const SESSION_CHARS = 16;
+
+type OnRefused = (peer: NodeName, refusal: ConnectionRefusal | undefined) => void;
+
+/** Dials the peers of the layout, retries with backoff, and makes the connections that a change of route needs. */
+export class Outbound {
+  readonly #context: TransportContext;
+  readonly #onRefused: OnRefused;
+  readonly #dialers = new Map<NodeName, Dialer>();
+  readonly #connector: Connector;
+  readonly #failover: RouteFailover;
+  /** See `Purpose`. */
+  readonly #session: string;
+  #lastNumber = 0;
+  #isListening = false;
+  /** Whether the layout has this node at another address. It may be a copy. */
+  #isElsewhere = false;
+
+  constructor(context: TransportContext, onRefused: OnRefused) {
+    this.#context = context;
+    this.#onRefused = onRefused;
+    this.#session = context.random.id(SESSION_CHARS);
+    this.#connector = new Connector(context.parts, (isSecure) => context.self(isSecure), context.tls);
+    this.#failover = new RouteFailover({
+      clock: context.clock,
+      limits: context.limits,
+      dialers: () => this.#dialers.values(),
+      linkTo: (node) => context.live.get(node),
+      relaysTo: (node) => context.relayPolicy.relaysTo(node),
+      connect: (...attempt) => this.#connectAnew(...attempt),
+      connectProbe: (...attempt) => this.#connectProbe(...attempt),
+    });
+  }
+
+  /** Call it once the node is listening. */
+  start(): void {
+    this.#isListening = true;
+    this.#failover.start();
+    for (const dialer of this.#dialers.values()) this.#begin(dialer);
+  }
+
+  stop(): void {
+    for (const dialer of this.#dialers.values()) dialer.cancelRetry?.();
+    this.#failover.stop();
+    this.#connector.stop();
+  }
+
+  get dialers(): ReadonlyMap<NodeName, Dialer> {
+    return this.#dialers;
+  }
+
+  isFailing(node: NodeName): boolean {
+    const dialer = this.#dialers.get(node);
+    return dialer !== undefined && this.#failover.isFailing(dialer);
+  }
+
+  follow(nodes: readonly TransportNode[]): void {
+    const places = nodes.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) }));
+    const own = places.filter(({ node }) => node === this.#context.node);
+    this.#isElsewhere = own.length > 0 && !own.some((place) => isSamePlace(place, this.#context.listen));
+    this.connectTo(places);
+  }
+
+  /** Call it when a main connection is authenticated, whichever side has dialled. */
+  onProved(peer: NodeName): void {
+    const dialer = this.#dialers.get(peer);
+    if (!dialer) return;
+    if (!dialer.isPassive) dialer.provedAtMs = this.#context.clock.monotonicMs();
+    dialer.secondSinceMs = undefined;
+    this.#noteRefusal(dialer, undefined);
+    dialer.loggedReasons.clear();
+  }
+
+  /** Adds the bulk connection, if this node has dialled the main one. */
+  onUp(peer: NodeName, link: PeerLink): void {
+    const { purpose } = link.main;
+    if (purpose?.session === this.#session) this.#connectBulk(peer, link, purpose);
+  }
+
+  /** Records why a dialer's connection has ended, and schedules the next attempt. */
+  onClosed(dialer: Dialer, reason: string, rejection: Rejection | undefined): void {
+    const isSecond = rejection === 'second-node';
+    dialer.secondSinceMs = isSecond ? (dialer.secondSinceMs ?? this.#context.clock.monotonicMs()) : undefined;
+    this.#noteRefusal(dialer, rejection && refusalOf(rejection, reason));
+    this.#retry(dialer);
+  }
+
+  onDown(peer: NodeName): void {
+    const dialer = this.#dialers.get(peer);
+    if (dialer?.isPassive) this.#begin(dialer);
+  }
+
+  connectTo(peers: readonly TcpPeer[]): void {
+    const self = this.#context.node;
+    const others = Map.groupBy(peers, ({ node }) => node);
+    others.delete(self);
+    for (const [node, dialer] of this.#dialers) if (!others.has(node)) this.#forget(dialer);
+    for (const [node, { main }] of this.#context.live)
+      if (!others.has(node)) main.finish('it is not in the layout any more');
+    for (const [node, addresses] of others) {
+      const dialer = this.#dialers.get(node);
+      if (dialer) this.#moveTo(dialer, addresses);
+      else this.#add(new Dialer(node, addresses, !isDialer(self, node)));
+    }
+  }
+
+  #add(dialer: Dialer): void {
+    this.#dialers.set(dialer.node, dialer);
+    if (this.#isListening) this.#begin(dialer);
+  }
+
+  /** Connects at once, or gives a peer that is to connect the time for it. */
+  #begin(dialer: Dialer): void {
+    dialer.cancelRetry?.();
+    if (!dialer.isPassive) this.#dial(dialer);
+    else if (!this.#context.isStopping())
+      dialer.cancelRetry = this.#context.clock.timer(this.#context.limits.passiveDialMs, () => this.#dial(dialer));
+  }
+
+  /** Its connection is not closed here, because it may still carry messages. */
+  #forget(dialer: Dialer): void {
+    this.#dialers.delete(dialer.node);
+    this.#failover.forget(dialer);
+    dialer.cancelRetry?.();
+    if (dialer.provedAtMs === undefined) dialer.connection?.close('it is not in the layout any more');
+  }
+
+  #moveTo(dialer: Dialer, addresses: readonly TcpPeer[]): void {
+    if (isSameList(dialer.addresses, addresses)) return;
+    if (dialer.provedAtMs === undefined) dialer.connection?.close('its address has changed');
+    dialer.addresses = addresses;
+    dialer.failures = 0;
+    // An open connection stays. After it, the new addresses are tried.
+    if (dialer.connection || !this.#isListening) return;
+    this.#begin(dialer);
+  }
+
+  #dial(dialer: Dialer): void {
+    if (this.#context.isStopping() || this.#context.live.has(dialer.node) || (dialer.isPassive && dialer.connection))
+      return;
+    if (dialer.isMoving) {
+      dialer.cancelRetry = this.#context.clock.timer(this.#context.limits.backoffMinMs, () => this.#dial(dialer));
+      return;
+    }
+    const { tls } = this.#context;
+    const usesTls = tls !== undefined && (tls.mode === 'require' || dialer.offersTls);
+    dialer.offersTls = false;
+    const handshake = dialerHandshake(this.#context.self(usesTls), dialer.node, { purpose: this.#nextMain(undefined) });
+    dialer.connection = dial(dialer.addresses[0] as TcpPeer, handshake, this.#context.parts, usesTls ? tls : undefined);
+    dialer.provedAtMs = undefined;
+    this.#context.open.add(dialer.connection);
+  }
+
+  /** Connects again at once, because the peer can use TLS. */
+  dialWithTls(connection: PeerConnection): void {
+    const dialer = this.dialerOf(connection);
+    if (!dialer) return;
+    dialer.connection = undefined;
+    dialer.offersTls = true;
+    connection.close('it is replaced by one with TLS');
+    this.#dial(dialer);
+  }
+
+  #nextMain(via: NodeName | undefined): Purpose {
+    return { kind: 'main', session: this.#session, number: ++this.#lastNumber, other: via ?? '' };
+  }
+
+  /** Where a further connection to the node goes. `undefined` if it has left the layout. */
+  targetOf(node: NodeName): DialTarget | undefined {
+    const address = this.#dialers.get(node)?.addresses[0];
+    return address && { address, usesTls: this.#context.live.get(node)?.main.isSecure ?? false };
+  }
+
+  #connectAnew(dialer: Dialer, via: NodeName | undefined, isNeeded: () => boolean, onEnd: () => void): void {
+    this.#connector.connect({
+      ...(this.targetOf(dialer.node) as DialTarget),
+      relay: via && this.targetOf(via),
+      intent: { purpose: this.#nextMain(via), mayProve: isNeeded },
+      onFailed: onEnd,
+      onProved: (connection, version) => {
+        onEnd();
+        this.#context.open.add(connection);
+        if (this.#dialers.get(dialer.node) !== dialer || this.#context.live.get(dialer.node)?.supersedes(connection)) {
+          connection.close('it is not needed any more');
+          return;
+        }
+        dialer.connection?.close('it is replaced by a new one');
+        dialer.cancelRetry?.();
+        dialer.connection = connection;
+        this.#context.parts.owner.onProved(connection, dialer.node, version);
+      },
+    });
+  }
+
+  #connectProbe(peer: NodeName, via: NodeName | undefined, onEnd: (connection?: PeerConnection) => void): void {
+    const purpose = { kind: 'probe', session: this.#session, number: 0, other: via ?? '' } as const;
+    this.#connector.connect({
+      ...(this.targetOf(peer) as DialTarget),
+      relay: via && this.targetOf(via),
+      intent: { purpose },
+      onFailed: () => onEnd(),
+      onProved: (connection) => {
+        this.#context.open.add(connection);
+        onEnd(connection);
+      },
+    });
+  }
+
+  #connectBulk(peer: NodeName, link: PeerLink, purpose: Purpose): void {
+    const [target, relay] = [this.targetOf(peer), link.via && this.targetOf(link.via)];
+    const onFailed = (reason: string): void => link.main.close(`its connection for bulk data has failed: ${reason}`);
+    if (!target) return;
+    this.#connector.connect({
+      ...target,
+      relay,
+      intent: { purpose: { ...purpose, kind: 'bulk' }, mayProve: () => !link.main.isClosed },
+      onFailed,
+      onProved: (connection) => {
+        this.#context.open.add(connection);
+        if (link.main.isClosed) connection.close('its main connection has ended');
+        else link.attach(connection);
+      },
+    });
+  }
+
+  #noteRefusal(dialer: Dialer, refusal: ConnectionRefusal | undefined): void {
+    if (refusal?.reason === dialer.refusal) return;
+    dialer.refusal = refusal?.reason;
+    this.#onRefused(dialer.node, refusal);
+  }
+
+  #retry(dialer: Dialer): void {
+    const { clock, random } = this.#context;
+    dialer.connection = undefined;
+    if (this.#context.isStopping() || this.#isCopy(dialer)) return;
+    const pauseMs = dialer.nextPauseMs(clock.monotonicMs(), this.#context.limits, random);
+    dialer.cancelRetry?.();
+    dialer.cancelRetry = clock.timer(pauseMs, () => this.#dial(dialer));
+  }
+
+  /** If it went on, it would take the place of the real node as soon as that one restarts. */
+  #isCopy({ node, secondSinceMs = Number.POSITIVE_INFINITY }: Dialer): boolean {
+    const isSecond = this.#context.clock.monotonicMs() - secondSinceMs >= this.#context.limits.secondMs;
+    if (!isSecond || !this.#isElsewhere) return false;
+    this.#context.log.error(
+      { peer: node },
+      'another node of this name runs at the address in the layout, so this one does not connect to the peer any more. To open a copy of a store, give it a cluster file with another cluster name and secret',
+    );
+    return true;
+  }
+
+  dialerOf(connection: PeerConnection): Dialer | undefined {
+    return [...this.#dialers.values()].find((dialer) => dialer.connection === connection);
+  }
+}

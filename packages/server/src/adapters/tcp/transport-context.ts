@@ -1,0 +1,31 @@
+import type { NodeName } from '@meridian/core/base/ids';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Random } from '../../ports/random.ts';
+import type { PeerTls } from '../tls/peer-tls.ts';
+import type { Address } from './address.ts';
+import type { HandshakeSelf } from './handshake/handshake.ts';
+import type { TcpLimits } from './limits.ts';
+import type { ConnectionParts, PeerConnection } from './peer-connection.ts';
+import type { PeerLink } from './peer-link.ts';
+import type { RelayPolicy } from './routing/relay-policy.ts';
+
+/** What a transport shares with its inbound and outbound halves. */
+export interface TransportContext {
+  readonly node: NodeName;
+  readonly listen: Address;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly tls: PeerTls | undefined;
+  readonly limits: TcpLimits;
+  readonly parts: ConnectionParts;
+  readonly relayPolicy: RelayPolicy;
+  /** The peers that are up. */
+  readonly live: ReadonlyMap<NodeName, PeerLink>;
+  /** The connections that the transport closes when it stops. */
+  readonly open: Set<PeerConnection>;
+  isStopping(): boolean;
+  /** This node's side of a new handshake, with a fresh nonce. */
+  self(isSecure: boolean): HandshakeSelf;
+}
