@@ -9,11 +9,25 @@ const PATTERN_OUTAGES = 3;
 /** The probes of an outage end after this many ticks, because the peer may be down for days. */
 const WATCHED_OUTAGE_TICKS = 20;
 
+/** `blame` leads to `probation` or `avoided`, enough good ticks from there to `recovered`, and `MEMORY_TICKS` quiet ones to `clean`. */
+type TrustState =
+  /** No remembered outage was the link's fault. */
+  | 'clean'
+  /** It was blamed for an isolated outage. Traffic returns as soon as its probe is stable. */
+  | 'probation'
+  /** It has failed repeatedly, and gets traffic only if the relay fails too. */
+  | 'avoided'
+  /** It has worked long enough since it was blamed. Another failure lengthens the wait. */
+  | 'recovered';
+
 /**
  * Remembers the outages of the direct link to one peer, and trusts the link later each time. One that comes and goes must work for twice
  * as long as it has between its outages, so that it gets no traffic in its good periods.
  */
 export class LinkTrust {
+  #state: TrustState = 'clean';
+  /** How many good ticks in a row lead to `recovered`. */
+  #stableTicks = 0;
   #goodTicks = 0;
   #badTicks = 0;
   /** The ticks of the latest outage in which a relay has worked. */
@@ -24,13 +38,10 @@ export class LinkTrust {
   #longestGoodTicks = 0;
   /** The ticks since an outage has begun, or a relay has done better. */
   #quietTicks = 0;
-  /** It is 0 until the link is blamed. */
-  #stableTicks = 0;
-  #isTrusted = true;
 
   /** Whether the link has failed again and again, and has not worked for long enough since. */
   get isAvoided(): boolean {
-    return !this.#isTrusted && this.#stableTicks > STABLE_TICKS.min;
+    return this.#state === 'avoided';
   }
 
   /** Whether another outage is likely. A short one is over before probes have connected, so they must be running already. */
@@ -45,16 +56,16 @@ export class LinkTrust {
 
   /** Takes what one tick has found. */
   tick(works: boolean, relayWorks: boolean): void {
-    if (++this.#quietTicks > MEMORY_TICKS) this.#forget();
+    if (++this.#quietTicks > MEMORY_TICKS) this.#becomeClean();
     if (works) {
       this.#badTicks = 0;
-      if (++this.#goodTicks >= this.#stableTicks) this.#isTrusted = true;
+      if (++this.#goodTicks >= this.#stableTicks && this.#state !== 'clean') this.#state = 'recovered';
       return;
     }
     if (this.#badTicks++ === 0) this.#onOutage();
     if (!relayWorks) return;
     this.#quietTicks = 0;
-    const isKnownToFlap = this.#stableTicks > 0 && this.#outages >= PATTERN_OUTAGES;
+    const isKnownToFlap = this.#state !== 'clean' && this.#outages >= PATTERN_OUTAGES;
     if (++this.#relayedTicks === (isKnownToFlap ? 1 : BLAME_TICKS)) this.blame();
   }
 
@@ -62,10 +73,11 @@ export class LinkTrust {
   blame(): void {
     const { min, factor, max } = STABLE_TICKS;
     const isRepeated = this.#outages >= PATTERN_OUTAGES || (this.#outages > 1 && this.#blamedOutage < this.#outages);
-    const grown = this.#isTrusted ? factor * this.#stableTicks : this.#stableTicks;
+    const grown = this.#state === 'recovered' ? factor * this.#stableTicks : this.#stableTicks;
     this.#stableTicks = isRepeated ? Math.min(max, Math.max(factor * min, grown, this.#patternTicks)) : min;
     this.#blamedOutage = Math.min(this.#blamedOutage, this.#outages);
-    [this.#isTrusted, this.#goodTicks, this.#quietTicks] = [false, 0, 0];
+    this.#state = isRepeated ? 'avoided' : 'probation';
+    [this.#goodTicks, this.#quietTicks] = [0, 0];
   }
 
   #onOutage(): void {
@@ -73,7 +85,8 @@ export class LinkTrust {
     [this.#goodTicks, this.#relayedTicks, this.#quietTicks] = [0, 0, 0];
   }
 
-  #forget(): void {
+  #becomeClean(): void {
+    this.#state = 'clean';
     [this.#outages, this.#longestGoodTicks, this.#stableTicks, this.#quietTicks] = [0, 0, 0, 0];
     this.#blamedOutage = Number.POSITIVE_INFINITY;
   }
