@@ -60,6 +60,13 @@ describe('the sweep of transaction markers', () => {
     expect([sweep.count, isTidied()]).toEqual([1, true]);
   });
 
+  it('notices a new intent on a row that it already tracks', () => {
+    const { sweep } = sweeping(WITH_COMMIT_MARKER);
+    expect([...sweep.keysWithIntents()]).toEqual([]);
+    sweep.onRows([rowOf(WITH_INTENT)]);
+    expect([...sweep.keysWithIntents()]).toEqual([KEY]);
+  });
+
   it.each([
     [{ isHeld: false }, 0],
     [{ isStopping: true }, 1],

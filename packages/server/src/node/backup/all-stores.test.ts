@@ -1,0 +1,32 @@
+import type { NodeName, StoreName } from '@meridian/core/base/ids';
+import type { BackupResult } from '@meridian/core/protocol/calls';
+import { expect, it, vi } from 'vitest';
+import type { RequestOptions } from '../service/request.ts';
+import { stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { AllStores } from './all-stores.ts';
+
+const TARGET = 'file:///backups';
+const copiedAt = (atMs: number | null): BackupResult[] => [
+  [atMs ? 'done' : 'running', TARGET, 1, atMs, 0, 0, 1_000, null],
+];
+
+it.each([
+  [1_000, 5_000, 1_000],
+  [5_000, 1_000, 1_000],
+  [5_000, null, null],
+])('dates a backup by its oldest store: copies from %s and %s give %s', async (ownMs, otherMs, restorableAtMs) => {
+  const context = stub<NodeContext>({
+    self: { node: 'us-1' as NodeName, store: 'us-1' as StoreName },
+    catalog: { all: () => [] },
+    peers: {
+      all: vi.fn().mockReturnValue([{ node: 'eu-1', storeName: 'eu-1' }]),
+      otherStores: vi.fn().mockReturnValue([['eu-1']]),
+      isLive: () => true,
+      isRetired: () => false,
+    },
+    calls: { call: vi.fn().mockResolvedValue(copiedAt(otherMs)) },
+  });
+  const { targets } = await new AllStores(context, [], () => copiedAt(ownMs)).status(stub<RequestOptions>({}));
+  expect(targets).toMatchObject([{ target: TARGET, restorableAtMs }]);
+});
