@@ -1,8 +1,8 @@
-// A link goes down and comes back again and again, while the way through a relay works all the time.
+// A link goes down and comes back again and again, while the route through a relay works all the time.
 
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { VirtualTime } from '../ports/virtual-time.ts';
-import { DialingNode, Way } from './ways.ts';
+import { DialingNode, Route } from './routes.ts';
 
 const PERIOD_MS_MAX = 60_000;
 /** A shorter outage only delays requests, as a lost packet does. */
@@ -35,8 +35,8 @@ export function runSeed(seed: number) {
 export async function play(flapping: Flapping, random: SeededRandom) {
   const { downMs, upMs, rttMs, relayedRttMs, resets } = flapping;
   const time = new VirtualTime();
-  const direct = new Way(time, rttMs, resets);
-  const node = new DialingNode(time, direct, new Way(time, relayedRttMs, false));
+  const direct = new Route(time, rttMs, resets);
+  const node = new DialingNode(time, direct, new Route(time, relayedRttMs, false));
   const flap = async (outages: number): Promise<void> => {
     for (let left = outages; left > 0; left--) {
       node.story.push(`${Math.round(time.nowMs)} the link fails`);

@@ -9,8 +9,8 @@ import { ProcessClock, type VirtualTime } from '../ports/virtual-time.ts';
 
 const RELAY = 'relay' as NodeName;
 
-/** A way to the peer. While it is down, it holds all data as TCP does, or else resets its connections. */
-export class Way {
+/** A route to the peer. While it is down, it holds all data as TCP does, or else resets its connections. */
+export class Route {
   readonly #time: VirtualTime;
   readonly #rttMs: number;
   readonly #resets: boolean;
@@ -39,18 +39,18 @@ export class Way {
   }
 }
 
-/** What the choice of a way sees of a `PeerConnection`. */
+/** What the choice of a route sees of a `PeerConnection`. */
 class Connection {
   echoes = 0;
   isClosed = false;
   heardAtMs: number;
   readonly isAwaitingData = true;
   readonly #time: VirtualTime;
-  readonly #way: Way;
+  readonly #route: Route;
 
-  constructor(time: VirtualTime, way: Way) {
+  constructor(time: VirtualTime, route: Route) {
     this.#time = time;
-    this.#way = way;
+    this.#route = route;
     this.heardAtMs = time.nowMs;
   }
 
@@ -63,7 +63,7 @@ class Connection {
       this.echoes += 1;
       this.heardAtMs = this.#time.nowMs;
     };
-    this.#way.roundTrips(1, onAnswer, () => this.close());
+    this.#route.roundTrips(1, onAnswer, () => this.close());
   }
 
   close(): void {
@@ -71,18 +71,18 @@ class Connection {
   }
 }
 
-/** Runs the transport's own choice of a way, on simulated connections to one peer. */
+/** Runs the transport's own choice of a route, on simulated connections to one peer. */
 export class DialingNode {
   link: { readonly main: Connection; readonly via: NodeName | undefined; bulk?: Connection | undefined } | undefined;
   /** One line for each main connection. */
   readonly story: string[] = [];
   readonly #time: VirtualTime;
-  readonly #ways: { readonly direct: Way; readonly relayed: Way };
+  readonly #routes: { readonly direct: Route; readonly relayed: Route };
   readonly #dialer = new Dialer('peer' as NodeName, [], false);
 
-  constructor(time: VirtualTime, direct: Way, relayed: Way) {
+  constructor(time: VirtualTime, direct: Route, relayed: Route) {
     this.#time = time;
-    this.#ways = { direct, relayed };
+    this.#routes = { direct, relayed };
     new RouteFailover({
       clock: new ProcessClock(time, 0),
       limits: TCP_LIMITS,
@@ -104,12 +104,12 @@ export class DialingNode {
   }
 
   #connect(via: NodeName | undefined): Promise<Connection | undefined> {
-    const way = via ? this.#ways.relayed : this.#ways.direct;
+    const route = via ? this.#routes.relayed : this.#routes.direct;
     return new Promise((resolve) => {
       const fail = (): void => resolve(undefined);
       this.#time.at(TCP_LIMITS.handshakeMs, fail);
       // A detour begins with a handshake with the relay.
-      way.roundTrips(via ? 4 : 3, () => resolve(new Connection(this.#time, way)), fail);
+      route.roundTrips(via ? 4 : 3, () => resolve(new Connection(this.#time, route)), fail);
     });
   }
 
