@@ -110,6 +110,14 @@ describe('a former primary that still responds', () => {
     ).toMatchObject({ hasSeen: true });
   });
 
+  it('does not pass for a loss to reads that queue for a connection', async () => {
+    const reader = await open([first, second], '?pool=1');
+    await promote();
+    const latest = await put(await open([second]), 'key', 'new');
+    const found = await Promise.all(Array.from({ length: 20 }, () => reader.get([], latest)));
+    expect(found.filter(({ hasSeen }) => !hasSeen)).toEqual([]);
+  });
+
   it('serves no more reads once a new connection has reached its successor', async () => {
     await put(await open([first]), 'key', 'old');
     const node = await open([proxy]);

@@ -248,7 +248,7 @@ export interface Timeline {
   /** Identifies the database cluster. Numbers of different clusters are not comparable. */
   readonly system: string;
   readonly number: number;
-  /** When its primary was seen, by that server's clock. */
+  /** When its primary was first seen, by that server's clock. */
   readonly seenAtMs: number;
 }
 

@@ -54,8 +54,8 @@ export class Connections {
   readonly #missing = new Set<string>();
   #pool: Pool | undefined;
   #address: Address;
-  /** Whether the next connection must search the hosts for the primary first. */
-  #isAddressInDoubt = true;
+  /** After a failure, the address is `doubted`, and new connections search the hosts first. While it is `unknown`, none may use it. */
+  #addressState: 'found' | 'doubted' | 'unknown' = 'unknown';
   #search: Promise<void> | undefined;
   /** The server of the latest connection. */
   #server: ServerIdentity | undefined;
@@ -139,7 +139,7 @@ export class Connections {
   onFailure(client: Client, error: unknown): PostgresFailure {
     const failure = failureOf(error);
     if (!this.#open.has(client) || failure.kind === 'refused' || failure.kind === 'full') return failure;
-    this.#isAddressInDoubt = true;
+    this.#doubtAddress();
     // The other connections lead to the same server, and each would need a timeout of its own to notice.
     if (!failure.isFromServer) this.#dropAll();
     return failure;
@@ -166,7 +166,8 @@ export class Connections {
 
   async #fromPool(): Promise<PoolClient> {
     // A doubt alone does not hold up reads on the connections that still work.
-    if (!this.#pool?.idleCount) await this.#findAddress();
+    if (this.#isClosed || (this.#needsSearch && ![...this.#open].some((client) => this.#pooled.has(client))))
+      await this.#findAddress();
     this.#pool ??= this.#newPool();
     if (this.#pool.idleCount === 0 && this.#pool.totalCount >= this.settings.poolSize) this.#counters.poolWaits++;
     try {
@@ -205,7 +206,9 @@ export class Connections {
   async #admit(client: Client, settings: PostgresSettings): Promise<Connection> {
     const local = await setUpSession(client, settings);
     const server = await this.#identify(client);
-    if (!this.#open.has(client)) throw new PostgresFailure('lost', 'the primary has changed');
+    // The pool opens connections for queued reads by itself, without a search.
+    if (!this.#open.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
+      throw new PostgresFailure('lost', 'the primary has changed');
     if (server) {
       if (isNewer(server, this.#server) || isNewer(this.#server, server)) {
         this.#log?.warn(
@@ -214,7 +217,9 @@ export class Connections {
         );
         this.#dropAll(client);
       }
-      this.#timeline = this.#server = server;
+      this.#server = server;
+      // The first sighting stays, because it is nearest to the promotion.
+      if (server.system !== this.#timeline?.system || server.number !== this.#timeline.number) this.#timeline = server;
     }
     return { client, local };
   }
@@ -238,7 +243,7 @@ export class Connections {
   }
 
   async #findAddress(): Promise<void> {
-    if (this.#isAddressInDoubt && this.#addresses.length > 1 && !this.#isClosed) {
+    if (this.#needsSearch && !this.#isClosed) {
       this.#search ??= this.#searchHosts().finally(() => {
         this.#search = undefined;
       });
@@ -251,7 +256,7 @@ export class Connections {
     const address = await findPrimary(this.#addresses, (one) => this.#probe(one), this.#clock);
     if (address !== this.#address) this.#dropAll();
     this.#address = address;
-    this.#isAddressInDoubt = false;
+    this.#addressState = 'found';
   }
 
   async #probe(address: Address): Promise<ServerIdentity | undefined> {
@@ -269,12 +274,20 @@ export class Connections {
 
   /** The open connections stay, because the server may only have reached its connection limit. */
   #failedToConnect(error: unknown): PostgresFailure {
-    this.#isAddressInDoubt = true;
+    this.#doubtAddress();
     return failureOf(error);
   }
 
+  get #needsSearch(): boolean {
+    return this.#addressState !== 'found' && this.#addresses.length > 1;
+  }
+
+  #doubtAddress(): void {
+    if (this.#addressState === 'found') this.#addressState = 'doubted';
+  }
+
   #reconnect(): void {
-    this.#isAddressInDoubt = true;
+    this.#addressState = 'unknown';
     this.#dropAll();
   }
 

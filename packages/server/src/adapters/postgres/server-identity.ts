@@ -28,7 +28,7 @@ export async function identityOf(client: ClientBase): Promise<ServerIdentity | u
     return { system, number, startedAtMs: msOf(startedAt), seenAtMs: msOf(now) };
   } catch (error) {
     const failure = failureOf(error);
-    if (failure.kind === 'lost' && !UNSUPPORTED.has(failure.code)) throw failure;
+    if (failure.kind !== 'refused' && !UNSUPPORTED.has(failure.code)) throw failure;
     return undefined;
   }
 }

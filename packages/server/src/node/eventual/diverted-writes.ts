@@ -33,6 +33,8 @@ export class DivertedWrites {
   get areMissing(): boolean {
     if (this.#last.size === 0) return false;
     const { clock, appliedSequences, peers } = this.#context;
+    // The time limit is for a slow link. It begins again after another stall.
+    if (isDatabaseStalled(this.#context)) this.#givesUpAtMs = undefined;
     const isLate = this.#givesUpAtMs !== undefined && clock.monotonicMs() > this.#givesUpAtMs;
     for (const [store, last] of this.#last) {
       const isReached =
