@@ -26,9 +26,16 @@ interface KeysProps {
 export function Keys(props: KeysProps): VNode {
   const { place, rights } = props;
   const regions = useRegions(props.connection, rights.mayOnCluster('monitor'));
-  if (place.region !== undefined && !regions) return <p class="hint">Loading…</p>;
-  const connection = regions?.find(({ name }) => name === place.region)?.connection ?? props.connection;
-  return <RegionKeys key={connection.endpoint} {...props} connection={connection} regions={regions ?? []} />;
+  const connection =
+    place.region === undefined ? props.connection : regions?.find(({ name }) => name === place.region)?.connection;
+  if (connection) return <RegionKeys key={place.region} {...props} connection={connection} regions={regions ?? []} />;
+  if (!regions) return <p class="hint">Loading…</p>;
+  return (
+    <p class="failure">
+      This page cannot reach the region {place.region}.{' '}
+      <a href={fragmentOf({ ...place, region: undefined })}>Use this node's region.</a>
+    </p>
+  );
 }
 
 function RegionKeys({
@@ -140,7 +147,12 @@ function RegionKeys({
             />
           )}
           {typeof open === 'object' && mayInspect(rights, namespace, open.key) && (
-            <Replicas client={client} name={open.key} others={regions.filter(({ name }) => name !== region)} />
+            <Replicas
+              connection={connection}
+              namespace={namespace}
+              name={open.key}
+              others={regions.filter(({ name }) => name !== region)}
+            />
           )}
         </div>
       </div>

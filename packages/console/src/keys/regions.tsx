@@ -24,11 +24,12 @@ export function useRegions(connection: Connection, mayMonitor: boolean): readonl
 async function regionsOf(connection: Connection): Promise<readonly Region[]> {
   const [health, regions] = await Promise.all([connection.client().health(), connection.client().regions()]);
   // The node lists its `--cors-origins` in the page. The token goes to no other address.
-  const trusted = document.body.dataset.origins?.split(' ') ?? [];
+  const isTrusted = (origin: string) => document.body.dataset.origins?.split(' ').includes(origin);
   return regions.map(({ name, nodes }) => {
-    const node = nodes.find(({ reachable }) => reachable) ?? nodes[0];
-    const { origin } = new URL(`${location.protocol}//${node?.http}`);
-    const other = trusted.includes(origin) && trusted.includes(location.origin) ? connection.to(origin) : undefined;
+    const reachableFirst = nodes.toSorted((one, other) => Number(other.reachable) - Number(one.reachable));
+    const origins = reachableFirst.map(({ http }) => new URL(`${location.protocol}//${http}`).origin);
+    const origin = origins.find(isTrusted) ?? origins[0] ?? location.origin;
+    const other = isTrusted(origin) && isTrusted(location.origin) ? connection.to(origin) : undefined;
     return { name, origin, connection: name === health.region ? connection : other };
   });
 }

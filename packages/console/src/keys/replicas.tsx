@@ -1,4 +1,3 @@
-import type { MeridianClient } from '@meridian/client/client';
 import { bytesText, plural } from '@meridian/client/reports/figures';
 import {
   absenceText,
@@ -13,7 +12,9 @@ import type { KeyInspection } from '@meridian/client/types';
 import { withStates } from '@meridian/core/base/replica-states';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+import type { Connection } from '../connection.ts';
 import { failureText } from '../failure.ts';
+import { Rings } from '../ring/rings.tsx';
 import { useRepeated } from '../use-repeated.ts';
 import type { Region } from './regions.tsx';
 import { SHOWN_MAX } from './value-text.ts';
@@ -25,14 +26,16 @@ const OTHER_REGION_MS = 3_000;
 const BADGES = { current: 'good', behind: 'warn', concurrent: 'warn', unreachable: 'bad' } as const;
 
 interface ReplicasProps {
-  readonly client: MeridianClient;
+  readonly connection: Connection;
+  readonly namespace: string;
   readonly name: string;
-  /** The regions other than the client's. */
+  /** The regions other than the connection's. */
   readonly others: readonly Region[];
 }
 
 /** Each replica's copy of a key, side by side. */
-export function Replicas({ client, name, others }: ReplicasProps): VNode {
+export function Replicas({ connection, namespace, name, others }: ReplicasProps): VNode {
+  const client = connection.client(namespace);
   const regions = useRef(others);
   regions.current = others;
   const [everyMs, setEveryMs] = useState(EVERY_MS);
@@ -57,6 +60,7 @@ export function Replicas({ client, name, others }: ReplicasProps): VNode {
           </li>
         ))}
       </ul>
+      {found && <Rings connection={connection} namespace={namespace} partition={found.partition} />}
     </aside>
   );
 }
