@@ -28,6 +28,7 @@ function nodeStatus(name: string, http: string, more: Partial<NodeStatus> = {}):
     warnings: [],
     unreachable: [],
     troubledLinks: [],
+    load: null,
     ...figures,
     ...more,
   };
