@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([browser?.close(), demo?.remove()]));
 
 async function open(fragment: string): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 1100, height: 910 } });
+  const page = await browser.newPage({ viewport: { width: 1100, height: 890 } });
   onTestFinished(() => page.close());
   page.setDefaultTimeout(120_000);
   await page.goto(`${demo.urls['us-east']}/console/${fragment}`);

@@ -1,4 +1,5 @@
 import type { MeridianClient } from '@meridian/client/client';
+import { MeridianRequestError } from '@meridian/client/errors';
 
 /** So that typing a prefix does not open a stream for each letter. */
 const START_AFTER_MS = 250;
@@ -44,7 +45,10 @@ async function untilFlooded(
   { onLiveness, onChange }: Follower,
   signal: AbortSignal,
 ): Promise<void> {
-  const onError = (): void => onLiveness('connecting');
+  const onError = (error: Error): void => {
+    // The stream of an isolated node is intact, and has all changes that this region can show.
+    if (!(error instanceof MeridianRequestError && 'reach' in error.figures)) onLiveness('connecting');
+  };
   const events = client.watch({ prefix }, { cursor: 'now', values: false, progressMs: PROGRESS_MS, signal, onError });
   let second = { endsAtMs: 0, changes: 0 };
   let isResetting = false;

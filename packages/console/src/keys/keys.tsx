@@ -148,6 +148,7 @@ function RegionKeys({
           )}
           {typeof open === 'object' && mayInspect(rights, namespace, open.key) && (
             <Replicas
+              hasRings={rights.mayOnCluster('monitor')}
               connection={connection}
               namespace={namespace}
               name={open.key}

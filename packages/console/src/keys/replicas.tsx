@@ -29,12 +29,13 @@ interface ReplicasProps {
   readonly connection: Connection;
   readonly namespace: string;
   readonly name: string;
+  readonly hasRings: boolean;
   /** The regions other than the connection's. */
   readonly others: readonly Region[];
 }
 
 /** Each replica's copy of a key, side by side. */
-export function Replicas({ connection, namespace, name, others }: ReplicasProps): VNode {
+export function Replicas({ connection, namespace, name, hasRings, others }: ReplicasProps): VNode {
   const client = connection.client(namespace);
   const regions = useRef(others);
   regions.current = others;
@@ -60,7 +61,7 @@ export function Replicas({ connection, namespace, name, others }: ReplicasProps)
           </li>
         ))}
       </ul>
-      {found && <Rings connection={connection} namespace={namespace} partition={found.partition} />}
+      {found && hasRings && <Rings connection={connection} namespace={namespace} partition={found.partition} />}
     </aside>
   );
 }

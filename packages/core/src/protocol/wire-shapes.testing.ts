@@ -16,6 +16,7 @@ import {
   latestResult,
   leaseResult,
   listedResult,
+  loadedStatusResult,
   mergeResult,
   readManyResult,
   readResult,
@@ -80,7 +81,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     readStepResult,
     writeStepResult,
     ...(version >= SHORT_RENEWALS_SINCE ? [renewLeasesResult] : []),
-    ...(version >= DESCRIBE_SINCE ? [describeResult] : []),
+    ...(version >= DESCRIBE_SINCE ? [describeResult, loadedStatusResult] : []),
   ]
     .map(({ name }) => name)
     .join('\n');
