@@ -16,7 +16,6 @@ import {
   latestResult,
   leaseResult,
   listedResult,
-  loadedStatusResult,
   mergeResult,
   readManyResult,
   readResult,
@@ -37,7 +36,7 @@ import {
   writeResult,
   writeStepResult,
 } from './calls.ts';
-import { announcedVersions, sentDetails } from './extra-fields.ts';
+import { announcedVersions, loadedStatusResult, sentDetails } from './extra-fields.ts';
 import { messageOf } from './messages.ts';
 import { DESCRIBE_SINCE, PROTOCOL_VERSION, REMOVAL_SCOPES_SINCE, SHORT_RENEWALS_SINCE } from './protocol.ts';
 
