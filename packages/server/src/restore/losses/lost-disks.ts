@@ -108,7 +108,7 @@ export async function recoverLost(
       rows.doubts.noteLeftOut(id, 'written-since-loss');
       continue;
     }
-    // Leaving single keys out could cut a transaction. `merge/cut-points.ts` goes back to before the loss instead.
+    // Leaving single keys out could cut a transaction. `read/cut-points.ts` goes back to before the loss instead.
     const leavesKeysOut = mayLeaveOut && !rows.hasTransactions(id) && !lost.hasTransactions(id);
     recovered += await recoverIn(id, rows, lost, isLost, (key, row) => {
       if (![...since.of(key).keys()].some(mayHaveDeleted) || !rows.hasValue(row)) return true;

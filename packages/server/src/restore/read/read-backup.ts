@@ -31,11 +31,11 @@ import { noteReplacedDisks } from './replaced-disks.ts';
  * The rule: a restore gives the newest whole state of one history, says what it leaves out for that, and fails only if the backup shows
  * no such state. Each step of reading, and each doubt in `merge/doubts.ts`, serves one of its words:
  *
- * - **Newest**: the last copy of each store is merged (`points/restore-point.ts`, `merge/merge-copies.ts`), without what later copies show to be
+ * - **Newest**: the last copy of each store is merged (`points/restore-point.ts`, `read/merge-copies.ts`), without what later copies show to be
  *   deleted (`merge/outdated-rows.ts`).
- * - **Whole**: each key is in enough intact copies (`merge/replica-map.ts`), and keys of transactions come from one cut (`merge/cut-points.ts`).
- * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`merge/chosen-copies.ts`), and those of
- *   lost disks add only what cannot contradict it (`losses/lost-disks.ts`, `losses/before-loss.ts`, `losses/replaced-disks.ts`).
+ * - **Whole**: each key is in enough intact copies (`merge/replica-map.ts`), and keys of transactions come from one cut (`read/cut-points.ts`).
+ * - **One history**: the one that the cluster went on with. Copies that it has given up are not merged (`read/chosen-copies.ts`), and those of
+ *   lost disks add only what cannot contradict it (`losses/lost-disks.ts`, `losses/before-loss.ts`, `read/replaced-disks.ts`).
  */
 
 /** The last copies of stores that are backed up continuously are closer together than this. */
