@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MergedKey } from '../histories/merged.ts';
 import type { Completion, Recorder } from '../histories/recorder.ts';
 import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
-import { RespClient, type RespReply } from '../support/resp-client.ts';
+import { RespClient, type RespReply } from '../support/redis/resp-client.ts';
 import { send } from './request.ts';
 import { keyUrl, type Workload } from './workload.ts';
 

@@ -1,8 +1,8 @@
 import type { NodeStore } from '../support/cluster.ts';
-import { dropStore, hasStalled, storeIn } from '../support/databases.ts';
-import { PostgresServer } from '../support/postgres.ts';
-import { type CommitFault, PostgresProxy } from '../support/postgres-proxy.ts';
-import { RedisServerProcess } from '../support/redis.ts';
+import { dropStore, hasStalled, storeIn } from '../support/postgres/databases.ts';
+import { PostgresServer } from '../support/postgres/postgres.ts';
+import { type CommitFault, PostgresProxy } from '../support/postgres/postgres-proxy.ts';
+import { RedisServerProcess } from '../support/redis/redis.ts';
 import type { RegionShape } from './shapes.ts';
 
 const SCHEMA = 'meridian';

@@ -1,5 +1,5 @@
 import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
-import type { CommitFault } from '../support/postgres-proxy.ts';
+import type { CommitFault } from '../support/postgres/postgres-proxy.ts';
 import type { Mix, Nemesis } from './mix.ts';
 
 /** Longer than a stalled node may lock the store, and longer than every timeout of nodes and clients. */

@@ -6,7 +6,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { ask } from '../support/http.ts';
 import type { MeridianProcess } from '../support/meridian-process.ts';
-import type { CommitFault } from '../support/postgres-proxy.ts';
+import type { CommitFault } from '../support/postgres/postgres-proxy.ts';
 import { JoiningStore } from './joining-store.ts';
 import { RegionDatabase } from './region-database.ts';
 import { type RegionShape, regionsOf, type ShapeName } from './shapes.ts';

@@ -3,10 +3,10 @@ import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgre
 import type { PostgresSettings } from '@meridian/server/adapters/postgres/settings';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { cockroach, yugabyte } from '../support/imitated-engines.ts';
-import type { PostgresServer } from '../support/postgres.ts';
-import { PostgresProxy, type Rewrite } from '../support/postgres-proxy.ts';
-import { append, change, read } from '../support/postgres-transactions.ts';
+import { cockroach, yugabyte } from '../support/postgres/imitated-engines.ts';
+import type { PostgresServer } from '../support/postgres/postgres.ts';
+import { PostgresProxy, type Rewrite } from '../support/postgres/postgres-proxy.ts';
+import { append, change, read } from '../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { STORE_NAME } from './store/subject.ts';
 

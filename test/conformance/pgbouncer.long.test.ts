@@ -8,12 +8,12 @@ import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import pg from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { dropStore } from '../support/databases.ts';
 import { eventually } from '../support/eventually.ts';
-import { PgBouncer } from '../support/pgbouncer.ts';
-import { PostgresServer } from '../support/postgres.ts';
-import { PostgresProxy } from '../support/postgres-proxy.ts';
-import { append, read } from '../support/postgres-transactions.ts';
+import { dropStore } from '../support/postgres/databases.ts';
+import { PgBouncer } from '../support/postgres/pgbouncer.ts';
+import { PostgresServer } from '../support/postgres/postgres.ts';
+import { PostgresProxy } from '../support/postgres/postgres-proxy.ts';
+import { append, read } from '../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { describeSharedNodes } from './shared-nodes.ts';
 import { describeStore, STORE_NAME } from './store.ts';

@@ -13,9 +13,9 @@ import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { StoreFullError } from '@meridian/server/ports/store';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { connectionsTo, type PostgresServer } from '../support/postgres.ts';
-import { PostgresProxy } from '../support/postgres-proxy.ts';
-import { append, NOTHING_SEEN, read } from '../support/postgres-transactions.ts';
+import { connectionsTo, type PostgresServer } from '../support/postgres/postgres.ts';
+import { PostgresProxy } from '../support/postgres/postgres-proxy.ts';
+import { append, NOTHING_SEEN, read } from '../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { deadPagesOf, key, remove } from './store/moves.ts';
 import { STORE_NAME } from './store/subject.ts';

@@ -5,8 +5,8 @@ import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgre
 import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { afterAll, beforeAll } from 'vitest';
-import { dropStore } from '../support/databases.ts';
-import { PostgresServer } from '../support/postgres.ts';
+import { dropStore } from '../support/postgres/databases.ts';
+import { PostgresServer } from '../support/postgres/postgres.ts';
 import { runs } from '../support/runs.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { describeDistributedEngines } from './distributed-engines.ts';

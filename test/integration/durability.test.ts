@@ -8,8 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { NO_SEQUENCE, type StoreName } from '@meridian/core/base/ids';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { onSmallDisk } from '../support/small-disk.ts';
-import { type StoreAnswer, StoreProcess, type StoreProcessOptions } from '../support/store-process.ts';
+import { onSmallDisk } from '../support/disks/small-disk.ts';
+import { type StoreAnswer, StoreProcess, type StoreProcessOptions } from '../support/disks/store-process.ts';
 import { requireSystemPackage } from '../support/system-packages.ts';
 import { systemRandom } from '../support/system-random.ts';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { onSmallDisk, SMALL_DISK_BYTES } from '../support/small-disk.ts';
+import { onSmallDisk, SMALL_DISK_BYTES } from '../support/disks/small-disk.ts';
 import { requireSystemPackage } from '../support/system-packages.ts';
 
 const MODULE = pathToFileURL(join(import.meta.dirname, '../../packages/server/src/adapters/backup/open-target.ts'));

@@ -3,9 +3,9 @@
 import { mkdir } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';
+import { onSmallDisk, SMALL_DISK_BYTES, SmallDisk } from '../support/disks/small-disk.ts';
 import { eventually } from '../support/eventually.ts';
 import { ask } from '../support/http.ts';
-import { onSmallDisk, SMALL_DISK_BYTES, SmallDisk } from '../support/small-disk.ts';
 
 const RESERVE_BYTES = SMALL_DISK_BYTES / 8;
 

@@ -14,8 +14,8 @@ import { serverUser } from '@meridian/server/cli/postgres/postgres-programs';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Authority, type Certificate } from '../support/certificates.ts';
-import { PostgresServer } from '../support/postgres.ts';
-import { put, read } from '../support/postgres-transactions.ts';
+import { PostgresServer } from '../support/postgres/postgres.ts';
+import { put, read } from '../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../support/system-random.ts';
 
 /**

@@ -4,9 +4,9 @@ import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { freeBasePort } from '../support/free-ports.ts';
-import { RedisServerProcess } from '../support/redis.ts';
-import { itAnswersAsTheOtherServer } from '../support/redis-comparison.ts';
-import { RespClient, type RespReply } from '../support/resp-client.ts';
+import { RedisServerProcess } from '../support/redis/redis.ts';
+import { itAnswersAsTheOtherServer } from '../support/redis/redis-comparison.ts';
+import { RespClient, type RespReply } from '../support/redis/resp-client.ts';
 
 let cluster: Cluster;
 let redis: RedisServerProcess;

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Authority, type Certificate } from '../support/certificates.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
-import { RedisServerProcess } from '../support/redis.ts';
+import { RedisServerProcess } from '../support/redis/redis.ts';
 import { systemRandom } from '../support/system-random.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'meridian-tls-'));

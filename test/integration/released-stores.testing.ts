@@ -11,7 +11,7 @@ import { ADVICE, embeddedEngineOf, NEWEST, type Release, releasedText } from '..
 import { embeddedStores, postgresStores } from '../released/stores.ts';
 import { GONE_ON, goOnFrom, type Tokens } from '../released/tokens.ts';
 import type { Cluster } from '../support/cluster.ts';
-import { PostgresServer } from '../support/postgres.ts';
+import { PostgresServer } from '../support/postgres/postgres.ts';
 
 /** Starts clusters on the stores that these releases left, and expects all that they had stored. */
 export function itOpensStoresOf(releases: readonly Release[]): void {

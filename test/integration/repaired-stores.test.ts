@@ -23,8 +23,8 @@ import {
   write,
   writeAffectedStore,
 } from '../engine/affected-store.ts';
-import { onSmallDisk } from '../support/small-disk.ts';
-import { StoreProcess } from '../support/store-process.ts';
+import { onSmallDisk } from '../support/disks/small-disk.ts';
+import { StoreProcess } from '../support/disks/store-process.ts';
 
 const [RETURNED, OUTDATED] = ['key:11', 'key:14'] as [RecordKey, RecordKey];
 

@@ -8,9 +8,9 @@ import { releasedProgram } from '../released/program.ts';
 import { LAST_WITH_LMDB, NEWEST, type Release } from '../released/releases.ts';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { contentsOf } from '../support/directory-contents.ts';
+import { onSmallDisk, SmallDisk } from '../support/disks/small-disk.ts';
 import type { MeridianProcess } from '../support/meridian-process.ts';
 import { inNamespaces } from '../support/namespaces.ts';
-import { onSmallDisk, SmallDisk } from '../support/small-disk.ts';
 
 const NODE = 'us-1';
 let cluster: Cluster;

@@ -12,7 +12,7 @@ import { REDIS_PORT_OFFSET } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { MeridianProcess } from '../support/meridian-process.ts';
-import { RespClient } from '../support/resp-client.ts';
+import { RespClient } from '../support/redis/resp-client.ts';
 import { requireSystemPackage } from '../support/system-packages.ts';
 
 let folder: string;

@@ -12,9 +12,9 @@ import { type Cache, CacheFailedError } from '@meridian/server/ports/cache';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { cacheKey } from '../conformance/cache.ts';
 import { eventually } from '../support/eventually.ts';
-import { PostgresServer } from '../support/postgres.ts';
-import { RedisServerProcess } from '../support/redis.ts';
-import { RedisClusterProcesses } from '../support/redis-cluster.ts';
+import { PostgresServer } from '../support/postgres/postgres.ts';
+import { RedisServerProcess } from '../support/redis/redis.ts';
+import { RedisClusterProcesses } from '../support/redis/redis-cluster.ts';
 import { systemRandom } from '../support/system-random.ts';
 
 const KEY = cacheKey('k');

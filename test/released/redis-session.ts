@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { RespClient } from '../support/resp-client.ts';
+import { RespClient } from '../support/redis/resp-client.ts';
 
 /** Sends the commands of lines like `GET greeting => "hello"` on one connection, and expects each reply, which is JSON. */
 export async function playRedisSession(port: number, session: string): Promise<void> {

@@ -7,7 +7,7 @@ import { gunzipSync } from 'node:zlib';
 import { parse, stringify } from 'yaml';
 import { Cluster } from '../support/cluster.ts';
 import { freeBasePort } from '../support/free-ports.ts';
-import type { PostgresServer } from '../support/postgres.ts';
+import type { PostgresServer } from '../support/postgres/postgres.ts';
 
 interface ReleasedNode {
   readonly name: string;

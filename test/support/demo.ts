@@ -6,7 +6,7 @@ import type { WanChange } from '@meridian/client/types';
 import { eventually } from './eventually.ts';
 import { freeBasePort } from './free-ports.ts';
 import { type Ended, MeridianProcess } from './meridian-process.ts';
-import { RespClient } from './resp-client.ts';
+import { RespClient } from './redis/resp-client.ts';
 
 export const REGIONS = ['us-east', 'eu-central', 'ap-northeast'] as const;
 export type Region = (typeof REGIONS)[number];

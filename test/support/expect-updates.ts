@@ -5,8 +5,8 @@ import type { Store, StoredRow } from '@meridian/server/ports/store';
 import { expect } from 'vitest';
 import { ALL, deadPagesOf, FIRST, LAST } from '../conformance/store/moves.ts';
 import { deadPageOf } from '../simulation/ports/dead-page.ts';
+import { FREQUENT_FLUSHES } from './disks/power-loss.ts';
 import { makeUpdates, numberIn, rowsOf, WRITERS } from './numbered-updates.ts';
-import { FREQUENT_FLUSHES } from './power-loss.ts';
 import { systemRandom } from './system-random.ts';
 
 /** Some values have expired by then. */

@@ -1,7 +1,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MeridianClient } from '@meridian/client/client';
-import { RespClient } from '../../support/resp-client.ts';
+import { RespClient } from '../../support/redis/resp-client.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
 import { type Demo, REGIONS, startDemo } from '../servers.ts';

@@ -1,4 +1,4 @@
-import { RespClient } from '../../support/resp-client.ts';
+import { RespClient } from '../../support/redis/resp-client.ts';
 import { type Figure, figure } from '../figure.ts';
 import { HttpClient } from '../http-client.ts';
 import { freeBasePort } from '../ports.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { eventually } from '../../support/eventually.ts';
-import { encodeCommand, RespClient } from '../../support/resp-client.ts';
+import { encodeCommand, RespClient } from '../../support/redis/resp-client.ts';
 import { condaProgram } from '../../support/system-packages.ts';
 import { type Figure, figure } from '../figure.ts';
 import { freeBasePort } from '../ports.ts';

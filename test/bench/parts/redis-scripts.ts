@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path';
-import { RespClient } from '../../support/resp-client.ts';
+import { RespClient } from '../../support/redis/resp-client.ts';
 import { condaProgram } from '../../support/system-packages.ts';
 import { figure } from '../figure.ts';
 import { freeBasePort } from '../ports.ts';

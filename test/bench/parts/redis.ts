@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { eventually } from '../../support/eventually.ts';
-import { RespClient } from '../../support/resp-client.ts';
+import { RespClient } from '../../support/redis/resp-client.ts';
 import { condaProgram } from '../../support/system-packages.ts';
 import { type Figure, figure } from '../figure.ts';
 import { freeBasePort } from '../ports.ts';

@@ -4,9 +4,9 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { cockroach } from '../../support/imitated-engines.ts';
-import { PostgresServer } from '../../support/postgres.ts';
-import { PostgresProxy } from '../../support/postgres-proxy.ts';
+import { cockroach } from '../../support/postgres/imitated-engines.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+import { PostgresProxy } from '../../support/postgres/postgres-proxy.ts';
 import { ROOT } from '../../tiers/tiers.ts';
 
 let server: PostgresServer;

@@ -4,7 +4,7 @@ import { SharedStore } from '@meridian/server/adapters/shared-store/shared-store
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import type { Client } from 'pg';
-import { connectionsTo } from '../../support/postgres.ts';
+import { connectionsTo } from '../../support/postgres/postgres.ts';
 import { systemRandom } from '../../support/system-random.ts';
 import { STORE_NAME } from '../store/subject.ts';
 

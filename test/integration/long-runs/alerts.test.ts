@@ -4,8 +4,8 @@ import { mkdir } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type AlertReceivers, receiveAlerts } from '../../support/alert-receiver.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
+import { onSmallDisk, SMALL_DISK_BYTES, SmallDisk } from '../../support/disks/small-disk.ts';
 import { eventually } from '../../support/eventually.ts';
-import { onSmallDisk, SMALL_DISK_BYTES, SmallDisk } from '../../support/small-disk.ts';
 
 const RESERVE_BYTES = SMALL_DISK_BYTES / 8;
 

@@ -9,10 +9,10 @@ import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { embeddedEngineOf, RELEASES } from '../../released/releases.ts';
 import { embeddedStores } from '../../released/stores.ts';
 import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
+import { FREQUENT_FLUSHES, losePower, record } from '../../support/disks/power-loss.ts';
+import { type StoreCommand, StoreProcess } from '../../support/disks/store-process.ts';
 import { expectUpdates, rowsIn } from '../../support/expect-updates.ts';
 import { filesBelow } from '../../support/files-below.ts';
-import { FREQUENT_FLUSHES, losePower, record } from '../../support/power-loss.ts';
-import { type StoreCommand, StoreProcess } from '../../support/store-process.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 
 const NAME = 'us-1';

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
-import { zeroSector } from '../../support/zero-sector.ts';
+import { zeroSector } from '../../support/disks/zero-sector.ts';
 
 const KEYS = Array.from({ length: 1_500 }, (_none, at) => `cart-${at}`);
 const textOf = (key: string) => `the value of ${key}`.repeat(4);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { expectRepaired, writeAffectedStore } from '../../engine/affected-store.ts';
-import { StoreProcess } from '../../support/store-process.ts';
+import { StoreProcess } from '../../support/disks/store-process.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 
 it('a store of release 0.5.0 is repaired, although a start was killed at any of its syncs', async () => {

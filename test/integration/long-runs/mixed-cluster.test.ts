@@ -3,12 +3,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { contentsOf, differences } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
-import { mixedShape } from '../../support/databases.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ask, type HttpAnswer, missingRegions } from '../../support/http.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
-import { PostgresServer } from '../../support/postgres.ts';
-import { RedisServerProcess } from '../../support/redis.ts';
+import { mixedShape } from '../../support/postgres/databases.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+import { RedisServerProcess } from '../../support/redis/redis.ts';
 
 const NODES = ['us-1', 'eu-1', 'eu-2', 'ap-1'] as const;
 type Node = (typeof NODES)[number];

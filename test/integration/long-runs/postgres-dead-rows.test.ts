@@ -13,7 +13,7 @@ import { ALL, deadPagesOf, remove } from '../../conformance/store/moves.ts';
 import { releasedProgram } from '../../released/program.ts';
 import { LAST_WITH_LMDB } from '../../released/releases.ts';
 import { newCluster } from '../../support/cluster.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 const KEY = 'session' as RecordKey;

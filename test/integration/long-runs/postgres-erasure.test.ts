@@ -6,7 +6,7 @@ import { runCommand } from '@meridian/server/cli/command-line.testing';
 import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster } from '../../support/cluster.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
 
 const SECRET = 'Qz7onlyInWhatIsErased3Xk';
 

@@ -6,9 +6,9 @@ import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import type { Timeline } from '@meridian/server/ports/store';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { PostgresServer } from '../../support/postgres.ts';
-import { PostgresProxy } from '../../support/postgres-proxy.ts';
-import { append, put, read } from '../../support/postgres-transactions.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+import { PostgresProxy } from '../../support/postgres/postgres-proxy.ts';
+import { append, put, read } from '../../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 let first: PostgresServer;

@@ -15,9 +15,9 @@ import { StoreFailedError, StoreFullError } from '@meridian/server/ports/store';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
-import { connectionsTo, PostgresServer } from '../../support/postgres.ts';
-import { PostgresProxy } from '../../support/postgres-proxy.ts';
-import { append, NOTHING_SEEN, put, read, wordsIn } from '../../support/postgres-transactions.ts';
+import { connectionsTo, PostgresServer } from '../../support/postgres/postgres.ts';
+import { PostgresProxy } from '../../support/postgres/postgres-proxy.ts';
+import { append, NOTHING_SEEN, put, read, wordsIn } from '../../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 /** Longer than a working database needs on the slowest machine. */

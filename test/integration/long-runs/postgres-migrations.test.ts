@@ -10,8 +10,8 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ALL, deadPagesOf, FIRST, LAST } from '../../conformance/store/moves.ts';
 import { deadPageOf } from '../../simulation/ports/dead-page.ts';
-import { PostgresServer } from '../../support/postgres.ts';
-import { put, read } from '../../support/postgres-transactions.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+import { put, read } from '../../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 interface Asked {

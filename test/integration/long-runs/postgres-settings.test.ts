@@ -10,8 +10,8 @@ import {
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
-import { PostgresServer } from '../../support/postgres.ts';
-import { NOTHING_SEEN, put, read } from '../../support/postgres-transactions.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+import { NOTHING_SEEN, put, read } from '../../support/postgres/postgres-transactions.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 const ROLE = 'application';

@@ -7,8 +7,8 @@ import { playRedisSession } from '../../released/redis-session.ts';
 import { PEERS } from '../../released/releases.ts';
 import { contentsOf } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
-import { storeIn } from '../../support/databases.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { storeIn } from '../../support/postgres/databases.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
 
 /** In the middle of an upgrade. The two nodes of eu-central share a store, and only one of them is upgraded. */
 const UPGRADED = ['us-1', 'eu-1'];

@@ -3,11 +3,11 @@
 // The recoveries of disks and databases in docs/operations/runbooks.md.
 
 import { describe, expect, it } from 'vitest';
+import { zeroSector } from '../../support/disks/zero-sector.ts';
 import { eventually } from '../../support/eventually.ts';
 import { Section } from '../../support/manual.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
-import { zeroSector } from '../../support/zero-sector.ts';
 import { NAMESPACES, ONE_NODE, Rehearsal } from './rehearsal.testing.ts';
 import { acceptLoss, forEachNamespace, replaceDisks, restoreEverything } from './runbooks.testing.ts';
 

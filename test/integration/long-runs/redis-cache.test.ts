@@ -12,8 +12,8 @@ import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
 import { SimulatedCache, SimulatedCacheServer } from '../../simulation/ports/simulated-cache.ts';
 import { ProcessClock, VirtualTime } from '../../simulation/ports/virtual-time.ts';
 import { eventually } from '../../support/eventually.ts';
-import { RedisServerProcess } from '../../support/redis.ts';
-import { RedisClusterProcesses } from '../../support/redis-cluster.ts';
+import { RedisServerProcess } from '../../support/redis/redis.ts';
+import { RedisClusterProcesses } from '../../support/redis/redis-cluster.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 /** The user and the permissions from the manual. */

@@ -9,9 +9,9 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import '../../support/property-seed.ts';
-import { RedisServerProcess } from '../../support/redis.ts';
+import { RedisServerProcess } from '../../support/redis/redis.ts';
+import { encodeCommand, RespClient, type RespReply } from '../../support/redis/resp-client.ts';
 import { requireDownload } from '../../support/requirements.ts';
-import { encodeCommand, RespClient, type RespReply } from '../../support/resp-client.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 

@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, describe } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
-import { RedisServerProcess } from '../../support/redis.ts';
-import { itAnswersAsTheOtherServer } from '../../support/redis-comparison.ts';
+import { RedisServerProcess } from '../../support/redis/redis.ts';
+import { itAnswersAsTheOtherServer } from '../../support/redis/redis-comparison.ts';
 import { condaProgram } from '../../support/system-packages.ts';
 
 let cluster: Cluster;

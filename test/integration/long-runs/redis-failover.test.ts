@@ -5,10 +5,10 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster } from '../../support/cluster.ts';
-import { storeIn } from '../../support/databases.ts';
 import { ask } from '../../support/http.ts';
-import { PostgresServer } from '../../support/postgres.ts';
-import { RedisServerProcess } from '../../support/redis.ts';
+import { storeIn } from '../../support/postgres/databases.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+import { RedisServerProcess } from '../../support/redis/redis.ts';
 
 async function startRedis(): Promise<RedisServerProcess> {
   const server = await RedisServerProcess.start({ settings: ['--repl-diskless-sync-delay', '0'] });

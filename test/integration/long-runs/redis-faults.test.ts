@@ -11,8 +11,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { cacheKey, row, STORE } from '../../conformance/cache.ts';
 import { SimulatedDisk, SimulatedStore } from '../../simulation/ports/simulated-store.ts';
 import { eventually } from '../../support/eventually.ts';
-import { type RedisOptions, RedisServerProcess } from '../../support/redis.ts';
-import { RedisClusterProcesses, startReplicaOf } from '../../support/redis-cluster.ts';
+import { type RedisOptions, RedisServerProcess } from '../../support/redis/redis.ts';
+import { RedisClusterProcesses, startReplicaOf } from '../../support/redis/redis-cluster.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
 const KEYS = Array.from({ length: 20 }, (_, at) => cacheKey(`key ${at}`));

@@ -4,7 +4,7 @@ import { type Cluster, newCluster, type Shape } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { ask } from '../../support/http.ts';
-import { RespClient, type RespReply } from '../../support/resp-client.ts';
+import { RespClient, type RespReply } from '../../support/redis/resp-client.ts';
 
 /** In the order of the numbers by which `SELECT` names them. */
 export const NAMESPACES = { siblings: 'default', strong: 'default-1', lww: 'default-2' } as const;

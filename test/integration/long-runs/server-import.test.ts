@@ -10,7 +10,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { MeridianProcess, runMeridian } from '../../support/meridian-process.ts';
-import { type RedisOptions, RedisServerProcess } from '../../support/redis.ts';
+import { type RedisOptions, RedisServerProcess } from '../../support/redis/redis.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 
 let cluster: Cluster;

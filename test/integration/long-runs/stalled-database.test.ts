@@ -2,9 +2,9 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster } from '../../support/cluster.ts';
-import { storeIn } from '../../support/databases.ts';
 import { ask } from '../../support/http.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { storeIn } from '../../support/postgres/databases.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
 
 const SHARING = ['us-1', 'us-2'];
 

@@ -7,11 +7,11 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
-import { storeIn } from '../../support/databases.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ask } from '../../support/http.ts';
-import { PostgresServer } from '../../support/postgres.ts';
-import { PostgresProxy } from '../../support/postgres-proxy.ts';
+import { storeIn } from '../../support/postgres/databases.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+import { PostgresProxy } from '../../support/postgres/postgres-proxy.ts';
 import { requireLinux } from '../../support/requirements.ts';
 
 const STOP_TIMEOUT_MS = 300;

@@ -7,7 +7,7 @@ import { releasedProgram } from '../../released/program.ts';
 import { PEERS } from '../../released/releases.ts';
 import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
 
 const FIRST_UNKNOWN_MIGRATION: Readonly<Record<string, string>> = {
   '0.6.0': '0007_protocol_15',

@@ -10,7 +10,7 @@ import { NGINX_WITH_GZIP } from '../../proxies/configurations.ts';
 import { startProxy } from '../../proxies/proxy.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
-import { PostgresServer } from '../../support/postgres.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { Watching } from '../../support/watching.ts';
 
 const WAN = { args: ['--wan-lab'] };

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { encodeCommand } from '../../../../test/support/resp-client.ts';
+import { encodeCommand } from '../../../../test/support/redis/resp-client.ts';
 import type { Service } from '../node/service/service.ts';
 import { WorkingCopy } from './execution/working-copy.ts';
 import { ReplyOutput } from './protocol/output.ts';

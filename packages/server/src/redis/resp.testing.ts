@@ -1,7 +1,7 @@
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { RateLimits } from '@meridian/core/cluster/access/rate-limits';
 import { onTestFinished } from 'vitest';
-import { RespClient } from '../../../../test/support/resp-client.ts';
+import { RespClient } from '../../../../test/support/redis/resp-client.ts';
 import { inThreadLua } from '../adapters/lua/in-thread-lua.testing.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { encodeCommand } from '../../../../test/support/resp-client.ts';
+import { encodeCommand } from '../../../../test/support/redis/resp-client.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { NO_TOKENS } from '../node/simulated-node.testing.ts';
 import { holdWrites, openResp } from './resp.testing.ts';

@@ -1,7 +1,7 @@
 // A transcript has one command on each line, and its reply behind `=>`. A reply that ends in `...` only has to begin so. A command without
 // a reply only has to succeed.
 import { expect } from 'vitest';
-import type { RespClient, RespReply } from '../../../../test/support/resp-client.ts';
+import type { RespClient, RespReply } from '../../../../test/support/redis/resp-client.ts';
 import { lineArguments } from './protocol/inline.ts';
 import { type Opening, openResp } from './resp.testing.ts';
 

@@ -5,7 +5,7 @@ import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { allChanges } from '../../../../test/conformance/store/moves.ts';
 import { freeBasePort } from '../../../../test/support/free-ports.ts';
-import { RespClient } from '../../../../test/support/resp-client.ts';
+import { RespClient } from '../../../../test/support/redis/resp-client.ts';
 import { withStore } from '../adapters/leveldb/embedded-store.testing.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { assembleNode } from './assemble-node.ts';

@@ -3,7 +3,7 @@ import { PostgresFailure } from './failures.ts';
 import { unlessUnknown } from './session-settings.ts';
 import { BEGIN } from './statements.ts';
 
-/** How a distributed engine differs from PostgreSQL. test/support/imitated-engines.ts imitates each difference. */
+/** How a distributed engine differs from PostgreSQL. test/support/postgres/imitated-engines.ts imitates each difference. */
 export interface DistributedEngine {
   /** Matches what `version()` returns. */
   readonly banner: RegExp;

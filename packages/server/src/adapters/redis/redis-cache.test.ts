@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { CACHE_TTL_MS, cacheKey, describeCache, row, STORE } from '../../../../../test/conformance/cache.ts';
-import { RespClient } from '../../../../../test/support/resp-client.ts';
+import { RespClient } from '../../../../../test/support/redis/resp-client.ts';
 import { parseRedisUrl } from '../../config/redis-url.ts';
 import { inThreadLua } from '../lua/in-thread-lua.testing.ts';
 import { systemClock } from '../system/system-clock.ts';

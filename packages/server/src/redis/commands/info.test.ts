@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { RespReply } from '../../../../../test/support/resp-client.ts';
+import type { RespReply } from '../../../../../test/support/redis/resp-client.ts';
 import { sha256 } from '../../adapters/system/sha256.ts';
 import { openResp } from '../resp.testing.ts';
 

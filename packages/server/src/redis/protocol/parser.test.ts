@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { encodeCommand } from '../../../../../test/support/resp-client.ts';
+import { encodeCommand } from '../../../../../test/support/redis/resp-client.ts';
 import { CommandParser, ProtocolError } from './parser.ts';
 
 const LIMITS = {

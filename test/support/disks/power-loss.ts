@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { SeededRandom } from '../simulation/ports/seeded-random.ts';
+import type { SeededRandom } from '../../simulation/ports/seeded-random.ts';
 import { RecordedDisk } from './recorded-disk.ts';
 import type { Survivors } from './recorded-files.ts';
 import { type StoreCommand, StoreProcess } from './store-process.ts';

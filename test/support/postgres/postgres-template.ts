@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-const CACHE = fileURLToPath(new URL('../../node_modules/.cache/postgres/', import.meta.url));
+const CACHE = fileURLToPath(new URL('../../../node_modules/.cache/postgres/', import.meta.url));
 const execute = promisify(execFile);
 
 /**

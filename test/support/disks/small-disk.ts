@@ -1,6 +1,6 @@
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { inNamespaces } from './namespaces.ts';
+import { inNamespaces } from '../namespaces.ts';
 
 const MEBIBYTE = 1024 * 1024;
 export const SMALL_DISK_BYTES = 64 * MEBIBYTE;

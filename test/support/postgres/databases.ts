@@ -1,4 +1,4 @@
-import type { NodeStore, Shape } from './cluster.ts';
+import type { NodeStore, Shape } from '../cluster.ts';
 import type { PostgresServer } from './postgres.ts';
 
 const DATABASE = 'postgres';

@@ -10,9 +10,9 @@ import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { PostgresServer as DemoServer, SUPERUSER } from '@meridian/server/cli/postgres/postgres-server';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import pg from 'pg';
-import manifest from '../../packages/server/package.json' with { type: 'json' };
-import { eventually } from './eventually.ts';
-import { freeBasePort } from './free-ports.ts';
+import manifest from '../../../packages/server/package.json' with { type: 'json' };
+import { eventually } from '../eventually.ts';
+import { freeBasePort } from '../free-ports.ts';
 import { copyTemplate } from './postgres-template.ts';
 
 const PASSWORD = 'pass:word';

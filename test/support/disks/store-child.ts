@@ -6,10 +6,10 @@ import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
 import type { Store } from '@meridian/server/ports/store';
-import { fillAndRemove } from './expiring-data.ts';
-import { makeUpdates } from './numbered-updates.ts';
+import { fillAndRemove } from '../expiring-data.ts';
+import { makeUpdates } from '../numbered-updates.ts';
+import { systemRandom } from '../system-random.ts';
 import type { StoreCommand } from './store-process.ts';
-import { systemRandom } from './system-random.ts';
 
 const [path = '', storeName = '', reserveBytes, rowsMax, segmentBytes] = process.argv.slice(2);
 const report = (line: unknown) => process.stdout.write(`${JSON.stringify(line)}\n`);

@@ -1,5 +1,5 @@
-import { eventually } from './eventually.ts';
-import { freeBasePort } from './free-ports.ts';
+import { eventually } from '../eventually.ts';
+import { freeBasePort } from '../free-ports.ts';
 import { RedisServerProcess } from './redis.ts';
 
 const SERVERS = 3;

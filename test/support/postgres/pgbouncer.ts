@@ -4,10 +4,10 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
-import { eventually } from './eventually.ts';
-import { freeBasePort } from './free-ports.ts';
+import { eventually } from '../eventually.ts';
+import { freeBasePort } from '../free-ports.ts';
+import { requireSystemPackage } from '../system-packages.ts';
 import type { PostgresServer } from './postgres.ts';
-import { requireSystemPackage } from './system-packages.ts';
 
 /** PgBouncer in transaction mode, in front of a server. It has few sessions, and gives each transaction the next one. */
 export class PgBouncer {

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createClient } from '@redis/client';
-import { eventually } from './eventually.ts';
-import { freeBasePort } from './free-ports.ts';
-import { requireSystemPackage } from './system-packages.ts';
+import { eventually } from '../eventually.ts';
+import { freeBasePort } from '../free-ports.ts';
+import { requireSystemPackage } from '../system-packages.ts';
 
 export interface RedisOptions {
   /** Servers of a cluster talk to each other on a second port, this far above the first. */
