@@ -163,13 +163,13 @@ async function remove({ service, namespace, prefix, options }: Place): Promise<v
 }
 
 async function inspect({ service, namespace, prefix, options }: Place): Promise<void> {
-  const { replicas } = await service.inspection.inspect(namespace, `${prefix}a`, options());
+  const { replicas } = await service.inspection.inspect(namespace, `${prefix}b1`, options());
   ok(
     replicas.some(({ state }) => state === 'current'),
     'no replica is current',
   );
   for (const { store, state, copy } of replicas) {
     const value = copy?.values.map(({ start }) => Buffer.from(start)).join();
-    deepStrictEqual(state, value === 'a' ? 'current' : 'behind', `${store} has ${value}, and is ${state}`);
+    deepStrictEqual(state, value === 'b1' ? 'current' : 'behind', `${store} has ${value}, and is ${state}`);
   }
 }
