@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 
 /** The releases that users come from, oldest first, with their commits. Each has a folder here. */
-const COMMITS = {
+export const COMMITS = {
   '0.1.0': 'a84666b',
   '0.2.0': '0399b2c',
   '0.3.0': '6beaeba7',

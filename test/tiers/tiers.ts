@@ -16,6 +16,7 @@ export const RELEASE_PARTS: Readonly<Record<string, string>> = {
   storage: 'long runs of LevelDB and PostgreSQL, and the Redis cache under faults',
   recovery: 'backups, lost stores, and what older releases have left',
   runbooks: 'the recoveries of the manual, played on real nodes',
+  previous: 'the client tests and runbooks of the previous release, against the current code',
   operations: 'setting up, changing and monitoring a cluster, and its deployments',
   clients: 'libraries and applications for Redis, other languages and runtimes, imports and recipes',
   containers: 'the image and compose.yaml in Docker, and the unit under systemd',
