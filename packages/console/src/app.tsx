@@ -72,7 +72,8 @@ function Views({ endpoint, connection, rights, namespaces }: ViewsProps): VNode 
       endpoint={endpoint}
       views={allowed}
       view={view}
-      onView={(next) => go({ view: next, namespace: place.namespace })}
+      // The open key and the region stay while the user visits another view.
+      onView={(next) => go(next === view ? { view, namespace: place.namespace } : { ...place, view: next })}
     >
       {view === undefined && <p class="summary">This token has no permission for any view of the console.</p>}
       {view === 'Overview' && (

@@ -55,7 +55,6 @@ it('lets a user cause a conflict, see both clocks, and resolve it', async () => 
   await button(page, 'Overview').click();
   await button(page, 'Reconnect ap-northeast').press('Enter');
   await button(page, 'Keys').click();
-  await page.getByRole('link', { name: 'cart:7 conflict' }).click();
   await page.locator('section', { hasText: '"tea": 1' }).getByRole('button', { name: 'Keep this' }).click();
   await page.getByText('All replicas are current.').waitFor();
   expect(await demo.client('ap-northeast').get('cart:7')).toMatchObject({ value: { tea: 1 }, conflict: false });

@@ -68,6 +68,25 @@ export function bothSidesOfPartitionInspect(): Promise<void> {
   });
 }
 
+/** Replicas record on disk only later that a value is committed, but their readers see it at once. */
+export function strongWritesShowAtOnce(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await createLocks(cluster);
+    await cluster.put('us-1', 'key', 'put', LOCKS);
+    await cluster.time.sleep(200);
+    deepStrictEqual(await seenAt(cluster, 'eu-1', LOCKS.in), everywhere('current put'));
+    const action = { kind: 'put', value: { body: Buffer.from('both'), contentType: 'text/plain' } } as const;
+    const operations = ['key', 'other'].map((key) => ({ key, action }));
+    await cluster.node('us-1').service.severalKeys.commit(LOCKS.in, operations, optionsOf({ level: LOCKS.level }));
+    // A transaction's intent takes another round to become the key's value.
+    const pending = async () => (await replicasAt(cluster, 'us-1', LOCKS.in)).map(({ copy }) => copy?.hasPendingWrite);
+    deepStrictEqual(await pending(), [true, true, true]);
+    await cluster.time.sleep(1_000);
+    deepStrictEqual(await seenAt(cluster, 'eu-1', LOCKS.in), everywhere('current both'));
+    deepStrictEqual(await pending(), [false, false, false]);
+  });
+}
+
 export function removalMakesNoReplicaBehind(): Promise<void> {
   return onCluster(
     THREE_REGIONS,

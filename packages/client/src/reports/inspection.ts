@@ -51,8 +51,10 @@ export function verdictOf(replicas: readonly Replica[]): string {
     ...(count('concurrent') > 0 ? ['The clocks are concurrent: each side has a write that the other lacks.'] : []),
     ...sentence('behind'),
     ...sentence('unreachable'),
+    ...(replicas.some(({ copy }) => copy?.hasPendingWrite) ? ['A write is pending.'] : []),
   ];
   if (differences.length > 0) return differences.join(' ');
   const values = replicas[0]?.copy?.valueCount ?? 0;
+  if (values === 0) return 'No replica has a value.';
   return values > 1 ? `All replicas are current, and hold ${values} concurrent values.` : 'All replicas are current.';
 }

@@ -45,7 +45,11 @@ export function KeyList({ tree, listing: { value, error, more, refresh }, prefix
   const nameOf = (path: string): string => (isInner && path !== prefix ? path.slice(prefix.length) : path);
   return (
     <>
-      {items.length === 0 && <p class="hint">{next === undefined ? 'No matching keys.' : 'None so far.'}</p>}
+      {items.length === 0 && (
+        <p class="hint">
+          {next === undefined ? 'No matching keys.' : 'None so far, but not all keys have been searched.'}
+        </p>
+      )}
       <ul>
         {items.map((branch) =>
           branch.keys ? (

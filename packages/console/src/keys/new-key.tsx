@@ -21,7 +21,7 @@ export function NewKey({ client, name = '', onCreated }: NewKeyProps): VNode {
   const create = async (): Promise<void> => {
     const problem = isJson ? jsonProblem(text) : undefined;
     if (problem !== undefined) {
-      setFailure(problem);
+      setFailure(`${problem}. Put text in double quotes, or choose the type Text.`);
       return;
     }
     const options = ttl === '' ? {} : { ttlSeconds: Number(ttl) };

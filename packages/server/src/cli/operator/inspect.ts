@@ -16,6 +16,8 @@ import { printable, shownKey } from '../output/printable.ts';
 import type { Style } from '../output/style.ts';
 import { table } from '../output/table.ts';
 
+type Value = Copy['values'][number];
+
 const COLOURS = { current: 'green', behind: 'yellow', concurrent: 'yellow', unreachable: 'red' } as const;
 const VALUE_WIDTH = 40;
 
@@ -48,33 +50,36 @@ function linesOf({ key, namespace, mode, partition, replicas }: KeyInspection, s
   ];
 }
 
-/** A replica takes one row per value or entry of its clock. */
+/** A replica takes one row per value. */
 function rowsOf({ region, store, state, problem, copy }: Replica, all: readonly Replica[], style: Style): string[][] {
-  const head = [region, store, style(COLOURS[state], state)];
-  if (!copy) return [[...head, '', '', style('dim', printable(problem ?? ''))]];
-  const clock =
-    copy.version === null
-      ? clockEntries(copy, all).map(({ name, sequence }) => `${name}:${sequence}`)
-      : [String(copy.version)];
-  const values = valueCells(copy, style);
-  return Array.from({ length: Math.max(clock.length, values.length) }, (_none, at) => [
-    ...head.map((cell) => (at === 0 ? cell : '')),
-    clock[at] ?? '',
-    ...(values[at] ?? []),
-  ]);
+  const clock = copy && clockEntries(copy, all).map(({ name, sequence }) => `${name}:${sequence}`);
+  const head = [region, store, style(COLOURS[state], state), String(copy?.version ?? clock?.join(' ') ?? '')];
+  const texts = all.flatMap((replica) => replica.copy?.values.map(charactersOf) ?? []);
+  const values =
+    copy?.values.map((value) => [ttlText(value.expiresAt, Date.now()), excerptOf(value, texts, style)]) ?? [];
+  const notes = (copy ? notesOf(copy) : [printable(problem ?? '')]).map((note) => ['', style('dim', note)]);
+  return [...values, ...notes].map((cells, at) => [...head.map((cell) => (at === 0 ? cell : '')), ...cells]);
 }
 
-function valueCells(copy: Copy, style: Style): readonly (readonly string[])[] {
+function notesOf(copy: Copy): readonly string[] {
   const omitted = copy.valueCount - copy.values.length;
-  const notes = [
+  return [
     ...(copy.valueCount === 0 ? [absenceText(copy)] : []),
     ...(omitted > 0 ? [`and ${plural(omitted, 'more sibling')}`] : []),
     ...(copy.hasPendingWrite ? [PENDING_TEXT] : []),
   ];
-  const values = copy.values.map(({ preview, encoding, bytes, expiresAt }) => {
-    const characters = Array.from(encoding === 'base64' ? `base64:${preview}` : shownKey(preview));
-    const rest = characters.length > VALUE_WIDTH ? style('dim', `… (${bytesText(bytes)})`) : '';
-    return [ttlText(expiresAt, Date.now()), characters.slice(0, VALUE_WIDTH).join('') + rest];
-  });
-  return [...values, ...notes.map((note) => ['', style('dim', note)])];
+}
+
+function charactersOf({ preview, encoding }: Value): readonly string[] {
+  return Array.from(encoding === 'base64' ? `base64:${preview}` : shownKey(preview));
+}
+
+/** Of a long value, shows the part where it first differs from another one. */
+function excerptOf(value: Value, all: readonly (readonly string[])[], style: Style): string {
+  const text = charactersOf(value);
+  const differsAt = text.findIndex((character, at) => all.some((other) => other[at] !== character));
+  const from = Math.max(0, Math.min(differsAt - VALUE_WIDTH / 2, text.length - VALUE_WIDTH));
+  const to = from + VALUE_WIDTH;
+  const excerpt = `${from > 0 ? '…' : ''}${text.slice(from, to).join('')}${to < text.length || value.isTruncated ? '…' : ''}`;
+  return `${excerpt} ${style('dim', `(${bytesText(value.bytes)}${value.region === null ? '' : `, from ${value.region}`})`)}`;
 }

@@ -29,6 +29,7 @@ const MEANINGS: readonly Meaning[] = [
   },
   {
     words: /^(?:ns|namespace|db|database|bucket|table)$/,
+    names: ['namespace'],
     otherwise: 'A namespace is named in the path, as in /namespaces/NAME/kv/KEY.',
   },
   { words: /^(?:consisten.*|level|mode|strong|quorum|linearizable)$/, names: ['mode', 'consistency'] },

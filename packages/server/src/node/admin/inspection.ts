@@ -2,6 +2,7 @@ import { namespaceIdOf, type RecordKey, recordKey, type StoreName, storeNameOf }
 import { withStates } from '@meridian/core/base/replica-states';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { isBlank } from '@meridian/core/consensus/paxos/register';
 import {
   DESCRIBE,
   DESCRIBED_VALUES_MAX,
@@ -31,6 +32,7 @@ import type { SeenValue } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { damagedRecord } from '../store/store-errors.ts';
+import type { Strong } from '../strong/strong.ts';
 
 type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
 
@@ -43,8 +45,10 @@ export class Inspection implements InspectionService {
   readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeOwn(key) };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
+  readonly #registers: Strong['view'];
 
-  constructor(context: Dependencies, namespaces: Namespaces) {
+  constructor(context: Dependencies, namespaces: Namespaces, registers: Strong['view']) {
+    this.#registers = registers;
     this.#context = context;
     this.#namespaces = namespaces;
   }
@@ -85,19 +89,20 @@ export class Inspection implements InspectionService {
     if ((peer.protocol ?? 0) >= DESCRIBE_SINCE)
       return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
     const rows = await calls.call(peer.node, requestId, waitMs, [FETCH, [key]], fetchResult);
-    return this.#describe(key, new Map(rows).get(key));
+    return this.#describe(key, new Map(rows).get(key), false);
   }
 
   async #describeOwn(key: RecordKey): Promise<DescribeResult> {
-    return this.#describe(key, await this.#context.localStore.readBytes(key));
+    return this.#describe(key, await this.#context.localStore.readBytes(key), true);
   }
 
-  async #describe(key: RecordKey, row: Uint8Array | undefined): Promise<DescribeResult> {
+  async #describe(key: RecordKey, row: Uint8Array | undefined, isOwn: boolean): Promise<DescribeResult> {
     const { catalog, valueCompressor } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(key));
     if (!row || !namespace || namespace === 'dropped') return NO_RECORD;
     if (!isReadable(row)) throw damagedRecord(key);
-    const record = decodeStored(row) ?? EMPTY_RECORD;
+    // The row of a register may not say yet that its latest value is committed.
+    const record = decodeStored(isOwn ? this.#registers.ofBytes(key, row) : row) ?? EMPTY_RECORD;
     const live = shownValues(record, showingOf(this.#context, namespace, record));
     const values = [];
     // One at a time, and only a copy of its start is kept, because each may have megabytes.
@@ -114,7 +119,12 @@ export class Inspection implements InspectionService {
         expiresAtMs,
       ] as const);
     }
-    return [vectorEntries(record.vector), isPending(row), live.length, values];
+    return [
+      vectorEntries(record.vector),
+      latestVersionIn(row) > Math.max(0, ...record.vector.values()),
+      live.length,
+      values,
+    ];
   }
 
   #copyOf({ mode }: Namespace, [entries, hasPendingWrite, valueCount, values]: DescribeResult): InspectedCopy {
@@ -132,9 +142,11 @@ export class Inspection implements InspectionService {
   }
 }
 
-function isPending(row: Uint8Array): boolean {
-  if (!isRegisterBytes(row)) return false;
+/** The highest version that a register has accepted, committed or not. 0 for other rows. */
+function latestVersionIn(row: Uint8Array): number {
+  if (!isRegisterBytes(row)) return 0;
   const { accepted, committed } = decodeRegister(row);
-  const latest = (accepted ?? committed)?.value;
-  return latest?.version !== committed?.value?.version || latest?.markers?.intent?.next !== undefined;
+  const value = (accepted ?? committed)?.value;
+  const latest = value?.markers?.intent?.next ?? value;
+  return latest && !isBlank(latest) ? latest.version : 0;
 }
