@@ -328,3 +328,26 @@ describe('a restore', () => {
     expect(warned).toEqual(['store-retired']);
   });
 });
+
+it.each([false, true])('replaces a copy that verify has found corrupt, on request (while copying: %s)', (isRunning) =>
+  onCluster(
+    { us: 1 },
+    async (cluster) => {
+      const { backups } = cluster.simulated;
+      await writeFor(cluster, 3);
+      backups.damaged.add(namesIn(cluster).find(parseSegmentName)!);
+      await verifyBackup(backups, SILENT);
+      const held = Promise.withResolvers<void>();
+      if (isRunning) backups.onWrite = (_object, _bytes, store) => held.promise.then(store);
+      await writeFor(cluster, 1, 'more');
+      await cluster.node('us-1').service.backups.start({ target: 'main' }, optionsOf());
+      held.resolve();
+      await sleep(cluster, 5_000);
+      expect(copiesIn(cluster).size).toBe(2);
+    },
+    (cluster) => {
+      schedule()(cluster);
+      cluster.simulated.packPeriods = undefined;
+    },
+  ),
+);
