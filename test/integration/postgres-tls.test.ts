@@ -115,7 +115,8 @@ describe('a PostgreSQL behind TLS', () => {
     const database = await openPostgresDatabase({ settings, ...options, retryMs: 0 });
     onTestFinished(() => database.close());
     await server.query("SET password_encryption = md5; ALTER ROLE downgraded PASSWORD 'pw'");
-    await expect(read(database, 'k')).rejects.toThrow('without SCRAM');
+    await server.query("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'downgraded'");
+    await expect.poll(() => read(database, 'k').catch(String)).toContain('without SCRAM');
     await expect(put(database, 'k', 'v')).rejects.toThrow('without SCRAM');
     await expect(database.requireVersion(10)).rejects.toThrow('without SCRAM');
   });

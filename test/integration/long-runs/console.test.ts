@@ -323,7 +323,7 @@ describe('the console of the demo', () => {
     await button(page, 'Keys').click();
     await page.getByText('Not live').waitFor();
     await far.put('live:2', 1);
-    await button(page, 'live:').waitFor();
+    await link(page, 'live:2').waitFor();
   });
 
   it('says how many keys begin with a text, and then deletes them', async () => {

@@ -28,12 +28,14 @@ export function readerLeavesFormerPrimary(): Promise<void> {
 export function readerMissesPromotion(): Promise<void> {
   return onCluster({ us: { sharing: 2 } }, async (cluster) => {
     await cluster.settle();
+    const id = cluster.storeId('us-1');
     cluster.passes = () => false;
     databaseOf(cluster).promote();
     await cluster.put('us-1', 'key', 'new');
     cluster.passes = () => true;
     await cluster.settle();
     deepStrictEqual(await cluster.get('us-2', 'key'), ['new'], 'us-2 stays with the former primary');
+    deepStrictEqual(cluster.storeId('us-2'), id, 'the store reports a loss');
   });
 }
 
