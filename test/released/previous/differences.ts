@@ -28,13 +28,14 @@ export const DIFFERENCES: readonly Difference[] = [
     ],
   },
   {
-    reason: 'The methods inspectKey, metricsSummary and startAlone are new, and the tests list all methods.',
+    reason: 'The methods inspectKey, metricsSummary, rings and startAlone are new, and the tests list all methods.',
     failingTest: [ODD_VALUES, 'covers every call'],
     edits: [
       [ODD_VALUES, "'ring',", "'ring', 'inspectKey',"],
+      [ODD_VALUES, "['list', 'listPage', 'watch', 'mirror']", "['list', 'listPage', 'watch', 'mirror', 'rings']"],
       [ODD_VALUES, 'acceptLoss', 'acceptLoss metricsSummary startAlone'],
       [OPTIONS, "['ring', 'k'],", "['ring', 'k'], ['inspectKey', 'k'],"],
-      [OPTIONS, "'acceptLoss'", "'acceptLoss', 'metricsSummary', 'startAlone'"],
+      [OPTIONS, "'acceptLoss'", "'acceptLoss', 'metricsSummary', 'rings', 'startAlone'"],
       [OPTIONS, 'preferenceList: []', 'preferenceList: [], replicas: []'],
     ],
   },
