@@ -233,4 +233,10 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     `versions: put a=v0 at 0; add at 1; send at 1 to 2; add at 0; update b=v1 at 2; send at 0 to 2;
     read at 2 valueContext rank 1; save b=v2 at 0`,
   ],
+  [
+    'a put of one sibling, whose client knows of an increment only from the early mark of the other sibling',
+    `versions: put a=v0 at 2; heal; add at 2; update b=v1 at 0; merge b=v2 at 2; send at 0 to 2;
+    read at 2 valueContext; save b=v3 at 1; update b=v4 at 0; merge b=v5 at 1; read at 1 valueContext rank 1;
+    save b=v6 at 2; send at 2 to 0`,
+  ],
 ];

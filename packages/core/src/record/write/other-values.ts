@@ -72,8 +72,9 @@ export function othersByDot(present: ShownKey, context: Context, isPut: boolean)
   const versions = found && !mayShowMore(key, found, context) ? otherVersions(present, key, found, context) : undefined;
   const named = versions && found;
 
+  // `key` has only counts that the write replaces. The vector does not cover those that the client knows from an early mark.
   const replaced = changesIn(key.record.changes?.pages ?? []).filter(
-    ({ dot, kind }) => (kind === 'field' || kind === 'count') && covers(context.vector, dot),
+    ({ dot, kind }) => kind === 'count' || (kind === 'field' && covers(context.vector, dot)),
   );
   const isUntouched = (value: ShownValue): boolean =>
     !replaced.some(({ path }) => path.slice(0, 1) === rootOfChanges(key, value));
