@@ -13,6 +13,7 @@ import { Job, WHOLE_STORE_MS } from '../../runtime/job.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { changePositions } from '../notes/positions.ts';
 import { noteOwnWrites, ownWritesOf, type Rollback, surerOf } from './own-writes.ts';
+import { SkippedStores } from './skipped-stores.ts';
 import { wasReadIncomplete } from './sources.ts';
 
 /**
@@ -80,6 +81,7 @@ export type RemoveAbsent = (heldData: boolean, mayLack: (stores: readonly StoreN
  */
 export class Bootstrap {
   readonly job: Job;
+  readonly skipped: SkippedStores;
   readonly #parts: BootstrapParts;
   readonly #fingerprint: string;
   #followsRunning = false;
@@ -102,6 +104,7 @@ export class Bootstrap {
   constructor(parts: BootstrapParts, fingerprint: string) {
     this.#parts = parts;
     this.#fingerprint = fingerprint;
+    this.skipped = new SkippedStores(parts.store, parts.catalog);
     this.job = new Job(parts, {
       name: 'bootstrap',
       onTurn: () => this.onProgress(),
@@ -174,6 +177,7 @@ export class Bootstrap {
   async begin(reason: string, rollback?: Rollback): Promise<void> {
     this.#rollback = this.#mustForget ? surerOf(this.#rollback, rollback) : rollback;
     this.count += 1;
+    this.skipped.reset();
     this.#missingSinceMs = undefined;
     this.#isMissingReported = false;
     this.#mustForget = true;
@@ -291,6 +295,7 @@ export class Bootstrap {
       this.#reportMissing(missing);
       return;
     }
+    this.skipped.reset(unread.length > 0 && this.#replacesLostDisk ? unread : []);
     this.isEnding = true;
     try {
       await this.#end(this.count, note, sources.size);
@@ -318,6 +323,12 @@ export class Bootstrap {
     );
     const ownSince = stores.find(({ name }) => name === own)?.since ?? 1;
     return stores.filter(({ since }) => since < ownSince).map(({ name }) => name);
+  }
+
+  /** Whether this is a new disk that gets the same keys as the previous disk of its store, if there was one. */
+  get #replacesLostDisk(): boolean {
+    const { change, layout } = this.#parts.catalog;
+    return this.isNeverBootstrapped && !change && (layout.epoch > 0 || this.#olderStores().length === 0);
   }
 
   /** Logs one warning about the stores that block the bootstrap, once it has been blocked for `MISSING_UNREPORTED_MS`. */
@@ -358,8 +369,7 @@ export class Bootstrap {
     const { catalog, store } = this.#parts;
     // A store that is not known to have the changed file may still serve by the old one, and may have the only replica of some keys.
     if (unread.some((name) => this.isFileDisputed && !catalog.layout.isWithout(name))) return false;
-    const keepsItsPlace = !catalog.change && (catalog.layout.epoch > 0 || this.#olderStores().length === 0);
-    if (unread.length > 0 && this.isNeverBootstrapped && keepsItsPlace)
+    if (unread.length > 0 && this.#replacesLostDisk)
       return catalog
         .replicaListsOf(storeNameOf(store.id))
         .every(

@@ -121,7 +121,7 @@ export class Catalog extends KnownDefinitions {
     return this.replicasIn(namespace, key);
   }
 
-  /** The different lists of replicas that a store is part of, that of the catalog included. It ignores a change of the layout. */
+  /** The different lists of replicas that a store is part of, beginning with that of the catalog. It ignores a change of the layout. */
   replicaListsOf(store: StoreName): readonly (readonly Replica[])[] {
     const placements = new Map(this.held().map(({ placement }) => [JSON.stringify(placement), placement]));
     const lists = [...placements.values()].flatMap((placement) =>

@@ -239,14 +239,17 @@ export class StoreIdentity {
 
   /** Checks whether the peer has seen writes that this store has lost, under its current id or an earlier one. */
   #compareClaims(peer: Peer): void {
-    const { store, bootstrap } = this.#context;
+    const { store, bootstrap, log } = this.#context;
     const seen = sequenceIn(peer.applied, store.id);
     // Compare with the store's sequence at startup too, because records merged from other stores may have advanced the current sequence
     // past the lost writes.
     const isSurelyBehind = !this.#isVerified && this.#surelyHeldTo !== undefined && seen > this.#surelyHeldTo;
     this.takeNewIdIfBehind(seen, isSurelyBehind);
     if (!bootstrap.isBootstrapped() || this.#isRenewing) return;
-    if (this.#lacksWritesSeenBy(peer)) this.#afterRefresh(() => this.#bootstrapAgainIfLacking(peer));
+    const { skipped } = bootstrap;
+    if (!this.#lacksWritesSeenBy(peer)) skipped.forget(peer.storeName);
+    else if (skipped.areUnrelated) inBackground(log, 'inheriting claims', skipped.inherit(peer.applied));
+    else this.#afterRefresh(() => this.#bootstrapAgainIfLacking(peer));
   }
 
   /** Calls `then` with current state. A shared store is first reread from its database, which another node may have changed. */
