@@ -160,11 +160,11 @@ export interface RegionRings {
       readonly name: string;
       /** The partitions in `held` of which the store is the first replica in its region. */
       readonly owned: readonly number[];
-      /** The partitions of which it is a replica, once any running layout change has ended. */
+      /** The partitions that the store holds, once any running layout change has ended. */
       readonly held: readonly number[];
-      /** The partitions that it gains in the running layout change. */
+      /** The partitions that the store gains in the running layout change. */
       readonly arriving: readonly number[];
-      /** The partitions that it loses in the running layout change. */
+      /** The partitions that the store loses in the running layout change. */
       readonly leaving: readonly number[];
     }[];
   }[];
@@ -246,18 +246,18 @@ export interface MachineFigures {
   readonly clockMs: number;
   readonly syncMs: number | null;
   readonly cpu?: {
-    /** The cores that the node may use. */
+    /** The number of CPU cores available to the node. */
     readonly cores: number;
-    /** How many of them were idle. */
+    /** The number of idle cores. */
     readonly idleCores: number;
-    /** The share of the time in which the node's event loop worked. */
+    /** The fraction of time that the node's event loop was busy. */
     readonly busyShare: number;
   } | null;
   readonly openFiles: number | null;
   readonly openFilesMax: number | null;
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
-  /** Whether the cluster file has that setting. */
+  /** Whether the cluster file sets `emptyNodesWait`. */
   readonly emptyNodesWait?: boolean;
   /** Redis commands that ran non-atomically, in several parts. */
   readonly nonAtomic?: readonly {
@@ -277,7 +277,7 @@ export interface ErasureStatus {
   readonly phase: 'none' | 'removing' | 'rewriting' | 'ended';
   /** The number of deleted and expired keys still in the store. */
   readonly keysLeft: number;
-  /** The stores that their removal is waiting for. */
+  /** The stores that block the removal of deleted and expired keys. */
   readonly waitingFor: readonly string[];
   /** False for an external database, whose files a node cannot rewrite. */
   readonly hasOwnFiles: boolean;
@@ -489,7 +489,7 @@ export interface LayoutPlan {
   readonly refill: {
     readonly keys: number;
     readonly bytes: number;
-    /** The time until the last store is filled, at `keysPerSecond` and `bytesPerSecond` per store. */
+    /** The time until the last store has received its data, at `keysPerSecond` and `bytesPerSecond` per store. */
     readonly seconds: number;
     readonly keysPerSecond: number;
     readonly bytesPerSecond: number;

@@ -7,9 +7,9 @@ export const EXIT = { done: 0, failed: 1, usage: 2, notFound: 3, conflict: 4, un
 export const EXIT_CODES_HELP = `Exit codes:
   0  done
   1  the request failed
-  2  wrong usage or setting
+  2  invalid usage or setting
   3  not found
-  4  conflict, or a condition that does not hold
+  4  conflict or failed condition
   5  the node cannot be reached`;
 
 /** Fields that `--json` adds to the error message. */

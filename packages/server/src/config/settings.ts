@@ -250,7 +250,7 @@ export const SETTINGS = {
     kind: choice('json', 'pretty'),
     placeholder: 'FORMAT',
     fallback: 'json',
-    description: 'One JSON object per line, or lines that are easy to read',
+    description: 'One JSON object per line, or human-readable text',
   },
   endpoint: {
     scope: 'client',
@@ -264,13 +264,13 @@ export const SETTINGS = {
     kind: text('the path of a file'),
     placeholder: 'FILE',
     description:
-      'The file with your token, for a cluster with access control. The variable MERIDIAN_TOKEN can have the token itself',
+      'The file with your token, for a cluster with access control. The variable MERIDIAN_TOKEN can hold the token instead',
   },
   caFile: {
     scope: 'client',
     kind: text('the path of a PEM file'),
     placeholder: 'FILE',
-    description: 'CA certificates that verify the nodes. By default, those that Node trusts',
+    description: 'CA certificates that verify the nodes. Defaults to the CAs that Node.js trusts',
   },
   certificateFile: {
     scope: 'client',
@@ -295,7 +295,7 @@ export const SETTINGS = {
     scope: 'client',
     kind: choice('eventual', 'session', 'quorum', 'strong'),
     placeholder: 'LEVEL',
-    description: 'The consistency level of client commands. By default, that of the namespace',
+    description: 'The consistency level of client commands. Defaults to the mode of the namespace',
   },
   timeoutMs: {
     scope: 'client',
@@ -310,7 +310,7 @@ export const SETTINGS = {
     kind: names('different names of regions, separated by commas'),
     placeholder: 'NAMES',
     fallback: 'us-east,eu-central,ap-northeast',
-    description: 'The regions of the demo. The first uses the base port, each further one the next port',
+    description: 'The regions of the demo. They use consecutive ports, starting at the base port',
   },
   basePort: {
     scope: 'demo',
@@ -324,7 +324,7 @@ export const SETTINGS = {
     kind: text('the path of a folder'),
     placeholder: 'FOLDER',
     fallback: '.meridian/demo',
-    description: 'Where the demo keeps its data, its cluster file and its logs',
+    description: 'The directory for the data, cluster file and logs of the demo',
   },
 } as const satisfies Record<string, Setting<unknown>>;
 

@@ -21,7 +21,7 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
     addClientOptions(group.command(name).summary(summary).description(description));
 
   command('create', 'create a token', 'Creates a token and prints it. The cluster keeps only its hash.')
-    .argument('<NAME>', 'who will use it: 1 to 63 characters a-z, 0-9 and -')
+    .argument('<NAME>', 'the name of the user or application: 1 to 63 characters a-z, 0-9 and -')
     .requiredOption(
       '--role <ROLE>',
       'admin, writer, reader, monitor, or a role made with "meridian role set"; may be repeated',
@@ -43,7 +43,7 @@ export function addTokenCommands(root: Command, dependencies: Dependencies): voi
     .action(async (flags) => (await import('./token.ts')).list(flags, dependencies));
 
   command('revoke', 'revoke a token', 'Revokes a token. Every reachable region rejects it within 5 seconds.')
-    .argument('<ID>', 'its id, from "meridian token list"')
+    .argument('<ID>', 'the token id, from "meridian token list"')
     .addHelpText('after', examples('meridian token revoke 3f9a2c7d'))
     .action(async (id: string, flags) => (await import('./token.ts')).revoke(id, flags, dependencies));
 }

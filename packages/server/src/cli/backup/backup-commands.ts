@@ -53,7 +53,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     command('create', 'back up the cluster now', 'Backs up every store incrementally, and waits for completion.'),
   )
     .option('--public-key <KEY>', 'encrypt with this public key: age1..., from "meridian backup key"')
-    .option('--take-over', 'take over this location from the cluster that this one was restored from')
+    .option('--take-over', 'take over this location from the original cluster, after a restore')
     .addHelpText(
       'after',
       examples(
@@ -79,7 +79,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
 
   reading(command('prune', 'remove expired backup data', 'Removes backup data older than the retention period.'))
     .option('--keep <TIME>', 'the retention period', '35d')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .option('--json', 'print data as JSON')
     .action(async (target: string, flags) => (await import('./backup.ts')).prune(target, flags, dependencies));
 
@@ -105,10 +105,10 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     ),
   )
     .option('--namespace <NAME>', 'restore this namespace; the live one is replaced, but stays recoverable')
-    .option('--as <NAME>', 'into a new namespace with this name')
+    .option('--as <NAME>', 'restore into a new namespace with this name')
     .option('--prefix <TEXT>', 'restore only keys with this prefix, into the live namespace; existing keys are kept')
     .option('--replace', 'with --prefix: overwrite existing keys; with --all: replace non-empty namespaces')
-    .option('--all', 'all namespaces, into an empty cluster')
+    .option('--all', 'restore all namespaces into an empty cluster')
     .option(
       '--resume',
       'with --all: continue an interrupted restore, with the same --at; skips namespaces that are already restored',
@@ -120,7 +120,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       placementOf,
     )
     .option('--plan', 'only print the plan')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       examples(
@@ -132,7 +132,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     )
     .action(async (target: string, flags) => (await import('./restore.ts')).restoreBackup(target, flags, dependencies));
 
-  atTime(reading(command('get', 'print one key of a backup', 'Prints the value that a key had.')))
+  atTime(reading(command('get', 'print one key of a backup', 'Prints the value of a key at a restore point.')))
     .argument('<KEY>')
     .option('--namespace <NAME>', 'the namespace of the key', 'default')
     .option('--json', 'print all siblings as JSON')

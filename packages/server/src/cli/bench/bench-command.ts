@@ -24,7 +24,7 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
         .default('a', 'a'),
     )
     .addOption(timeOption('--duration <TIME>', 'how long to measure', 1).default(10_000, '10s'))
-    .addOption(timeOption('--warm-up <TIME>', 'how long to run before that', 0).default(2_000, '2s'))
+    .addOption(timeOption('--warm-up <TIME>', 'how long to run before measuring', 0).default(2_000, '2s'))
     .option(
       '--rate <COUNT>',
       'operations per second, divided among the endpoints; latency is measured from each scheduled start (default: unlimited)',
@@ -32,17 +32,26 @@ export function addBenchCommand(root: Command, dependencies: Dependencies): void
     )
     .option(
       '--connections <COUNT>',
-      'operations in flight at each endpoint, at most (default: 32, or 256 with --rate)',
+      'maximum concurrent operations per endpoint (default: 32, or 256 with --rate)',
       parsed(integer(1, 10_000)),
     )
     .option('--records <COUNT>', 'how many records to load first', parsed(integer(1, 100_000_000)), 10_000)
-    .option('--record-size <SIZE>', 'bytes or KiB in the ten fields of a record', parsed(bytes(10, 512 * 1024)), 1_000)
+    .option(
+      '--record-size <SIZE>',
+      'total size of the ten fields of a record, in bytes or KiB',
+      parsed(bytes(10, 512 * 1024)),
+      1_000,
+    )
     .option('--write-all-fields', 'let an update replace the record with PUT, instead of one field with PATCH')
     .option('--like <NAMESPACE>', 'copy the mode, placement, conflict rule and local reads of this namespace')
     .addOption(new Option('--mode <MODE>', 'the mode of the new namespace').choices(['eventual', 'strong']))
-    .option('--placement <REGIONS>', 'its replicas in each region, such as us-east=1,eu-central=2, or all', placementOf)
-    .option('--local-reads <REGIONS>', 'in mode strong: all, home, none, or us-east,eu-central', localReadsOf)
-    .option('--max-staleness <TIME>', 'let reads be this stale, such as 5s')
+    .option('--placement <REGIONS>', 'replicas per region, such as us-east=1,eu-central=2, or all', placementOf)
+    .option(
+      '--local-reads <REGIONS>',
+      'in strong mode, the regions that read locally: all, home, none, or us-east,eu-central',
+      localReadsOf,
+    )
+    .option('--max-staleness <TIME>', 'the maximum staleness of reads, such as 5s')
     .addOption(new Option('--namespace <NAME>').hideHelp().argParser(refuseNamespace));
   addClientOptions(addSettings(command, ['consistency']))
     .addHelpText('after', WORKLOADS_HELP)

@@ -16,7 +16,7 @@ export function addEditCommands(root: Command, dependencies: Dependencies): void
   )
     .option('--min <NUMBER>', 'change nothing if the sum would be below this (exit code 4); strong namespaces only')
     .option('--max <NUMBER>', 'change nothing if the sum would be above this')
-    .option('--ttl <SECONDS>', 'the TTL of a key that this creates: seconds, or 5m, 12h, 7d')
+    .option('--ttl <SECONDS>', 'the TTL, applied only if the key is created: seconds, or 5m, 12h, 7d')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',

@@ -48,7 +48,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .option('--type <TYPE>', 'store the exact bytes, with this media type')
     .option(
       '--ttl <SECONDS>',
-      'expire the value after this time: seconds, or 5m, 12h, 7d; null for never, whatever the default of the namespace',
+      'expire the value after this time: seconds, or 5m, 12h, 7d; null for no expiry, overriding the namespace default',
     )
     .option('--context <CONTEXT>', 'replace only the versions that were read with this context')
     .option('--create', 'fail if the key has a value (exit code 4)')
@@ -73,11 +73,11 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       .alias('del')
       .argument('[KEY...]')
       .summary('delete keys')
-      .description('Deletes keys. The exit code is 3 if one of them had no value.'),
+      .description('Deletes keys. The exit code is 3 if any key was not found.'),
   )
     .option('--context <CONTEXT>', 'delete only the versions that were read with this context (one key only)')
-    .option('--prefix <PREFIX>', 'delete all keys that begin with this; asks first, unless there is --yes')
-    .option('--yes', 'do not ask')
+    .option('--prefix <PREFIX>', 'delete all keys with this prefix; asks for confirmation unless --yes is given')
+    .option('--yes', 'skip the confirmation prompt')
     .option('--json', 'print one JSON object for each key, or for the prefix')
     .addHelpText('after', examples('meridian delete cart:7', 'meridian delete a b c', 'meridian delete --prefix cart:'))
     .action(async (keys: string[], flags) => (await import('./delete.ts')).remove(keys, flags, dependencies));
@@ -87,17 +87,17 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       root
         .command('list')
         .alias('ls')
-        .argument('[PREFIX]', 'only keys that begin with this text, like --prefix')
+        .argument('[PREFIX]', 'only keys with this prefix, like --prefix')
         .summary('list keys')
         .description('Lists keys, sorted by their UTF-8 bytes.'),
     ),
   )
-    .option('--prefix <TEXT>', 'only keys that begin with this text')
+    .option('--prefix <TEXT>', 'only keys with this prefix')
     .option('--start <KEY>', 'start at this key')
     .option('--end <KEY>', 'stop before this key')
     .option('--limit <COUNT>', 'list at most this many keys')
-    .option('--reverse', 'list the last keys first')
-    .option('--conflicts', 'only keys with siblings, or an overruled delete or removal')
+    .option('--reverse', 'list keys in descending order')
+    .option('--conflicts', 'only keys with siblings, or with a delete or field removal that lost a conflict')
     .option('--values', 'print values too')
     .option(...MAX_STALENESS)
     .option('--json', 'print one JSON object for each key')
@@ -115,7 +115,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
   addWatchOptions(
     root
       .command('watch')
-      .argument('[PREFIX]', 'only keys that begin with this text')
+      .argument('[PREFIX]', 'only keys with this prefix')
       .summary('print keys as they change')
       .description(
         'Prints the keys and their values, then streams changes until stopped. It reconnects automatically.',

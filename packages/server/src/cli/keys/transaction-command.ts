@@ -17,7 +17,7 @@ export function addTransactionCommand(root: Command, dependencies: Dependencies)
   addTransactionOptions(
     root
       .command('transaction')
-      .argument('[FILE]', 'the operations as JSON; without it, or with -, stdin')
+      .argument('[FILE]', 'a JSON file of operations; stdin if omitted or -')
       .summary('read and write several keys atomically')
       .description(
         'Applies operations atomically and in order, in a strong namespace. If a condition fails, nothing is written (exit code 4).',

@@ -33,7 +33,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'Shows the plan, asks for confirmation, and changes the layout online. Start any new nodes with the changed file first. Without a file, rebalances each region. Returns when all stores have the new layout. The change continues if the command is interrupted.',
   )
     .argument('[FILE]', 'the changed cluster file')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', examples('meridian layout apply cluster.yaml', 'meridian layout apply --yes'))
     .action(async (file: string | undefined, flags) =>
       (await import('./apply-layout.ts')).apply(file, flags, dependencies),
@@ -54,8 +54,8 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'continue without a lost store',
     'Retires a lost store, so that tombstone removal no longer waits for it. Its unreplicated writes are missing until it returns, and it then bootstraps again.',
   )
-    .argument('<STORE>', 'its name, from "meridian layout show"')
-    .option('--yes', 'do not ask')
+    .argument('<STORE>', 'the store name, from "meridian layout show"')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', examples('meridian layout retire eu-1', 'meridian layout retire eu-1 --yes'))
     .action(async (store: string, flags) => (await import('./layout.ts')).retire(store, flags, dependencies));
 
@@ -64,7 +64,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'continue after most replicas lost their data',
     'Accepts the loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. Revoked tokens may become valid again.',
   )
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', examples('meridian layout accept-loss'))
     .action(async (flags) => (await import('./layout.ts')).acceptLoss(flags, dependencies));
 
@@ -73,7 +73,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     'let the first node of a new cluster serve alone',
     'Lets a node of a new or renamed cluster serve before it reaches a peer. If an empty node belongs to a cluster that has data, repair its network instead: alone, it reports existing keys as missing.',
   )
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', examples('meridian layout start-alone --endpoint http://127.0.0.1:8001'))
     .action(async (flags) => (await import('./layout.ts')).startAlone(flags, dependencies));
 }

@@ -58,7 +58,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
   )
     .argument('<NAME>')
     .option('--purge', 'remove the data immediately and permanently; also works on a dropped namespace')
-    .option('--yes', 'do not ask before --purge; without a terminal it never asks')
+    .option('--yes', 'skip the confirmation prompt of --purge, which appears only in a terminal')
     .addHelpText('after', examples('meridian namespace drop orders', 'meridian namespace drop scratch --purge'))
     .action(async (name: string, flags) => (await import('./namespace.ts')).drop(name, flags, dependencies));
 

@@ -42,7 +42,7 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
   defaultTtl: {
     option: new Option(
       '--default-ttl <SECONDS>',
-      'expire values after this time if a write sets no other: seconds, or 5m, 12h, 7d; null for never',
+      'the TTL of values written without a TTL: seconds, or 5m, 12h, 7d; null for never',
     ).argParser(ttl),
     toSetting: numberOrNull,
   },

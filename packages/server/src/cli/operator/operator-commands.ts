@@ -45,13 +45,13 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
   addClientOptions(
     root
       .command('doctor')
-      .summary('check that a cluster is fit for production')
+      .summary('check a cluster for production readiness')
       .description(
-        'Asks every node about its clock, disk, open files, links and certificates, checks access control, backups, zones and alerts, and says what to do. In the folder of a cluster, it also compares the nodes with the files there. Ends with exit code 1 if something is wrong, but not for suggestions.',
+        'Checks the clock, disk, open files, links and certificates of every node, and the access control, backups, zones and alerts of the cluster. Suggests a fix for each finding. In a cluster directory, also compares the running nodes with the configuration files. Exits with 1 on problems, and with 0 if there are only suggestions.',
       ),
   )
-    .option('--test-alert', "have the node send an alert and its end to the cluster's webhook")
-    .option('--report <FILE>', 'write all that was found to a new file, without keys, values or secrets')
+    .option('--test-alert', "send a test alert and its resolution to the cluster's webhook")
+    .option('--report <FILE>', 'write a diagnostic report to a new file, without keys, values or secrets')
     .addHelpText('after', examples('meridian doctor', 'meridian doctor --test-alert --report report.json'))
     .action(async (flags) => (await import('./doctor.ts')).doctor(flags, dependencies));
 
@@ -63,7 +63,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
         'Physically erases deleted and expired keys, their ledger entries, and the old values of replaced fields, by rewriting the store files on every node. Reports each node, including unreachable ones. Exits with 1 unless all nodes succeed.',
       ),
   )
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', examples('meridian delete customer:7 && meridian erase'))
     .action(async (flags) => (await import('./erase.ts')).erase(flags, dependencies));
 
@@ -79,7 +79,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
         'Enables the features that the previous release cannot handle. Run it once all nodes run the new version. It prevents rollback.',
       ),
   )
-    .option('--yes', 'do not ask; without a terminal it never asks')
+    .option('--yes', 'skip the confirmation prompt, which appears only in a terminal')
     .action(async (flags) => (await import('./upgrade.ts')).finish(flags, dependencies));
 
   const wan = root
@@ -135,8 +135,8 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
     .action(async (one: string, other: string, ms: number, flags) =>
       (await import('./wan.ts')).rtt(one, other, ms, flags, dependencies),
     );
-  command('loss', 'drop a share of the messages between regions')
-    .argument('<SHARE>', 'the share, from 0 to 0.9', number(0, 0.9))
+  command('loss', 'drop a fraction of the messages between regions')
+    .argument('<SHARE>', 'the fraction to drop, from 0 to 0.9', number(0, 0.9))
     .action(async (share: number, flags) => (await import('./wan.ts')).loss(share, flags, dependencies));
   command('status', 'show the links between the regions').action(async (flags) =>
     (await import('./wan.ts')).wanStatus(flags, dependencies),

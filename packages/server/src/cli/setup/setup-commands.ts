@@ -4,38 +4,38 @@ import { examples } from '../input/options.ts';
 
 const NODES_PER_HOST = [
   '--nodes-per-host <N>',
-  'for machines with many cores: about two nodes for three cores, which one script installs (default: 1)',
+  'nodes per machine, installed by one script; use about two for every three cores (default: 1)',
 ] as const;
 const FIRST_PORT = [
   '--base-port <PORT>',
-  'the first HTTPS port of each machine; peers use 1000 more, Redis clients 3000 more (default: 8001, or that of the cluster)',
+  'the first HTTPS port of each machine; peer ports are 1000 higher, and Redis ports 3000 higher (default: 8001, or the base port of the existing cluster)',
 ] as const;
 
 export function addSetupCommands(root: Command, dependencies: Dependencies): void {
   root
     .command('init')
-    .argument('[FOLDER]', 'where to write the files', '.')
+    .argument('[FOLDER]', 'the output directory', '.')
     .summary('generate the configuration of a new, secure cluster')
     .description(
-      'Writes the files of a new cluster with access control. With --host, each node gets a folder with its certificate, its settings and a systemd unit, and all links are encrypted. Without it, the cluster has one node on this machine, and the token of its administrator is printed. Fails if one of the files exists.',
+      'Generates the configuration of a new cluster with access control. With --host, creates a directory for each node with its certificate, settings and systemd unit, and enables TLS on all connections. Without --host, configures a single local node and prints the admin token. Fails if any output file already exists.',
     )
     .option(
       '--host <REGION[/ZONE]=HOST>',
-      'a machine, by the name or address at which the others reach it; give it once for each',
+      'the region of a machine, and the host name or address that its peers connect to; repeat for each machine',
       (host, hosts: string[] | undefined) => [...(hosts ?? []), host],
     )
     .option(...NODES_PER_HOST)
     .option(...FIRST_PORT)
     .option(
       '--backup <URL>',
-      'keep an encrypted, continuous backup there: s3://BUCKET/FOLDER, or a shared file:///FOLDER',
+      'the target of an encrypted, continuous backup: s3://BUCKET/PREFIX, or a shared directory as file:///PATH',
     )
-    .option('--backup-endpoint <URL>', "of storage other than Amazon's")
+    .option('--backup-endpoint <URL>', 'the endpoint of S3-compatible storage (default: Amazon S3)')
     .option(
       '--backup-credentials <FILE>',
-      'a file like ~/.aws/credentials, which each node gets (default: the role of its machine)',
+      'a file in the format of ~/.aws/credentials, copied to each node (default: the AWS role of the machine)',
     )
-    .option('--alert-webhook <URL>', 'where the nodes send alerts')
+    .option('--alert-webhook <URL>', 'the webhook that receives alerts')
     .option('--json', 'print the paths and the token as JSON')
     .addHelpText(
       'after',
@@ -48,12 +48,12 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
 
   root
     .command('add-node')
-    .argument('<REGION[/ZONE]=HOST...>', 'the machines of the new nodes')
+    .argument('<REGION[/ZONE]=HOST...>', 'the machines that will run the new nodes')
     .summary('add nodes to the cluster configuration')
     .description(
-      'Adds nodes to the cluster file that "init --host" has written, and makes their folders. It keeps a copy of the former file.',
+      'Adds nodes to a cluster file created by "init --host", and generates their directories. Keeps a copy of the previous cluster file.',
     )
-    .option('--folder <FOLDER>', 'the folder of the cluster', '.')
+    .option('--folder <FOLDER>', 'the cluster directory', '.')
     .option(...NODES_PER_HOST)
     .option(...FIRST_PORT)
     .option('--json', 'print the new nodes as JSON')
@@ -67,19 +67,19 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
     .command('render')
     .summary('regenerate node directories from the cluster configuration')
     .description(
-      'Rebuilds the folder of every node from the files at the top of the folder that "init --host" has written. It renews certificates that end within 90 days or no longer fit the address, and records which stores have joined or left. It can be repeated.',
+      'Regenerates every node directory from the top-level files of a cluster directory created by "init --host". Renews certificates that expire within 90 days or no longer match the node address, and records which stores have joined or left. Safe to run repeatedly.',
     )
-    .option('--folder <FOLDER>', 'the folder of the cluster', '.')
+    .option('--folder <FOLDER>', 'the cluster directory', '.')
     .option('--json', 'print the files that were written as JSON')
     .addHelpText('after', examples('meridian render', 'meridian render --folder shop'))
     .action(async (flags) => (await import('./render-folders.ts')).renderFolders(flags, dependencies));
 
   root
     .command('secret')
-    .argument('[FILE]', 'the file to write; with --token, admin.token unless you name another', 'cluster.secret')
+    .argument('[FILE]', 'the output file; with --token, the default is admin.token', 'cluster.secret')
     .summary('create the shared secret of a cluster, or its first token')
     .description('Writes a new random secret to a file that only this user can read. Fails if the file exists.')
-    .option('--token', "make the token of an administrator, to turn on a cluster's access control")
+    .option('--token', 'generate an admin token instead, for enabling access control')
     .addHelpText(
       'after',
       examples('meridian secret', 'meridian secret /etc/meridian/shop.secret', 'meridian secret --token'),

@@ -8,14 +8,14 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
       .command('import')
       .argument(
         '[FILE]',
-        'JSON or CSV, may be gzipped; without it, or with -, stdin is read. Or a running server: redis://HOST:PORT[/DB], etcd://HOST:PORT[?prefix=TEXT]',
+        'a JSON or CSV file, optionally gzipped; stdin if omitted or -. Or a running server: redis://HOST:PORT[/DB], etcd://HOST:PORT[?prefix=TEXT]',
       )
       .summary('write many keys from JSON, CSV, Redis or etcd')
       .description(
         'Writes a value for each input row: newline-delimited JSON, a JSON array, or CSV with a header. JSON rows are objects with "key", "value" and an optional "ttl" or "expiresAt", as printed by export and list --values --json. Text also has a "contentType", and binary values are base64 with "encoding":"base64". Expired rows are skipped. CSV has the columns key, value, and ttl or expiresAt. Without a value column, the value is an object of all other columns. A source server is only read: the command reports unsupported keys, copies the rest, and compares both sides. It resumes after an interruption.',
       ),
   )
-    .option('--prefix <TEXT>', 'add this text before every key')
+    .option('--prefix <TEXT>', 'prepend this prefix to every key')
     .option('--key <COLUMN>', 'the column or JSON field that holds the key (default: key)')
     .option(
       '--value <COLUMN>',
@@ -28,7 +28,7 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
     .option('--skip-unmovable', 'servers: skip keys that cannot be migrated')
     .option('--replace', 'servers: overwrite existing keys')
     .option('--prune', 'servers: first list and delete keys under --prefix that the source lacks')
-    .option('--yes', 'do not ask before --prune deletes; a script needs it to delete more than 90% of the keys')
+    .option('--yes', 'skip the confirmation prompt of --prune; required in scripts to delete more than 90% of the keys')
     .option('--dry-run', 'servers: only report unsupported keys, and what --prune would delete')
     .option('--in-flight <COUNT>', 'how many batches to send at once', '4')
     .option('--json', 'print the summary as JSON')
@@ -48,13 +48,13 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
   addKeyOptions(
     root
       .command('export')
-      .argument('[FILE]', 'the file to write; without it, or with -, rows go to stdout')
+      .argument('[FILE]', 'the output file; stdout if omitted or -')
       .summary('read all keys as newline-delimited JSON')
       .description(
         'Writes all keys and values as rows that import can read. The file gets its final name only when complete. For a key with siblings, only the winner is exported. An export is not a snapshot: it may include only some concurrent writes.',
       ),
   )
-    .option('--prefix <TEXT>', 'only keys that begin with this text')
+    .option('--prefix <TEXT>', 'only keys with this prefix')
     .option('--json', 'print the summary as JSON (with a FILE)')
     .addHelpText(
       'after',

@@ -8,9 +8,9 @@ const NonAtomic = model('NonAtomicCount', { namespace: Type.String(), command: T
 const CpuFigures = model(
   'CpuFigures',
   {
-    cores: Type.Integer({ description: 'The cores that the node may use.' }),
-    idleCores: Type.Number({ description: 'How many of them were idle.' }),
-    busyShare: Type.Number({ description: "The share of the time in which the node's event loop worked." }),
+    cores: Type.Integer({ description: 'The number of CPU cores available to the node.' }),
+    idleCores: Type.Number({ description: 'The number of idle cores.' }),
+    busyShare: Type.Number({ description: "The fraction of time that the node's event loop was busy." }),
   },
   { description: 'Averages of about the last minute.' },
 );
@@ -23,7 +23,7 @@ const MachineFigures = model('MachineFigures', {
   openFilesMax: Figure,
   certificateExpiresAtMs: Figure,
   hasAlertWebhook: Type.Boolean(),
-  emptyNodesWait: Type.Optional(Type.Boolean({ description: 'Whether the cluster file has that setting.' })),
+  emptyNodesWait: Type.Optional(Type.Boolean({ description: 'Whether the cluster file sets `emptyNodesWait`.' })),
   nonAtomic: Type.Optional(
     Type.Array(NonAtomic, { description: 'Redis commands that ran non-atomically, in several parts.' }),
   ),

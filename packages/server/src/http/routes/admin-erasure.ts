@@ -15,7 +15,9 @@ const Unerased = model('Unerased', {
 const ErasureStatus = model('ErasureStatus', {
   phase: oneOf(['none', 'removing', 'rewriting', 'ended']),
   keysLeft: Type.Integer({ description: 'The number of deleted and expired keys still in the store.' }),
-  waitingFor: Type.Array(Type.String(), { description: 'The stores that their removal is waiting for.' }),
+  waitingFor: Type.Array(Type.String(), {
+    description: 'The stores that block the removal of deleted and expired keys.',
+  }),
   hasOwnFiles: Type.Boolean({ description: 'False for an external database, whose files a node cannot rewrite.' }),
   answersUntilMs: nullable(
     Type.Number({ description: 'The time until which responses to requests with idempotency keys are retained.' }),

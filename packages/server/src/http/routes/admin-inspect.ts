@@ -15,7 +15,7 @@ const Value = model('InspectedValue', {
   isTruncated: Type.Boolean(),
   bytes: Type.Integer({ description: 'The size of the whole value.' }),
   contentType: Type.String(),
-  region: nullable(Type.String({ description: 'Where it was written.' })),
+  region: nullable(Type.String({ description: 'The region where the value was written.' })),
   time: Time,
   expiresAt: nullable(Time),
 });

@@ -94,8 +94,8 @@ export function layoutRoutes(app: App, http: HttpContext): void {
       operationId: 'retireStore',
       summary: 'Retire a lost store',
       description:
-        'The other stores then purge deleted data without waiting for the retired store. If it returns, it ' +
-        'is refilled, and the other stores receive the writes that only it holds.',
+        'The other stores then purge deleted data without waiting for the retired store. If that store returns, it ' +
+        'bootstraps again, and the other stores receive the writes that only it holds.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('Retirement', { action: oneOf(['retire']), store: Type.String() }),

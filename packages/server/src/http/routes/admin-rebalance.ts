@@ -33,7 +33,8 @@ const Plan = model('LayoutPlan', {
     {
       ...Size,
       seconds: Type.Integer({
-        description: 'The time until the last store is filled, at `keysPerSecond` and `bytesPerSecond` per store.',
+        description:
+          'The time until the last store has received its data, at `keysPerSecond` and `bytesPerSecond` per store.',
       }),
       keysPerSecond: Type.Integer(),
       bytesPerSecond: Type.Integer(),

@@ -118,7 +118,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'prepareRestore',
-      summary: 'Prepare a namespace to be filled from a backup',
+      summary: 'Prepare a namespace to receive data from a backup',
       description:
         'The namespace is invisible until `POST /namespaces/{ns}/restore` with its `id` and `"replace": ' +
         'true` swaps it in for the live one.',

@@ -69,9 +69,9 @@ const partitionList = (description: string) => Type.Array(Type.Integer(), { desc
 const RingStore = model('RingStore', {
   name: Type.String(),
   owned: partitionList('The partitions in `held` of which the store is the first replica in its region.'),
-  held: partitionList('The partitions of which it is a replica, once any running layout change has ended.'),
-  arriving: partitionList('The partitions that it gains in the running layout change.'),
-  leaving: partitionList('The partitions that it loses in the running layout change.'),
+  held: partitionList('The partitions that the store holds, once any running layout change has ended.'),
+  arriving: partitionList('The partitions that the store gains in the running layout change.'),
+  leaving: partitionList('The partitions that the store loses in the running layout change.'),
 });
 const RegionRings = model('RegionRings', {
   namespace: Type.String(),

@@ -38,7 +38,7 @@ export async function installOpenApi(app: App, version: string): Promise<void> {
           token: {
             type: 'http',
             scheme: 'bearer',
-            description: 'An API token or a JWT. Required only if the cluster is not open.',
+            description: 'An API token or a JWT. Required only if access control is enabled.',
           },
         },
       },

@@ -89,7 +89,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       ),
     },
     respond: async (service, options, request) => {
-      const { region, namespace } = (request.body ?? {}) as { region?: string; namespace?: string };
+      const { region, namespace } = request.body;
       if (region !== undefined) checkRegion(http, region);
       return { body: await service.storeComparison.compareRegions(region, namespace, options) };
     },
@@ -100,7 +100,7 @@ export function replicationRoutes(app: App, http: HttpContext): void {
     schema: {
       tags,
       operationId: 'getChanges',
-      summary: 'List the changes of this store after a sequence',
+      summary: 'List the changes of this store after a sequence number',
       querystring: strictObject({
         since: Type.Optional(Type.Integer({ ...Whole, default: 0 })),
         limit: Type.Optional(Type.Integer({ minimum: 1, maximum: CHANGES_LIMIT_MAX, default: CHANGES_LIMIT_DEFAULT })),
