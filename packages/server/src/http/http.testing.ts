@@ -14,6 +14,7 @@ import { QUIET_MACHINE } from '../ports/machine.testing.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import type { WanChange, WanLab } from './http-context.ts';
 import type { HttpLimits } from './limits.ts';
+import { checkResponse } from './response-check.testing.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
 
 export interface Logged {
@@ -130,7 +131,9 @@ export async function openHttp(opening: Opening = {}): Promise<Opened> {
     regions: () => node.regionNames,
   });
   const call: Opened['call'] = (method, url, { headers = {}, payload } = {}) =>
-    http.app.inject({ method: method as 'GET', url, headers, ...(payload === undefined ? {} : { payload }) });
+    http.app
+      .inject({ method: method as 'GET', url, headers, ...(payload === undefined ? {} : { payload }) })
+      .then(checkResponse);
   const put: Opened['put'] = (url, envelope, headers = {}) =>
     call('PUT', url, {
       headers: { 'content-type': 'application/json', ...headers },

@@ -57,7 +57,7 @@ type ReturnsResponse<Schema extends FastifySchema> = (
   request: RequestOf<Schema>,
 ) => Promise<ResponseOf<Schema>> | ResponseOf<Schema>;
 
-/** For a handler that writes its own response, as those do that pass on stored bytes. Only its request is checked. */
+/** For a handler that writes its own response, as those do that pass on stored bytes. Tests check such responses. */
 export function rawRoute<Schema extends FastifySchema>(
   app: App,
   http: HttpContext,
