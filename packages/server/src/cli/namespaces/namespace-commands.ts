@@ -24,7 +24,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
   const create = command(
     'create',
     'create a namespace',
-    'Creates a namespace. By default it is eventually consistent, keeps concurrent writes as siblings, has one replica in each region, and its values never expire.',
+    'Creates a namespace. By default it is eventually consistent and keeps concurrent writes as siblings, and its values never expire. It has a replica in every region, and at least three if the cluster has enough machines.',
   ).argument('<NAME>', '1 to 63 characters of a-z, 0-9, - and _');
   for (const option of SETTING_OPTIONS) create.addOption(option);
   create
