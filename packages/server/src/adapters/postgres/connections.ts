@@ -193,14 +193,20 @@ export class Connections {
       max: settings.poolSize,
       idleTimeoutMillis: POOL_IDLE_MS,
       connectionTimeoutMillis: currentConfig().connectionTimeoutMillis,
-      verify: (client, proceed) => {
-        this.#admit(client, settings).then((connection) => {
-          this.#pooled.set(client, connection);
-          proceed();
-        }, proceed);
-      },
+      // With `verify` instead, the pool would lose the connection for good if its caller timed out meanwhile.
+      onConnect: (client) => this.#admitToPool(client as Client),
     });
     return pool.on('error', () => this.#counters.readsDisconnected++);
+  }
+
+  async #admitToPool(client: Client): Promise<void> {
+    try {
+      this.#pooled.set(client, await this.#admit(client, this.settings));
+    } catch (error) {
+      // The pool reports the failure only when the connection has ended, and the server may not respond.
+      drop(client);
+      throw error;
+    }
   }
 
   async #admit(client: Client, settings: PostgresSettings): Promise<Connection> {
