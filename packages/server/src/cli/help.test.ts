@@ -29,6 +29,10 @@ describe('--help', () => {
     expect((await runCommand(['--help'])).out).not.toMatch(/^ {3}|^.{81}/m);
   });
 
+  it('lists the subcommands of a command under one heading', async () => {
+    expect(Object.keys(await sectionsOf('upgrade'))).toEqual(['Options', 'Commands']);
+  });
+
   it("lists put's own options first", async () => {
     const sections = await sectionsOf('put');
     expect(Object.keys(sections)).toEqual(['Options', 'Request options', 'Connection options']);

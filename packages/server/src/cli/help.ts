@@ -16,6 +16,8 @@ const HEADINGS = [...Object.keys(TASKS), REQUEST_OPTIONS, CONNECTION_OPTIONS];
 const COMMANDS = Object.values(TASKS).flat();
 const LAST_OPTIONS = ['json', 'help'];
 
+export const HELP_COMMAND = ['help [command]', 'print help about a command'] as const;
+
 const standard = new Help();
 
 /** Orders and shortens the lists of `--help`. Commander would print everything in the order of its definition. */
@@ -32,6 +34,8 @@ export const HELP_LAYOUT: HelpConfiguration = {
 
 /** Call this after all commands have been added. */
 export function groupCommands(root: Command): void {
+  // Subcommands have inherited the root's `help`, and would show it under its heading. So the root gets another.
+  root.helpCommand(...HELP_COMMAND);
   for (const command of standard.visibleCommands(root))
     for (const [heading, names] of Object.entries(TASKS))
       if (names.includes(command.name())) command.helpGroup(heading);

@@ -9,7 +9,7 @@ import { addDemoCommand } from './demo/demo-command.ts';
 import type { Dependencies } from './dependencies.ts';
 import { CommandFailure, EXIT, EXIT_CODES_HELP, exitCodeOf } from './exit-codes.ts';
 import { failureText } from './failure-text.ts';
-import { groupCommands, HELP_LAYOUT } from './help.ts';
+import { groupCommands, HELP_COMMAND, HELP_LAYOUT } from './help.ts';
 import { addEditCommands } from './keys/edit-commands.ts';
 import { addKeyCommands } from './keys/key-commands.ts';
 import { addTransactionCommand } from './keys/transaction-command.ts';
@@ -44,7 +44,7 @@ export function program(dependencies: Dependencies, isJson = false): Command {
     .description(INTRODUCTION)
     .version(dependencies.version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
-    .helpCommand('help [command]', 'print help about a command')
+    .helpCommand(...HELP_COMMAND)
     .addHelpText('after', EPILOGUE)
     .exitOverride()
     .configureOutput({
