@@ -35,15 +35,10 @@ export async function renderFolders(
   await printLine(dependencies.stderr, [...lines, ...notes, ...nextSteps(rendered, flags.folder)].join('\n'));
 }
 
-/** Where a machine has several nodes, the command that installs them is too long to type, so it is always printed. */
+/** Where a machine has several nodes, the command that installs them is too long to type, so it is printed even without a change. */
 function nextSteps({ files, installFlags, nodes }: Rendered, folder: string): readonly string[] {
   const isUpToDate = files.length === 0;
-  if (hostScripts(nodes).length === 0)
-    return [
-      isUpToDate
-        ? UP_TO_DATE
-        : `No machine has these files yet. Copy each folder to its machine, and run "${['install.sh', ...installFlags].join(' ')}" there, one machine at a time. Then run "meridian doctor".`,
-    ];
+  if (isUpToDate && hostScripts(nodes).length === 0) return [UP_TO_DATE];
   return [
     isUpToDate
       ? `${UP_TO_DATE} To install and restart them, as for an upgrade, run these one at a time:`

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { X509Certificate } from 'node:crypto';
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -45,10 +45,16 @@ describe('meridian render', () => {
 
   it('prints the flags that install.sh needs for the change', async () => {
     writeFileSync(join(folder, 'cluster.secret'), 'another secret of sixteen bytes');
-    expect((await run('render')).err).toContain('"install.sh --restart --replace-secrets"');
+    expect((await run('render')).err).toContain('us-1/install.sh --restart --replace-secrets &&');
     writeFileSync(join(folder, 'cart.token'), 'a token');
     edit('  tokens:\n', '  tokens:\n    - { name: cart, tokenFile: ./cart.token, roles: [reader] }\n');
-    expect((await run('render')).err).toContain('"install.sh --restart"');
+    expect((await run('render')).err).toContain('us-1/install.sh --restart &&');
+  });
+
+  it('prints a command for each machine that restarts its node, if an upgrade has changed the unit', async () => {
+    const unit = readdirSync(join(folder, 'nodes/us-1')).find((name) => name.endsWith('.service'));
+    writeFileSync(join(folder, `nodes/us-1/${unit}`), '[Unit]');
+    expect((await run('render')).err.match(/^ {2}scp .*install\.sh --restart /gm)).toHaveLength(3);
   });
 
   it('lets install.sh create the folders of backups, if the service can write there', async () => {

@@ -5,7 +5,7 @@ import { SettingError } from '../../config/setting-error.ts';
 import { textOf } from './cluster-text.ts';
 import { type HostedNode, hostScripts } from './host-script.ts';
 import { splitAddress } from './hosts.ts';
-import { unreachableByUnit } from './install-script.ts';
+import { unitName, unreachableByUnit } from './install-script.ts';
 import { NAMES, type NewFile, type ReadInFolder } from './new-files.ts';
 import { nodeFiles, secretsOfNode } from './node-folder.ts';
 import { editionOf, recordChanges } from './store-editions.ts';
@@ -86,8 +86,9 @@ export async function render(read: ReadInFolder, folders: readonly string[]): Pr
       ({ path }) => read(path) !== undefined && folders.some((node) => path === `${NAMES.nodes}/${node}/${name}`),
     );
   const replacesSecret = secretsOfNode(shared).some(replaces);
+  const replacesUnit = nodes.some(({ name }) => replaces(unitName({ cluster: file.cluster, node: name })));
   const installFlags = [
-    ...(replacesSecret || replaces(NAMES.cluster) ? ['--restart'] : []),
+    ...(replacesSecret || replacesUnit || replaces(NAMES.cluster) ? ['--restart'] : []),
     ...(replacesSecret ? ['--replace-secrets'] : []),
   ];
   return { files: changed, notes, installFlags, nodes };
