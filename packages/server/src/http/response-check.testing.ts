@@ -7,6 +7,7 @@ import type { FastifyInstance, FastifyRequest, LightMyRequestResponse } from 'fa
 type Responses = Record<number, { readonly content?: Record<string, { readonly schema: object }> }>;
 
 const ajv = new Ajv({ strict: false, validateFormats: false, meta: false, validateSchema: false });
+const closedSchemas = new WeakMap<object, object>();
 const requests = new WeakMap<object, FastifyRequest>();
 
 // A server accepts no more hooks once `createHttpServer` has returned it.
@@ -26,9 +27,17 @@ export function checkResponse(response: LightMyRequestResponse): LightMyRequestR
   if (!request || !responses || !isJson || statusCode >= 300 || body === '') return response;
   const isRawValue = String(headers['content-security-policy']).startsWith('sandbox');
   if (isRawValue) return response;
-  const schema = responses[statusCode]?.content?.['application/json']?.schema ?? false;
-  if (ajv.validate(schema, response.json())) return response;
+  const schema = responses[statusCode]?.content?.['application/json']?.schema;
+  if (ajv.validate(schema ? closed(schema) : false, response.json())) return response;
   throw new Error(
-    `The response ${statusCode} to ${request.method} ${request.url} breaks its schema: ${ajv.errorsText()}`,
+    `The response ${statusCode} to ${request.method} ${request.url} breaks its schema: ${JSON.stringify(ajv.errors)}`,
   );
+}
+
+/** Forbids undeclared fields, which generated clients would drop. */
+function closed(schema: object): object {
+  const close = (_name: string, part: { type?: unknown; properties?: unknown } | null): unknown =>
+    part?.type === 'object' && part.properties ? { additionalProperties: false, ...part } : part;
+  if (!closedSchemas.has(schema)) closedSchemas.set(schema, JSON.parse(JSON.stringify(schema), close));
+  return closedSchemas.get(schema) as object;
 }

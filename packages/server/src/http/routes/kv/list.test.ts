@@ -15,6 +15,10 @@ const page = async (query: string) => (await opened.call('GET', `/kv/?${query}`)
 const keysOf = (body: { items: { key: string }[] }) => body.items.map((item) => item.key);
 
 describe('GET /kv/', () => {
+  it.each([true, false])('adds sizes, with values=%s', async (values) => {
+    expect((await page(`sizes=true&values=${values}`)).items[0]).toMatchObject({ key: 'a', bytes: 10 });
+  });
+
   it('lists envelopes in key order', async () => {
     const answer = await opened.call('GET', '/kv');
     expect(keysOf(answer.json())).toEqual(['a', 'b/1', 'b/2', 'c', 'ü', '\uffff', '😀']);
