@@ -31,6 +31,7 @@ export function commandSteps(name: string, backups: string): readonly Step[] {
     [`merge user/7 {"b":2} ${inside}`, 0, SILENT],
     [`touch user/7 --ttl 1h ${inside}`, 0, SILENT],
     [`get user/7 ${inside}`, 0, /{"a":1,"b":2}/],
+    [`inspect user/7 ${inside}`, 0, /eu-1/],
     [`increment a//../b 5 ${inside}`, 0, /^5/],
     [`transaction operations.json ${inside}`, 0, /booked/],
     [`list ${inside}`, 0, /a\/\/\.\.\/b.*booked.*user\/7/s],

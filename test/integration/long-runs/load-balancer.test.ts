@@ -47,6 +47,10 @@ describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
     await writeFile(join(folder, 'operations.json'), '[{"op":"put","key":"booked","value":1}]');
     const options = { folder, env: { MERIDIAN_ENDPOINT: proxy.url, MERIDIAN_TOKEN: TOKEN } };
 
+    // The previous test has cut a link, which the nodes may report as unsteady for a while.
+    const isHealthy = async () => (await run('status --check', options)).code === 0;
+    await eventually(isHealthy, { what: 'a healthy cluster', withinMs: 180_000 });
+
     const watch = new MeridianProcess(['watch', `${name}/`], options);
     await nodes.direct.put(`${name}/first`, 1);
     await watch.waitFor('the first key', () => watch.tail().includes('/first'));
