@@ -281,7 +281,7 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
     const [released, other] = [await newCluster(executable), await newCluster()];
     const restore = ['backup', 'restore', backup, '--all', '--yes'];
     const { code, stderr } = await meridian(restore, released.cluster.url('sa-1'), executable);
-    expect([code, stderr.join('\n')]).toEqual([1, expect.stringMatching(/format 4/)]);
+    expect([code, stderr.join('\n')]).toEqual([1, expect.stringMatching(/format 5/)]);
     expect(await released.shown('siblings', '')).toEqual({});
     await succeed(restore, other.cluster.url('sa-1'));
     for (const prefix of ['kept:', 'later:'])
