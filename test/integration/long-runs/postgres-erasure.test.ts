@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
@@ -46,7 +47,11 @@ it('leaves no erased key or value in any file of PostgreSQL, once its advice is 
     await client.put('replaced', { mail: 'new' });
   }
 
-  const { code, out, err } = await runCommand(['erase', '--yes', '--endpoint', cluster.url('us-1')]);
+  const erase = () => runCommand(['erase', '--yes', '--endpoint', cluster.url('us-1')]);
+  // The strong key's tombstone stays for as long as the client could retry its delete.
+  const [, againAt = ''] = /Run it again after (\S+Z)/.exec((await erase()).err) ?? [];
+  await setTimeout(Date.parse(againAt) - Date.now() + 1_000);
+  const { code, out, err } = await erase();
   expect([code, out], err).toEqual([0, expect.not.stringContaining('may stay')]);
   expect(await sampled()).toEqual(['dead_rows.key', 'records.key', 'records.record']);
   expect(filesWithSecret(folder).sort().join()).toMatch(/base.*pg_wal/);
