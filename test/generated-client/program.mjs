@@ -66,6 +66,7 @@ deepEqual(
   namespaces.data.dropped?.map(({ name }) => name),
   [ns],
 );
-equal((await api.getHealth({ throwOnError })).data.store.isWritable, true);
+const { data: health } = await api.getHealth({ throwOnError });
+equal('store' in health && health.store.isWritable, true);
 
 console.log('The generated client works.');
