@@ -57,6 +57,9 @@ function importOverLossyLink({ mbit, loss, isPaced }: { mbit: number; loss: numb
   });
 }
 
-export const importFillsLossyLink = () => importOverLossyLink({ mbit: 10, loss: 0.01, isPaced: true });
+export async function importFillsLossyLink(): Promise<void> {
+  for (const mbit of [10, 20]) await importOverLossyLink({ mbit, loss: 0.01, isPaced: true });
+}
+
 export const importFillsPacedLink = () => importOverLossyLink({ mbit: 5, loss: 0, isPaced: true });
 export const importOverThinLossyLinkHoldsUpNobody = () => importOverLossyLink({ mbit: 2, loss: 0.01, isPaced: false });

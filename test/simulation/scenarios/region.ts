@@ -281,10 +281,14 @@ export function allNodesWriteAtOneDecider(): Promise<void> {
   });
 }
 
-/** The decider stops while its last increment is on the way to its disk. */
-export function aDeciderStopsDuringACommit(): Promise<void> {
+/** The decider stops while its last increment is on the way to its disk. The time of a commit is random, so several disks are tried. */
+export async function aDeciderStopsDuringACommit(): Promise<void> {
+  for (const slowness of [150, 300, 600]) await stopDuringACommit(slowness);
+}
+
+function stopDuringACommit(slowness: number): Promise<void> {
   return onThree(async (cluster, decider, [one = '', other = '']) => {
-    cluster.disk(decider).slowness = 150;
+    cluster.disk(decider).slowness = slowness;
     const first = redis(cluster, one, 'three', ['INCR', 'n']);
     await cluster.time.sleep(10);
     const stopped = cluster.node(decider).stop();
