@@ -1,6 +1,11 @@
 import { namespaceIdOf, recordKey } from '@meridian/core/base/ids';
 import type { TransactionAttempt } from '@meridian/core/consensus/paxos/register';
-import { type AttemptStatus, ballotOf, hasMarker } from '@meridian/core/consensus/transactions/markers';
+import {
+  type AttemptStatus,
+  ballotOf,
+  hasCommitMarker,
+  hasMarker,
+} from '@meridian/core/consensus/transactions/markers';
 import type { OperationCall } from '../proposing/operation-run.ts';
 import type { IntentProposer } from './intent-proposer.ts';
 import type { StatusCache } from './status-cache.ts';
@@ -39,7 +44,9 @@ export class Decisions {
         this.#intentProposer.fenced({ ...call, key: recordKey(namespace, key) }, ballotOf(attempt, at)),
       ),
     );
-    const status = values.every((value) => hasMarker(value, attempt.id)) ? 'committed' : 'dropped';
+    // After an interrupted cleanup, only some commit markers are left. Nobody would remove those of a dropped attempt.
+    const isProven = values.some((value) => hasCommitMarker(value, attempt.id));
+    const status = isProven || values.every((value) => hasMarker(value, attempt.id)) ? 'committed' : 'dropped';
     this.#statusCache.learn(attempt.id, status);
     return this.#statusCache.of(attempt.id) ?? status;
   }
