@@ -99,7 +99,8 @@ class Client {
   #msOf(trips: number, senders: readonly Member[]): number {
     const { members, network } = this.#cluster;
     const delaysMs = senders.flatMap((from) => members.map((to) => network.delayMs(from.name, to.name)));
-    return trips * 2 * Math.max(...delaysMs) + NEARBY_MS + (trips + 1) * network.bulkDelayMs;
+    // With `small-is-large`, both a request and its response can take the bulk lane.
+    return trips * 2 * Math.max(...delaysMs) + NEARBY_MS + Math.max(1, 2 * trips) * network.bulkDelayMs;
   }
 
   async #answerOf<Answer>(what: string, call: Promise<Answer>): Promise<Answer> {
