@@ -26,6 +26,8 @@ it('does what the README says, with the classic builder', async () => {
   expect(terminal.stdout).toContain('Successfully tagged meridian');
   expect(await engine.run(requests.join(''))).toContain('"value":"world"');
 
+  // Compose can take one Ctrl-C for two, and then kills the containers.
+  await compose('stop');
   await terminal.interrupt();
   expect(await compose('ps --all --format "{{.State}} {{.ExitCode}}" | sort -u')).toBe('exited 0');
 });
