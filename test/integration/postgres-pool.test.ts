@@ -9,14 +9,15 @@ it('keeps a connection in the pool if its read times out while the session is be
   onTestFinished(() => server.remove());
   const connections = connectionsTo(server.settings('postgres', { poolSize: 1 }));
   const read = (text: string) => connections.borrow(async ({ client }) => (await client.query(text)).rows);
-  const { query } = pg.Client.prototype;
+  const driver = pg.Client.prototype as { query: (text: string) => Promise<unknown> };
+  const { query } = driver;
   const { promise: hasTimedOut, resolve: onTimedOut } = Promise.withResolvers<void>();
   onTestFinished(() => void vi.restoreAllMocks());
 
   // The failure discards the only connection, so the pool opens another one for the queued read.
   const failing = connections.borrow(async ({ client }) => {
     const result = client.query('SELECT 1 / 0');
-    vi.spyOn(pg.Client.prototype, 'query').mockImplementation(async function (this: pg.Client, ...values) {
+    vi.spyOn(driver, 'query').mockImplementation(async function (this: pg.Client, ...values) {
       await hasTimedOut;
       return query.apply(this, values);
     });

@@ -194,6 +194,7 @@ export class Connections {
       idleTimeoutMillis: POOL_IDLE_MS,
       connectionTimeoutMillis: currentConfig().connectionTimeoutMillis,
       // With `verify` instead, the pool would lose the connection for good if its caller timed out meanwhile.
+      // oxlint-disable-next-line typescript/no-misused-promises -- The pool awaits this hook, although its type says void.
       onConnect: (client) => this.#admitToPool(client as Client),
     });
     return pool.on('error', () => this.#counters.readsDisconnected++);
