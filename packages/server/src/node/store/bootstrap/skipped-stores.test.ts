@@ -1,41 +1,41 @@
-// @module-tag ci
-
+import type { StoreName } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
-import { onCluster, type TestCluster, withOldDefaults } from '../../cluster.testing.ts';
+import type { Store } from '../../../ports/store.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import { stub } from '../context.testing.ts';
+import { SkippedStores } from './skipped-stores.ts';
 
-const KEYS = Array.from({ length: 20 }, (_, at) => `key-${at}`);
+const UNRELATED = 'us-2' as StoreName;
+const REPLICA = 'eu-1' as StoreName;
+const OF_DEFINITIONS = ['us-1', UNRELATED, REPLICA];
+const OF_KEYS = ['us-1', REPLICA];
 
-/** Only `witness` hears of the last writes of us-1. It is down while the new disk is bootstrapped, and then returns. */
-async function replaceDiskWithout(cluster: TestCluster, witness: string) {
-  cluster.passes = (from, to) => from !== 'us-1' || to === witness;
-  for (const key of KEYS) await cluster.put('us-1', key, 'last');
-  await cluster.settle();
-  cluster.crash(witness);
-  cluster.wipe('us-1');
-  cluster.passes = () => true;
-  await cluster.start('us-1');
-  await cluster.settle();
-  expect(cluster.node('us-1').isBootstrapped).toBe(true);
-  await cluster.start(witness);
-  let hasLeftQuorums = false;
-  for (let waitedMs = 0; waitedMs < 5_000; waitedMs += 10) {
-    await cluster.time.sleep(10);
-    hasLeftQuorums ||= !cluster.node('us-1').isBootstrapped;
-  }
-  return { hasLeftQuorums };
+function afterSkipping(names: readonly StoreName[], { store = {}, catalog = {} } = {}) {
+  const replicaListsOf = () => [OF_DEFINITIONS, OF_KEYS].map((list) => list.map((name) => ({ store: name })));
+  const skipped = new SkippedStores(
+    stub<Store>({ id: 'us-1.new', ...store }),
+    stub<Catalog>({ layout: { hasRetired: false }, replicaListsOf, ...catalog }),
+  );
+  skipped.reset(names);
+  return skipped;
 }
 
-it('keeps a new disk in its quorums when a store that shares no key with it returns', () =>
-  onCluster(
-    { us: 2, eu: 1, ap: 1 },
-    async (cluster) => {
-      expect(await replaceDiskWithout(cluster, 'us-2')).toEqual({ hasLeftQuorums: false });
-    },
-    withOldDefaults,
-  ));
+it('counts a skipped store as unrelated if it shares only the namespace definitions', () => {
+  expect(afterSkipping([UNRELATED]).areUnrelated).toBe(true);
+});
 
-it('bootstraps a new disk again when a replica returns that alone has writes of the lost disk', () =>
-  onCluster({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, async (cluster) => {
-    expect(await replaceDiskWithout(cluster, 'eu-1')).toEqual({ hasLeftQuorums: true });
-    for (const key of KEYS) expect(await cluster.get('us-1', key)).toEqual(['last']);
-  }));
+it.each([
+  ['no store was skipped', [], {}],
+  ['one of the skipped stores shares keys', [UNRELATED, REPLICA], {}],
+  ['keys are moving to a new layout', [UNRELATED], { catalog: { change: {} } }],
+  ['a store is retired', [UNRELATED], { catalog: { layout: { hasRetired: true } } }],
+  ['the store is a database, which can lose commits without a restart', [UNRELATED], { store: { shared: {} } }],
+])('does not excuse missing writes if %s', (_when, names, situation) => {
+  expect(afterSkipping(names, situation).areUnrelated).toBe(false);
+});
+
+it('does not excuse missing writes once the skipped store has reported none', () => {
+  const skipped = afterSkipping([UNRELATED]);
+  skipped.forget(UNRELATED);
+  expect(skipped.areUnrelated).toBe(false);
+});
