@@ -201,6 +201,11 @@ class BackupRun {
       throw new InvariantBroken(1, `an emptied target has got only ${copied.length} stores again`);
   }
 
+  /** A node can only notice afterwards that the target was emptied while it copied. Until its next copy, a restore reports the gap. */
+  #racedWithEmptying(atMs: number): boolean {
+    return Math.abs(atMs - this.#emptiedAtMs) <= COPYING_MS;
+  }
+
   /** What clients see at the end. The last backup must have the same. */
   async #readCommonKeys(): Promise<void> {
     const options = this.#requests.options('quorum');
@@ -397,8 +402,7 @@ class BackupRun {
     if (!fails || this.#random.chance(0.5)) {
       store();
       const segment = parseSegmentName(name);
-      // A node can only notice afterwards that the target was emptied while it copied.
-      if (segment?.isEnd && !segment.pack && Math.abs(beganAtMs - this.#emptiedAtMs) > COPYING_MS)
+      if (segment?.isEnd && !segment.pack && !this.#racedWithEmptying(beganAtMs))
         try {
           this.#checkState(segment);
         } catch (error) {
@@ -473,8 +477,9 @@ class BackupRun {
   async #checkMoment(timeMs: number, isLast: boolean): Promise<void> {
     const { rows: merged } = await readSimulated(this.#cluster, timeMs);
     try {
-      if (merged.brokenStores.size > 0)
-        throw new InvariantBroken(1, `the copy of ${[...merged.brokenStores.keys()].join()} has a gap`);
+      for (const { store, atMs } of merged.point)
+        if (merged.brokenStores.has(store) && (isLast || !this.#racedWithEmptying(atMs - EPOCH_MS)))
+          throw new InvariantBroken(1, `the copy of ${store} has a gap`);
       const present = new Map<RecordKey, string>();
       for (const namespace of await merged.namespaces())
         for await (const { key, values } of merged.keys(namespace))
