@@ -1,6 +1,7 @@
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
 import { resendGuardFor } from './internal/resends.ts';
+import { isClosedInHandshake } from './internal/tls-handshake.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
 import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
 import { type Claim, type Slot, Slots } from './slots.ts';
@@ -150,7 +151,10 @@ export class HttpConnection implements Sender {
     try {
       return await this.#attempt(request, timeoutMs);
     } catch (error) {
-      const isWorthAnother = error instanceof MeridianUnreachableError && error.wasSent && !error.isTimeout;
+      const isWorthAnother =
+        error instanceof MeridianUnreachableError &&
+        !error.isTimeout &&
+        (error.wasSent || isClosedInHandshake(error.cause));
       if (request.method !== 'GET' || !isWorthAnother) throw error;
       return this.#attempt(request, timeoutMs - (performance.now() - startedMs));
     }

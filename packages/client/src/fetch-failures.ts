@@ -1,3 +1,5 @@
+import { isClosedInHandshake } from './internal/tls-handshake.ts';
+
 /** Why `fetch` got no answer. Platforms report this in different ways, and browsers not at all. */
 export interface FetchFailure {
   readonly cause: unknown;
@@ -70,10 +72,11 @@ export function failureOf(error: unknown): FetchFailure {
   const isHidden = cause === error && code === undefined && 'location' in globalThis;
   // An open connection can fail with `EHOSTUNREACH` too.
   const wasConnected = syscall === 'read' || syscall === 'write';
+  const wasConnecting = syscall === 'connect' || connectReason !== undefined || isClosedInHandshake(cause);
   return {
     cause,
     reason: REASONS[name] ?? connectReason ?? `${message || String(code)}${isHidden ? BROWSER_HINT : ''}`,
-    wasSent: wasConnected || (!NEVER_SENT.has(name) && syscall !== 'connect' && connectReason === undefined),
+    wasSent: wasConnected || (!NEVER_SENT.has(name) && !wasConnecting),
   };
 }
 
