@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseQuery, UNDECODABLE } from './validators.ts';
+import { compileValidator, parseQuery, UNDECODABLE } from './validators.ts';
 
 describe('parseQuery', () => {
   it('reads queries written by URLSearchParams', { tags: 'ci' }, () => {
@@ -30,4 +30,20 @@ describe('parseQuery', () => {
       { numRuns: 2000 },
     );
   });
+});
+
+it.each([
+  ['key=100%', 'The query must be percent-encoded UTF-8.'],
+  ['other=%FF&key=a', 'The query must be percent-encoded UTF-8.'],
+  ['key=a&other=%FF', 'The query must be percent-encoded UTF-8.'],
+  ['', 'The parameter "key" is missing.'],
+])('names the cause if a route with a required parameter gets the query "%s"', (query, message) => {
+  const schema = {
+    type: 'object',
+    properties: { key: { type: 'string' } },
+    required: ['key'],
+    additionalProperties: false,
+  };
+  const check = compileValidator({ schema, httpPart: 'querystring' });
+  expect(check(parseQuery(query))).toMatchObject({ error: { code: 'INVALID_PARAMETER', message } });
 });

@@ -80,7 +80,7 @@ function compile({ schema, httpPart, contentType }: CompiledPart): Check {
     for (const name of booleans) lowerBoolean(data as Record<string, unknown>, name);
     validate ??= (part === 'body' ? strict : coercing).compile(sent);
     if (!validate(data)) {
-      const error = errorOf(part, validate);
+      const error = errorOf(part, validate, data);
       // They refer to the body, which must not stay in memory.
       validate.errors = null;
       return { error };
@@ -149,7 +149,10 @@ function notWhole(data: unknown, numbers: readonly WholeNumber[]): string | unde
   return undefined;
 }
 
-function errorOf(part: HttpPart, validate: ValidateFunction): MeridianError {
+function errorOf(part: HttpPart, validate: ValidateFunction, data: unknown): MeridianError {
+  // Parsing has stopped there, so Ajv may report the parameters after it as missing.
+  if (part === 'querystring' && UNDECODABLE in (data as object))
+    return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
   const error = validate.errors?.[0];
   if (!error) return new MeridianError(CODES[part], 'The request does not match the schema.');
   const unknown =
@@ -181,8 +184,6 @@ const PARAMETER_MESSAGES: ReadonlyMap<string | undefined, string> = new Map([
 ]);
 
 function parameterError(part: HttpPart, error: ErrorObject, unknown: string | undefined): MeridianError {
-  if (unknown === shortened(UNDECODABLE))
-    return new MeridianError('INVALID_PARAMETER', 'The query must be percent-encoded UTF-8.');
   if (unknown !== undefined)
     return new UnknownNameError({
       kind: 'parameter',
