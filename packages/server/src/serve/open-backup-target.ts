@@ -119,7 +119,7 @@ function ensureEncrypted(target: string, found: Marker | undefined, wanted: Mark
   if (found?.isEncrypted && !wanted.isEncrypted)
     throw new BackupTargetError(
       'INVALID',
-      `The backup ${target} is encrypted. Name the public key with --public-key, or as publicKey in the cluster file.`,
+      `The backup ${target} is encrypted. Pass --public-key, or use the name of a target that has a publicKey in the cluster file.`,
     );
 }
 
