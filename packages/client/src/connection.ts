@@ -1,7 +1,7 @@
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
+import { recordConnectErrorsOfFetch } from './internal/connect-errors.ts';
 import { resendGuardFor } from './internal/resends.ts';
-import { isClosedInHandshake } from './internal/tls-handshake.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
 import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
 import { type Claim, type Slot, Slots } from './slots.ts';
@@ -111,6 +111,7 @@ export class HttpConnection implements Sender {
     maxInFlight = Number.POSITIVE_INFINITY,
   ) {
     this.endpoint = urlOf(endpoint).href.replace(/\/+$/, '');
+    if (this.endpoint.startsWith('https:')) recordConnectErrorsOfFetch();
     this.slots = new Slots(this.endpoint, maxInFlight);
     this.#timeoutMs = timeoutMs;
     this.#isPlatformFetch = fetchFunction === globalThis.fetch;
@@ -152,9 +153,7 @@ export class HttpConnection implements Sender {
       return await this.#attempt(request, timeoutMs);
     } catch (error) {
       const isWorthAnother =
-        error instanceof MeridianUnreachableError &&
-        !error.isTimeout &&
-        (error.wasSent || isClosedInHandshake(error.cause));
+        error instanceof MeridianUnreachableError && !error.isTimeout && (error.wasSent || isReset(error.cause));
       if (request.method !== 'GET' || !isWorthAnother) throw error;
       return this.#attempt(request, timeoutMs - (performance.now() - startedMs));
     }
@@ -284,6 +283,11 @@ function urlOf(endpoint: string): URL {
   if (/^\/(namespaces\/[^/]+\/)?kv\/*$/.test(url.pathname))
     throw new TypeError(`${text} is the address of keys, not of a node. Leave out the path: ${url.origin}`);
   return url;
+}
+
+/** Node also uses this code if the server closes the connection during the TLS handshake. */
+function isReset(cause: unknown): boolean {
+  return (cause as { readonly code?: unknown } | undefined)?.code === 'ECONNRESET';
 }
 
 function isForbiddenByGateway(answer: HttpAnswer): boolean {

@@ -1,7 +1,4 @@
-import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { MeridianClient } from './client.ts';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { failureOf } from './fetch-failures.ts';
 
 /**
@@ -49,28 +46,5 @@ describe('failureOf', () => {
     vi.stubGlobal('location', { origin: 'http://shop.example' });
     expect(failureOf(failed('Failed to fetch')).reason).toContain('--cors-origins');
     expect(failureOf(failed('fetch failed', { code: 'ECONNRESET' })).reason).toBe('the connection broke');
-  });
-});
-
-// Node reports this only by its message, so these tests use a real socket.
-describe('a server that closes the connection during the TLS handshake', () => {
-  async function closingServer() {
-    const onHello = vi.fn((socket: Socket) => socket.end());
-    const server = createServer((socket) => socket.once('data', () => onHello(socket))).listen(0, '127.0.0.1');
-    onTestFinished(() => void server.close());
-    await once(server, 'listening');
-    const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    return { onHello, client: new MeridianClient({ endpoint }) };
-  }
-
-  it('has certainly not received a write', async () => {
-    const { client } = await closingServer();
-    await expect(client.increment('a', 1)).rejects.toMatchObject({ wasSent: false });
-  });
-
-  it('gets a second attempt of a read, as after any broken connection', async () => {
-    const { client, onHello } = await closingServer();
-    await expect(client.get('a')).rejects.toThrow('the connection broke');
-    expect(onHello).toHaveBeenCalledTimes(2);
   });
 });

@@ -1,4 +1,4 @@
-import { isClosedInHandshake } from './internal/tls-handshake.ts';
+import { isConnectError } from './internal/connect-errors.ts';
 
 /** Why `fetch` got no answer. Platforms report this in different ways, and browsers not at all. */
 export interface FetchFailure {
@@ -26,8 +26,6 @@ const NEVER_SENT = new Set([
   'EHOSTUNREACH',
   'ENETUNREACH',
   'UND_ERR_CONNECT_TIMEOUT',
-  'ERR_SSL_WRONG_VERSION_NUMBER',
-  'ERR_SSL_PACKET_LENGTH_TOO_LONG',
   'ERR_TLS_CERT_ALTNAME_INVALID',
   'CERT_HAS_EXPIRED',
   'CERT_NOT_YET_VALID',
@@ -37,6 +35,8 @@ const NEVER_SENT = new Set([
   'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ]);
+/** Bytes that are not TLS. They can also arrive after the request, from a faulty proxy. */
+const NOT_TLS = new Set(['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']);
 const NOT_TRUSTED =
   "the server's certificate is from an authority that is not trusted. Name its root with `ca` or --ca-file";
 const REASONS: Readonly<Record<string, string>> = {
@@ -47,8 +47,6 @@ const REASONS: Readonly<Record<string, string>> = {
   ECONNRESET: 'the connection broke',
   UND_ERR_SOCKET: 'the connection broke',
   UND_ERR_CONNECT_TIMEOUT: 'connecting took too long',
-  ERR_SSL_WRONG_VERSION_NUMBER: 'the server speaks http, not https',
-  ERR_SSL_PACKET_LENGTH_TOO_LONG: 'the server speaks http, not https',
   ERR_TLS_CERT_ALTNAME_INVALID: "the server's certificate is for another host name",
   CERT_HAS_EXPIRED: "the server's certificate has expired",
   CERT_NOT_YET_VALID: "the server's certificate is not valid yet",
@@ -72,11 +70,14 @@ export function failureOf(error: unknown): FetchFailure {
   const isHidden = cause === error && code === undefined && 'location' in globalThis;
   // An open connection can fail with `EHOSTUNREACH` too.
   const wasConnected = syscall === 'read' || syscall === 'write';
-  const wasConnecting = syscall === 'connect' || connectReason !== undefined || isClosedInHandshake(cause);
+  const wasConnecting = syscall === 'connect' || connectReason !== undefined;
+  const wasSent = !isConnectError(cause) && (wasConnected || (!NEVER_SENT.has(name) && !wasConnecting));
+  if (NOT_TLS.has(name))
+    return { cause, reason: wasSent ? 'its response is not valid TLS' : 'the server speaks http, not https', wasSent };
   return {
     cause,
     reason: REASONS[name] ?? connectReason ?? `${message || String(code)}${isHidden ? BROWSER_HINT : ''}`,
-    wasSent: wasConnected || (!NEVER_SENT.has(name) && !wasConnecting),
+    wasSent,
   };
 }
 

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Readable, Transform } from 'node:stream';
 import type { SecureContext } from 'node:tls';
+import { recordConnectErrorOf } from './internal/connect-errors.ts';
 
 type Zlib = typeof import('node:zlib');
 
@@ -48,6 +49,7 @@ export function fetchOverTls({ ca, clientCertificate }: TlsOptions): typeof fetc
         headers: { ...(init.headers as Record<string, string>), ...(createZstdDecompress && ACCEPT_ZSTD) },
         ...(init.signal ? { signal: init.signal } : {}),
       });
+      recordConnectErrorOf(request);
       request.on('error', reject);
       request.on('response', (answer) => {
         try {
