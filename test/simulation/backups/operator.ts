@@ -34,8 +34,6 @@ export class Operator {
   bucketFails: (segment: SegmentName) => boolean = () => false;
   /** Whether all stores were copied since disks or the layout last changed. A restore then has to work with one store missing. */
   isRoutine = false;
-  /** The copies of release 0.6.0 do not say what their stores have removed or lost, so a restore may be unable to tell. */
-  lacksSummaries = false;
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
@@ -157,7 +155,7 @@ export class Operator {
     const { judge, random } = this;
     this.tell(atMs === undefined ? 'restore' : `restore the moment ${this.nowMs - atMs} ms ago`);
     const names = this.application.namespaces.map(({ name }) => name);
-    const isSure = mustSucceed && !this.lacksSummaries;
+    const isSure = mustSucceed && !judge.lacksSummaries;
     if (!(await judge.check({ kind: 'all' }, isSure, atMs)))
       for (const namespace of names) await judge.check({ kind: 'namespace', namespace }, isSure, atMs);
     if (random.chance(0.7)) return;

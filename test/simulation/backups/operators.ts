@@ -40,7 +40,7 @@ async function play(operator: Operator, seed: number): Promise<void> {
   const { cluster, random, application, requests } = operator;
   if (isEarlierRelease) {
     cluster.backups.encode = async (segment) => withOnlyRows(segment);
-    operator.lacksSummaries = true;
+    operator.judge.lacksSummaries = true;
   }
   await operator.heal();
   for (const { name, ...settings } of application.namespaces.slice(1))

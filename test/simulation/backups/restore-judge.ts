@@ -14,6 +14,8 @@ import type { KeyHistory, Write } from './write-history.ts';
 
 /** The operator remembers the times of so many backups. */
 const KNOWN_TIMES = 3;
+/** Copies of release 0.6.0 that are closer together count as simultaneous (docs/operations/upgrading-older-releases.md). */
+const SIMULTANEOUS_MS = 1_000;
 
 /** A restore may lack a write that the cluster has lost, if it says so. */
 export function isExcused({ isLost }: Write, namespace: string, told: readonly Warning[]): boolean {
@@ -23,10 +25,14 @@ export function isExcused({ isLost }: Write, namespace: string, told: readonly W
 /** Notes what the stores held when they were copied, and holds restores against that. It looks at disks, and never into the backup. */
 export class RestoreJudge {
   readonly counts = { restores: 0, refusedRestores: 0 };
+  /** The copies of release 0.6.0 do not say what their stores have removed or lost, so a restore may be unable to tell. */
+  lacksSummaries = false;
   readonly #cluster: SimulatedCluster;
   readonly #application: Application;
   /** When each backup of all stores had ended. */
   readonly #backedUpMs: number[] = [];
+  /** When a store that had a value for the key was last copied. */
+  readonly #valueCopiedMs = new Map<RecordKey, number>();
 
   constructor(cluster: SimulatedCluster, application: Application) {
     this.#cluster = cluster;
@@ -49,7 +55,7 @@ export class RestoreJudge {
   }
 
   /** Call this when a store sends the end of a copy, and the result once the target has it. */
-  onEnd({ store, upTo, atMs }: SegmentName): () => void {
+  onEnd({ store, copy: beganAtMs, upTo, atMs }: SegmentName): () => void {
     const member = this.#cluster.members.find(({ process }) => process?.store.id === store);
     if (!member?.process?.node.isBootstrapped) return () => undefined;
     const rows = new Map([...member.disk.durableRows()].map(([key, ...row]) => [key, row]));
@@ -60,7 +66,10 @@ export class RestoreJudge {
       const held = record
         ? history.writeIn(record)
         : history.writes.findLast(({ removedAtMs, isLost }) => removedAtMs < atMs && !isLost);
-      if (held && sequence <= upTo) copied.push(held);
+      if (held?.value) this.#valueCopiedMs.set(key, atMs);
+      const isAmbiguous =
+        !record && this.lacksSummaries && beganAtMs <= (this.#valueCopiedMs.get(key) ?? 0) + SIMULTANEOUS_MS;
+      if (held && sequence <= upTo && !isAmbiguous) copied.push(held);
       copied.push(...history.writes.flatMap(({ undone }) => (undone && undone.atMs < atMs ? undone : [])));
     }
     return () => {

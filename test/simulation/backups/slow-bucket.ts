@@ -52,7 +52,7 @@ async function checkReportedAge(operator: Operator): Promise<boolean> {
   if (atMs === 0) return false;
   judge.onWholeBackup(atMs);
   for (const { name: namespace } of operator.application.namespaces) {
-    const isSure = !operator.lacksSummaries;
+    const isSure = !operator.judge.lacksSummaries;
     const wanted = { kind: 'namespace', namespace } as const;
     if (!(await judge.check(wanted, isSure && isGood))) await judge.check(wanted, isSure, atMs + CUT_MS);
   }

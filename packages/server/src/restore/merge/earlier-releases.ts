@@ -12,7 +12,10 @@ import type { StoreCopy } from './store-copy.ts';
 
 /* Releases up to 0.6.0 wrote no summary of a store. Where a restore needs one, it reads such a copy again, and goes by its rows. */
 
-/** No key is deleted everywhere, and its tombstone removed, in less time. */
+/**
+ * Copies that are closer together count as simultaneous, so a key that one of them lacks is taken for a write in transit, and kept. A
+ * tombstone is removed sooner only by an erasure, or in a namespace that keeps no deleted keys.
+ */
 const REMOVAL_MS_MIN = 1_000;
 
 /** Whether a key that existed at `atMs` may have been deleted without a trace in this copy. */
