@@ -38,6 +38,13 @@ describe('a moment to restore', () => {
     ]);
   });
 
+  it('leaves out the summaries that an idle store added later', () => {
+    const idle = [segment('us.a', 10, 0, 5, 11), segment('us.a', 10, 5, 5, 20), segment('us.a', 10, 5, 5, 30)];
+    expect(pointAt(idle, 25)[0]?.segments).toEqual(idle.slice(0, 2));
+    // For the latest state, a later date only means that a clock was ahead.
+    expect(pointAt(idle, 25, true)[0]?.segments).toEqual(idle);
+  });
+
   it('may be any from the first to the last segment of a pack', () => {
     const pack = { ...segment('us.a', 10, 0, 9, 50), pack: { fromMs: 20, segments: 3 } };
     expect(momentsIn([pack])).toEqual({ fromMs: 20, untilMs: 50, moments: 3 });
