@@ -81,7 +81,7 @@ export function lastPoints(segments: readonly Segment[], timeMs: number, isLates
       : byTime;
     const next = copy.find(({ upTo }) => upTo > end.upTo);
     const isCutShort = next !== undefined && next.after > end.upTo && timeMs - end.atMs > CLOSE_MS;
-    // An idle store adds segments without rows. Their summaries may tell of a loss that came after this time.
+    // An idle store adds segments without rows. Their summaries may report a disk loss that happened after `timeMs`.
     const isLater = (one: Segment): boolean =>
       one.upTo > end.upTo || (!isLatest && one.after === end.upTo && one.atMs > timeMs);
     return { store, id: end.store, atMs: end.atMs, segments: copy.filter((one) => !isLater(one)), isCutShort };
