@@ -23,6 +23,13 @@ export class Image {
     }
   }
 
+  loseRows(isLost: (key: RecordKey) => boolean): void {
+    for (const { key, sequence } of [...this.rows.values()].filter((row) => isLost(row.key))) {
+      this.rows.delete(key);
+      this.index.delete(sequence);
+    }
+  }
+
   copy(): Image {
     const copied = new Image();
     copied.sequence = this.sequence;

@@ -129,6 +129,11 @@ export class SimulatedServer {
     for (const [key, { record, sequence }] of this.#image.rows) yield [key, record, sequence];
   }
 
+  /** Drops rows silently, as a stray `DELETE` does. Nodes may be running. */
+  loseRows(isLost: (key: RecordKey) => boolean): void {
+    this.#image.loseRows(isLost);
+  }
+
   get hasLostUnnoticed(): boolean {
     return this.#idAtLoss !== undefined && this.#state?.id === this.#idAtLoss;
   }

@@ -97,6 +97,12 @@ export class SimulatedDisk {
     for (const [key, { record, sequence }] of this.#image.rows) yield [key, record, sequence];
   }
 
+  /** Drops rows silently: the id, the sequence and the claims stay. No process may be using the disk. */
+  loseRows(isLost: (key: RecordKey) => boolean): void {
+    if (this.#openStore) throw new Error('the disk is in use');
+    this.#image.loseRows(isLost);
+  }
+
   /** Ends the process that uses the disk. Its pending promises never settle. */
   crash(random: Random): void {
     this.#openStore?.halt();

@@ -29,6 +29,7 @@ import type { StoreChunks } from './chunks/store-chunks.ts';
 import type { AppliedSequences } from './freshness/applied-sequences.ts';
 import type { CatchUp } from './freshness/catch-up.ts';
 import type { LocalStore } from './local-store.ts';
+import type { IncompleteStores } from './losses/incomplete-stores.ts';
 import type { Losses } from './losses/losses.ts';
 import type { LostKeys } from './losses/lost-keys.ts';
 import type { ValueCompressor } from './writes/value-compressor.ts';
@@ -89,6 +90,7 @@ export interface NodeContext {
   readonly localStore: LocalStore;
   readonly losses: Losses;
   readonly lostKeys: LostKeys;
+  readonly incompleteStores: IncompleteStores;
   readonly valueCompressor: ValueCompressor;
   readonly catalog: Catalog;
   /** Digests, key counts and sizes of the store's key ranges, for anti-entropy repair and for quotas. */

@@ -30,6 +30,7 @@ import { LiveFacts } from '../store/health/live-facts.ts';
 import { untilWritable } from '../store/health/readiness.ts';
 import type { WriteGate } from '../store/identity/write-gate.ts';
 import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
+import { IncompleteStores } from '../store/losses/incomplete-stores.ts';
 import { Losses } from '../store/losses/losses.ts';
 import { LostKeys } from '../store/losses/lost-keys.ts';
 import { ValueCompressor } from '../store/writes/value-compressor.ts';
@@ -73,6 +74,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     isBootstrapped: () => bootstrap.isBootstrapped(),
   });
   const store = lostKeys.guardedStore();
+  const incompleteStores = new IncompleteStores(store);
   const clusterClock = new ClusterClock(clock, peers);
   const fingerprint = layoutFingerprint(placement.layout);
   const fileHash = Number(BigInt.asUintN(32, hashes.text(fingerprint)));
@@ -118,6 +120,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     localStore,
     losses: new Losses({ store, catalog, clusterClock, layoutFingerprint: fileHash, log }),
     lostKeys,
+    incompleteStores,
     valueCompressor,
     catalog,
     storeChunks,

@@ -1,0 +1,58 @@
+import type { StoreId } from '@meridian/core/base/ids';
+import { INCOMPLETE_IDS_MAX } from '@meridian/core/protocol/extra-fields';
+import type { Store } from '../../../ports/store.ts';
+
+/** The ids, oldest first, separated by spaces. */
+const NOTE = 'incomplete-stores';
+
+/**
+ * The store ids that are known to lack rows which their claims cover, as after a partial restore of a database. If such a store has no
+ * record of a key, that proves no delete. Pings spread the ids, and each store keeps them on its disk.
+ *
+ * A refill gives the store a new id. The old one stays listed, because backups still contain its copies.
+ */
+export class IncompleteStores {
+  readonly #store: Store;
+  #ids: readonly StoreId[] = [];
+  #note: string | undefined;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** The note is read each time, because another node of a shared store may have written it. */
+  ids(): readonly StoreId[] {
+    const note = this.#store.note(NOTE);
+    if (note !== this.#note) this.#ids = union(idsIn(note), this.#ids);
+    this.#note = note;
+    return this.#ids;
+  }
+
+  has(id: StoreId | undefined): boolean {
+    return id !== undefined && this.ids().includes(id);
+  }
+
+  get hasOwn(): boolean {
+    return this.has(this.#store.id);
+  }
+
+  /** Takes effect immediately, and is durable when the promise resolves. */
+  async add(ids: readonly StoreId[]): Promise<void> {
+    this.#ids = union(this.ids(), ids);
+    const saved = idsIn(this.#note);
+    if (ids.every((id) => saved.includes(id))) return;
+    await this.#store.update([], (view) => ({
+      writes: [],
+      notes: new Map([[NOTE, union(idsIn(view.note(NOTE)), ids).join(' ')]]),
+      result: undefined,
+    }));
+  }
+}
+
+function idsIn(note: string | undefined): readonly StoreId[] {
+  return note ? (note.split(' ') as StoreId[]) : [];
+}
+
+function union(older: readonly StoreId[], newer: readonly StoreId[]): readonly StoreId[] {
+  return [...new Set([...older, ...newer])].slice(-INCOMPLETE_IDS_MAX);
+}
