@@ -15,7 +15,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   configs: [{ source: cluster, target: /etc/meridian/cluster.yaml }]
   healthcheck:
-    test: [CMD, node, /opt/meridian/deploy/health-check.mjs, ready]
+    test: [CMD, node, /opt/meridian/deploy/health-check.mjs, "ready?data"]
     interval: 10s
     timeout: 5s
     # Six nodes and three new databases start at once, which takes long on a small machine.

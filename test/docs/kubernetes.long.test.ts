@@ -107,6 +107,11 @@ function expectRunnable({ ofKind, file, pods }: ReturnType<typeof build>, hasTls
     const targetsOf = (wanted: string) =>
       services.find(({ metadata }) => metadata.name === wanted)?.spec.ports?.map(({ targetPort }) => targetPort);
     expect(targetsOf(`${node.region}-http`)).toEqual(expect.arrayContaining(['http', 'redis']));
+    expect(readinessProbe?.httpGet).toMatchObject({ path: '/health/ready?data' });
+    expect(targetsOf(`${node.region}-any`)).toEqual(targetsOf(`${node.region}-http`));
+    expect(services.find(({ metadata }) => metadata.name.endsWith('-any'))?.spec).toMatchObject({
+      publishNotReadyAddresses: true,
+    });
     expect(targetsOf(set.serviceName ?? '')).toEqual(['http', 'peer']);
     expect(services.filter(({ metadata }) => metadata.name.endsWith('-http'))).toHaveLength(1);
   }

@@ -23,6 +23,18 @@ spec:
     - { name: http, port: 80, targetPort: http }
     - { name: redis, port: 6379, targetPort: redis }
 ---
+# The fallback for applications. It also includes nodes that are not ready, such as one that is still copying its data.
+apiVersion: v1
+kind: Service
+metadata:
+  name: any
+spec:
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+    - { name: redis, port: 6379, targetPort: redis }
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -88,8 +100,11 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # Must notice within --stop-delay-ms that a stopping node is not ready.
+          # With ?data, a pod on an empty volume is ready only once it has its data, so the disruption budget protects the other replicas.
           readinessProbe:
-            httpGet: { path: /health/ready, port: http }
+            httpGet:
+              path: /health/ready?data
+              port: http
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2

@@ -4,4 +4,4 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
   - { path: node.yaml, target: { kind: StatefulSet } }
-  - { path: service.yaml, target: { kind: Service, name: ".*-http" } }
+  - { path: service.yaml, target: { kind: Service, name: ".*-(http|any)" } }

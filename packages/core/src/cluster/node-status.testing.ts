@@ -19,6 +19,7 @@ export const WELL: NodeFacts = {
   isNewIdOnDemand: false,
   isBootstrapped: true,
   isBootstrapLate: false,
+  isCopyingData: false,
   hasStandIn: false,
   hasDamagedFiles: false,
   hasLostKeys: false,

@@ -35,6 +35,8 @@ export interface NodeFacts {
   readonly isBootstrapped: boolean;
   /** The bootstrap of a new cluster would be over by now. */
   readonly isBootstrapLate: boolean;
+  /** Its store began empty in a cluster that has data, and has not finished copying it. */
+  readonly isCopyingData: boolean;
   /** Only the database of a shared store can be `unreachable`. A `stalled` store answers reads, but takes seconds to commit. */
   readonly store: 'answering' | 'unreachable' | 'stalled';
   /** How the last write to its store ended. */
@@ -348,6 +350,11 @@ class NodeStatus {
   /** Whether load balancers should send it requests. */
   get isReady(): boolean {
     return STATE_RULES.every((rule) => !rule.when(this.#facts) || this.#isReadyIn(rule));
+  }
+
+  /** Whether the next machine may be replaced. A store that is bootstrapped again in place keeps its data, so it does not delay that. */
+  get isReadyWithData(): boolean {
+    return this.isReady && !this.#facts.isCopyingData;
   }
 
   /** The states to tell operators of. Those in which the node is not ready come first. */

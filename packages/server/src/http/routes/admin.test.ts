@@ -35,6 +35,10 @@ describe('/health', () => {
     expect((await get('/health/live')).statusCode).toBe(200);
     status.isReady = () => true;
     expect((await get('/health/ready')).statusCode).toBe(200);
+    expect((await get('/health/ready?data')).statusCode).toBe(200);
+    status.isReadyWithData = () => false;
+    for (const [query, code] of Object.entries({ '': 200, '?data': 503, '?data=true': 503, '?data=false': 200 }))
+      expect((await get(`/health/ready${query}`)).statusCode, query).toBe(code);
     await opened.node.onCluster(async (cluster) => {
       cluster.crash('eu-central-1');
       await cluster.settle();

@@ -136,6 +136,10 @@ export class Status implements StatusService {
     return this.#context.status.isReady;
   }
 
+  isReadyWithData(): boolean {
+    return this.#context.status.isReadyWithData;
+  }
+
   isClusterWell(): boolean {
     const { peers } = this.#context;
     const others = peers.otherStores().map(([store]) => peers.isStoreServing(store));

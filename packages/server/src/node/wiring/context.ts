@@ -134,6 +134,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     emptyStart: new EmptyStart(
       store,
       peers,
+      bootstrap,
       clock.wallMs() >= (options.emptyNodesWaitFromMs ?? Number.POSITIVE_INFINITY),
     ),
     catchUp: new CatchUp({ bootstrap, clock, deferredClaims, isRetired, peers, region }),

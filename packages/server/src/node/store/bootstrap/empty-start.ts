@@ -3,22 +3,28 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import type { Store } from '../../../ports/store.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { Peers } from '../../cluster/peers.ts';
+import type { Bootstrap } from './bootstrap.ts';
 
 /** Set by `meridian layout start-alone`. It is lost with the disk, so the next empty store waits again. */
 const ALONE_NOTE = 'started-alone';
+/** Set once an empty store has met a peer with data, so that it still knows of that data after a restart without peers. */
+const COPYING_NOTE = 'copying-data';
 
 /**
- * The setting `emptyNodesWait`. An empty store that hears nobody cannot tell a new cluster from a network partition. So it serves nothing
- * until it has met a store with data, or a majority of the stores, which then founds the cluster.
+ * What a store that began empty knows of its cluster. If it hears nobody, it cannot tell a new cluster from a network partition. So with
+ * `emptyNodesWait` it serves nothing until it has met a store with data, or a majority of the stores, which then founds the cluster.
  */
 export class EmptyStart {
   readonly #store: Store;
   readonly #peers: Peers;
+  readonly #bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>;
   #isOver: boolean;
+  #isNoting = false;
 
-  constructor(store: Store, peers: Peers, isOn: boolean) {
+  constructor(store: Store, peers: Peers, bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>, isOn: boolean) {
     this.#store = store;
     this.#peers = peers;
+    this.#bootstrap = bootstrap;
     this.#isOver = !isOn || store.sequence !== NO_SEQUENCE;
   }
 
@@ -32,9 +38,23 @@ export class EmptyStart {
     return 1 + others.filter(([, nodes]) => nodes.some(isMet)).length < quorumOf(1 + others.length);
   }
 
+  /** Whether the cluster has data that this store has yet to copy. The first stores of a new cluster have none to wait for. */
+  get isCopyingData(): boolean {
+    if (!this.#bootstrap.isNeverBootstrapped) return false;
+    const hadData = (peer: Peer): boolean =>
+      peer.sequence !== NO_SEQUENCE && (peer.isBootstrapped || (peer.versions !== undefined && !peer.lacksFormerData));
+    return Boolean(this.#store.note(COPYING_NOTE)) || [...this.#peers.all()].some(hadData);
+  }
+
   /** Once the wait has ended, a lost connection does not bring it back. */
   onTick(): void {
     this.#isOver ||= !this.isWaiting || this.#store.sequence !== NO_SEQUENCE;
+    if (this.#isNoting || !this.isCopyingData) return;
+    this.#isNoting = true;
+    // A failing disk is reported elsewhere, and the next tick tries again.
+    this.#store.setNote(COPYING_NOTE, 'yes').catch(() => {
+      this.#isNoting = false;
+    });
   }
 
   skip(): Promise<void> {

@@ -109,6 +109,10 @@ export class LiveFacts implements NodeFacts {
     return this.#from.clock.monotonicMs() - this.#startedAtMs >= BOOTSTRAP_WAIT_MS_MAX;
   }
 
+  get isCopyingData(): boolean {
+    return this.#from.emptyStart.isCopyingData;
+  }
+
   get store(): NodeFacts['store'] {
     const { store, localStore, peers } = this.#from;
     if (store.shared?.isAnswering === false) return 'unreachable';
