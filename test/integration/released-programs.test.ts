@@ -22,6 +22,8 @@ import { CLIENT_PROGRAM as seventhClient } from '../released/0.7.0/client-progra
 import { HTTP_PROGRAM as seventhHttp } from '../released/0.7.0/http-program.ts';
 import { CLIENT_PROGRAM as eighthClient } from '../released/0.8.0/client-program.ts';
 import { HTTP_PROGRAM as eighthHttp } from '../released/0.8.0/http-program.ts';
+import { CLIENT_PROGRAM as ninthClient } from '../released/0.9.0/client-program.ts';
+import { HTTP_PROGRAM as ninthHttp } from '../released/0.9.0/http-program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { releasedText } from '../released/releases.ts';
 import { sessionSteps } from '../released/shell-session.ts';
@@ -40,6 +42,7 @@ const PROGRAMS = [
   { release: '0.6.0', overHttp: sixthHttp, withClient: sixthClient, files: ['export.ndjson'] },
   { release: '0.7.0', overHttp: seventhHttp, withClient: seventhClient, files: ['export.ndjson'] },
   { release: '0.8.0', overHttp: eighthHttp, withClient: eighthClient, files: ['export.ndjson'] },
+  { release: '0.9.0', overHttp: ninthHttp, withClient: ninthClient, files: ['export.ndjson'] },
 ];
 
 let cluster: Cluster;

@@ -19,14 +19,6 @@ describe('the API', () => {
   it(`still offers what ${NEWEST} offered`, () => {
     const released = JSON.parse(releasedText(NEWEST, 'openapi.json')) as OpenApi;
     expect(Object.keys(released.paths).length).toBeGreaterThan(20);
-    // 0.8.0 sent only `status` to clients without the permission `monitor`, but did not describe that.
-    const schemas = released.components?.schemas ?? {};
-    const summary = {
-      type: 'object',
-      required: ['status'],
-      properties: { status: schemas.Health?.properties?.status },
-    };
-    Object.assign(schemas, { Health: { anyOf: [schemas.Health, summary] } });
     const changes = apiChanges(released, today).filter((change) => !CORRECTED.includes(change));
     expect(changes, ADVICE).toEqual([]);
   });

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 
 /** The releases that users come from, oldest first, with their commits. Each has a folder here. */
 export const COMMITS = {
@@ -10,6 +11,7 @@ export const COMMITS = {
   '0.6.0': 'dac2110c',
   '0.7.0': '0425e26f',
   '0.8.0': '3b5259a1',
+  '0.9.0': 'c3d4c06c',
 } as const;
 
 export type Release = keyof typeof COMMITS;
@@ -19,7 +21,7 @@ export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 export const FIRST = '0.1.0';
 
 /** It offered all that earlier releases did, so only its folder says what was offered. */
-export const NEWEST = '0.8.0';
+export const NEWEST = '0.9.0';
 
 /** The oldest release that today's nodes talk to. */
 export const OLDEST_PEER = '0.6.0';
@@ -29,6 +31,19 @@ export const OLDEST_SERVER = '0.4.0';
 
 /** The releases whose nodes can be in one cluster with today's. */
 export const PEERS = RELEASES.slice(RELEASES.indexOf(OLDEST_PEER));
+
+/** The newest protocol version of each of `PEERS`. */
+const PROTOCOLS: Partial<Record<Release, number>> = { '0.6.0': 14, '0.7.0': 15, '0.8.0': 16, '0.9.0': 17 };
+
+/** Whether `meridian upgrade finish` has an effect after an upgrade from this peer, and so prevents a rollback to it. */
+export function hasOlderProtocol(peer: Release): boolean {
+  const protocol = PROTOCOLS[peer];
+  if (protocol === undefined) throw new Error(`Add the protocol version of ${peer} to PROTOCOLS in releases.ts.`);
+  return protocol < PROTOCOL_VERSION;
+}
+
+/** The peers that CI upgrades under load: the newest, and the newest with an older protocol. The release tests have the others. */
+export const CI_PEERS = PEERS.filter((peer) => peer === NEWEST || peer === PEERS.findLast(hasOlderProtocol));
 
 /** The last release whose embedded stores were in LMDB. Today's version copies such stores when it first opens them. */
 export const LAST_WITH_LMDB = '0.2.0';

@@ -1,26 +1,25 @@
 // @module-tag ci
 
 import { existsSync } from 'node:fs';
-import { cp, mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FLUSH_LIMITS } from '@meridian/server/adapters/leveldb/logged-database';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { embeddedEngineOf, RELEASES } from '../../released/releases.ts';
-import { embeddedStores } from '../../released/stores.ts';
 import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
 import { FREQUENT_FLUSHES, losePower, record } from '../../support/disks/power-loss.ts';
 import { type StoreCommand, StoreProcess } from '../../support/disks/store-process.ts';
-import { expectUpdates, rowsIn } from '../../support/expect-updates.ts';
+import { expectUpdates } from '../../support/expect-updates.ts';
 import { filesBelow } from '../../support/files-below.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
+import { CI_RELEASES, itLosesPowerOnStoresOf } from './released-power-loss.testing.ts';
 
 const NAME = 'us-1';
 /** No file contains it by chance. As the last key of all it is also in LevelDB's messages. */
 const ERASED = 'zz-erased-4be1c07f9a35';
 const UPDATES_MAX = 500;
 const KILLS = 100;
-const POWER_LOSSES = { ofNewStore: 600, ofRelease: 40 };
+const POWER_LOSSES = 600;
 
 const update = (each: number): StoreCommand => ({ do: 'update', each });
 const erase: StoreCommand = { do: 'erase' };
@@ -71,7 +70,7 @@ describe('an embedded store after a power loss', () => {
       [leaveRelease, update(4)],
       [update(4)],
     ]);
-    await losePower(recording, POWER_LOSSES.ofNewStore, new SeededRandom(2), (left, acknowledged) =>
+    await losePower(recording, POWER_LOSSES, new SeededRandom(2), (left, acknowledged) =>
       expectUpdates(left, NAME, acknowledged),
     );
   });
@@ -81,7 +80,7 @@ describe('an embedded store after a power loss', () => {
     // LevelDB does not take these yet, so it syncs nothing either.
     const few = Array.from({ length: 10 }, () => put('value', 'key'));
     const recording = await record(folder, NAME, [[put(ERASED), update(4), put(null), erase, update(1), ...few]]);
-    await losePower(recording, POWER_LOSSES.ofNewStore * 4, new SeededRandom(2), async (left, acknowledged) => {
+    await losePower(recording, POWER_LOSSES * 4, new SeededRandom(2), async (left, acknowledged) => {
       // The first update after it was acknowledged.
       if (!acknowledged.some((line) => line.startsWith('0 5 '))) return;
       expect((await filesBelow(left)).some((bytes) => bytes.includes(ERASED))).toBe(false);
@@ -91,29 +90,11 @@ describe('an embedded store after a power loss', () => {
   it('has it also if the power is lost again in the next start', async () => {
     const random = new SeededRandom(2);
     const recording = await record(folder, NAME, [[update(8)]]);
-    await losePower(recording, POWER_LOSSES.ofNewStore / 33, random, async (left, acknowledged) => {
+    await losePower(recording, POWER_LOSSES / 33, random, async (left, acknowledged) => {
       const next = await record(left, NAME, [[update(1)]], acknowledged);
       await losePower(next, 10, random, (leftThen, then) => expectUpdates(leftThen, NAME, then));
     });
   });
 });
 
-describe.each(RELEASES)('a store of release %s after a power loss', (release) => {
-  beforeAll(() => requireSystemPackage('strace'));
-  // It has large files.
-  inFolder(tmpdir());
-
-  it('has all its rows, and all that was acknowledged', async () => {
-    const cluster = await embeddedStores(release, `${embeddedEngineOf(release)}-killed.tar.gz`);
-    const [name = ''] = cluster.nodes;
-    await rename(cluster.storeFolder(name), join(folder, name));
-    await cluster.remove();
-    const copy = `${folder}-copy`;
-    await cp(folder, copy, { recursive: true });
-    const rows = await rowsIn(copy, name);
-    const recording = await record(folder, name, [[update(2)], [leaveRelease, update(2)]]);
-    await losePower(recording, POWER_LOSSES.ofRelease, new SeededRandom(2), (left, acknowledged) =>
-      expectUpdates(left, name, acknowledged, rows),
-    );
-  });
-});
+itLosesPowerOnStoresOf(CI_RELEASES);

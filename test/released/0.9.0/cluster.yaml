@@ -1,6 +1,7 @@
 # Every field of a cluster file, and every parameter of the URLs in it.
 cluster: shop
 secretFile: ./cluster.secret
+emptyNodesWait: 2027-01-31T18:00:00Z
 regions:
   - name: us-east
     latitude: 38.9
@@ -45,6 +46,10 @@ regions:
         http: 127.0.0.1:8007
         peer: 127.0.0.1:9007
         store: "postgresql://shop:secret@/shop?host=/run/postgresql&port=5433"
+      - name: sa-4
+        http: 127.0.0.1:8008
+        peer: 127.0.0.1:9008
+        store: "postgres://shop@one.example,two.example:5433/shop?sslmode=disable&target_session_attrs=read-write"
 wan:
   rtt: { us-east|eu-central: 90 }
 links:

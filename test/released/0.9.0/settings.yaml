@@ -13,6 +13,7 @@ trusted-proxies: { takes: [["10.0.0.0/8, 192.0.2.7,fd00::/8", [10.0.0.0/8, 192.0
 allowed-hosts: { takes: [["db.example, *.db.example", [db.example, "*.db.example"]], ["*", ["*"]]] }
 cors-origins: { takes: [["https://shop.example, http://localhost:5173", ["https://shop.example", "http://localhost:5173"]], ["*", ["*"]]] }
 console: { default: "on", takes: [["on", "on"], ["off", "off"]] }
+query-overrides: { default: "on", takes: [["on", "on"], ["off", "off"]] }
 http-listen: { takes: [["0.0.0.0:8001", "0.0.0.0:8001"]] }
 peer-listen: { takes: [["0.0.0.0:9001", "0.0.0.0:9001"]] }
 redis-listen: { takes: [["127.0.0.1:6379", "127.0.0.1:6379"], ["[::1]:6380", "[::1]:6380"], ["off", "off"]] }

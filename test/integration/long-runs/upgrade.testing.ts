@@ -1,0 +1,110 @@
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { MIXES, type Mix } from '../../chaos/mixes.ts';
+import { runMix } from '../../chaos/run-mix.ts';
+import { releasedProgram } from '../../released/program.ts';
+import { hasOlderProtocol, type Release } from '../../released/releases.ts';
+import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
+import { runMeridian } from '../../support/meridian-process.ts';
+import { PostgresServer } from '../../support/postgres/postgres.ts';
+
+const FIRST_UNKNOWN_MIGRATION: Readonly<Record<string, string>> = {
+  '0.6.0': '0007_protocol_15',
+  '0.7.0': '0008_protocol_16',
+  '0.8.0': '0009_protocol_17',
+};
+
+/** Upgrades clusters of these releases under load, and tries a rollback before and after `meridian upgrade finish`. */
+export function itUpgradesAndRollsBack(releases: readonly Release[]): void {
+  it.each(releases)(
+    'takes a cluster from %s to this version and back, node by node, while clients work',
+    async (release) => {
+      const { checks, counts } = await runMix({
+        mix: { ...(MIXES.find(({ name }) => name === 'upgrade') as Mix), release },
+        shape: 'mixed',
+        regions: 3,
+        seconds: 1,
+        seed: 1,
+        clients: 10,
+        requestsPerSecond: 25,
+      });
+      expect([...checks].flatMap(([, findings]) => findings)).toEqual([]);
+      expect([...checks.keys()]).toContain('failures elsewhere');
+      expect(counts.ok).toBeGreaterThan(100);
+    },
+  );
+
+  describe.each(releases)('after an upgrade from %s is finished', itTriesLateRollback);
+}
+
+function itTriesLateRollback(release: Release): void {
+  let executable: string;
+  let server: PostgresServer;
+  beforeAll(async () => {
+    [executable, server] = await Promise.all([releasedProgram(release), PostgresServer.start()]);
+  });
+  afterAll(() => server?.remove());
+
+  const stores = [
+    ['an embedded store', 'written by another version (format 10)', () => 'us-1'],
+    [
+      'a store on PostgreSQL',
+      `made by a newer version (${FIRST_UNKNOWN_MIGRATION[release]})`,
+      async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
+    ],
+  ] as const;
+
+  if (!hasOlderProtocol(release)) {
+    it.each(stores)('the release still opens %s, because it has the same protocol', async (_what, _line, place) => {
+      const cluster = await newCluster({ 'us-east': [await place()] });
+      onTestFinished(() => cluster.remove());
+      for (const [at, options] of [{}, { executable }, {}].entries()) {
+        const node = await cluster.start('us-1', options);
+        const client = cluster.client('us-1');
+        expect(await client.finishUpgrade()).toMatchObject({ isFinished: true });
+        await client.increment('starts');
+        expect((await client.get('starts'))?.value).toBe(at + 1);
+        await node.kill();
+      }
+    });
+    return;
+  }
+
+  async function expectRefusal(cluster: Cluster, line: string): Promise<void> {
+    const back = cluster.spawn('us-1', { executable });
+    expect((await back.ended).code).not.toBe(0);
+    expect(back.stderr.filter((text) => text.startsWith('meridian: '))).toEqual([expect.stringContaining(line)]);
+  }
+
+  it.each(stores)('the release refuses %s of a new cluster, also after a crash', async (_what, line, place) => {
+    const cluster = await newCluster({ 'us-east': [await place()] });
+    onTestFinished(() => cluster.remove());
+    const node = await cluster.start('us-1');
+    await cluster.client('us-1').increment('n');
+    await node.kill();
+    await expectRefusal(cluster, line);
+  });
+
+  it.each(stores)('the release refuses %s in one line', async (_what, line, place) => {
+    const cluster = await newCluster({ 'us-east': [await place()] });
+    try {
+      const old = await cluster.start('us-1', { executable });
+      await cluster.client('us-1').put('k', 'written by the release');
+      await old.stop();
+      // Until the upgrade is finished, the node can go back.
+      await (await cluster.start('us-1')).stop();
+      await (await cluster.start('us-1', { executable })).stop();
+      const upgraded = await cluster.start('us-1');
+      const { folder } = cluster;
+      const status = ['status', '--endpoint', cluster.url('us-1')];
+      expect((await runMeridian(status, { folder })).stdout.join('\n')).toContain('"meridian upgrade finish"');
+      const finished = await runMeridian(['upgrade', 'finish', '--endpoint', cluster.url('us-1')], { folder });
+      expect([finished.code, finished.stderr]).toEqual([0, []]);
+      await upgraded.stop();
+      await expectRefusal(cluster, line);
+      await cluster.start('us-1');
+      expect((await cluster.client('us-1').get('k'))?.value).toBe('written by the release');
+    } finally {
+      await cluster.remove();
+    }
+  });
+}
