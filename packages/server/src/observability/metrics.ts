@@ -66,7 +66,7 @@ export class Metrics {
     add('records_replaced_total', 'Damaged records replaced from other replicas', (now) => now.recordsReplaced);
     add(
       'store_damaged_files',
-      'Damaged files that this store has had since the node started',
+      'Corrupted files of this store, until an hour after their repair',
       (now) => now.filesDamaged,
     );
     add('open_losses', 'Losses of a majority of replicas that no operator has accepted yet', (now) => now.openLosses);

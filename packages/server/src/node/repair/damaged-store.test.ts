@@ -1,6 +1,7 @@
 import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { describe, expect, it } from 'vitest';
+import { CORRUPTION_REPORTED_MS } from '../../../../../test/simulation/cluster/simulated-cluster.ts';
 import { DAMAGED_FILE, damageDisk } from '../../../../../test/simulation/faults/damaged-disk.ts';
 import type { SimulatedDisk } from '../../../../../test/simulation/ports/simulated-store.ts';
 import { type KeySpan, StoreFailedError } from '../../ports/store.ts';
@@ -130,6 +131,18 @@ describe('a salvaged store', () => {
     ),
   );
 
+  it('is reported until some time after it has stopped lacking keys, without a restart', () =>
+    onCluster({ us: 1, eu: 1 }, async (cluster) => {
+      await cluster.node('us-1').service.namespaces.put('near', { placement: { us: 1 } }, optionsOf());
+      await startSalvaged(cluster, lostIn('near'));
+      await cluster.time.sleep(CORRUPTION_REPORTED_MS);
+      await cluster.node('us-1').service.drops.drop('near', optionsOf());
+      await cluster.settle();
+      expect((await health(cluster)).problems).toEqual([REPLACE_IT]);
+      await cluster.time.sleep(CORRUPTION_REPORTED_MS);
+      expect((await health(cluster)).problems).toEqual([]);
+    }));
+
   it('is not backed up while it lacks keys', () =>
     onCluster(
       THREE_REGIONS,
@@ -180,6 +193,7 @@ it.each([
       peers: { otherStores: () => others.map((name) => [name]) },
     }),
     () => restarts++,
+    0,
   );
   damaged.job.onTick();
   damaged.job.onTick();

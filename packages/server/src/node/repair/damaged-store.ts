@@ -18,15 +18,16 @@ export class DamagedStore {
   readonly #context: Dependencies;
   readonly #startAgain: () => void;
   #isReported = false;
+  #unrepairedAtMs = 0;
 
   /** `startAgain` restarts the node with a salvaged store. See `NodeOptions.onStoreDamaged`. */
-  constructor(context: Dependencies, startAgain: () => void) {
+  constructor(context: Dependencies, startAgain: () => void, reportedMs: number) {
     this.#context = context;
     this.#startAgain = startAgain;
     const { store, lostKeys, bootstrap } = context;
     this.job = new Job(context, {
       name: 'damaged-files',
-      onTurn: () => store.damagedFiles && this.#onDamage(store.damagedFiles),
+      onTurn: () => (store.damagedFiles ? this.#onDamage(store.damagedFiles) : this.#expireReport(reportedMs)),
       isDue: () => !store.damagedFiles && lostKeys.salvage?.stage === 'filling' && bootstrap.isBootstrapped(),
       pass: () => this.#end(),
     });
@@ -40,10 +41,22 @@ export class DamagedStore {
   async beginBootstrap(): Promise<void> {
     const { lostKeys, bootstrap, metrics } = this.#context;
     const { salvage } = lostKeys;
-    if (salvage && (salvage.stage !== 'filled' || lostKeys.hasAny)) metrics.filesDamaged = countOf(salvage.files);
+    if (salvage && this.#isUnrepaired) metrics.filesDamaged = countOf(salvage.files);
     if (salvage?.stage !== 'salvaged') return;
     await bootstrap.begin('files of it were damaged');
     await this.#note({ ...salvage, stage: 'filling' });
+  }
+
+  get #isUnrepaired(): boolean {
+    const { lostKeys } = this.#context;
+    return lostKeys.salvage?.stage !== 'filled' || lostKeys.hasAny;
+  }
+
+  #expireReport(reportedMs: number): void {
+    const { clock, metrics } = this.#context;
+    if (metrics.filesDamaged === 0) return;
+    if (this.#isUnrepaired) this.#unrepairedAtMs = clock.monotonicMs();
+    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.filesDamaged = 0;
   }
 
   #onDamage(files: readonly string[]): void {

@@ -30,7 +30,12 @@ type Dependencies = Pick<
   | ('clock' | 'clusterClock' | 'hashes' | 'log' | 'metrics')
 >;
 
+/** Long enough for periodic checks to notice. The alert MeridianDiskDamagesData uses the same window. */
+const CORRUPTION_REPORTED_MS = 3_600_000;
+
 export interface RepairOptions {
+  /** How long corruption is still reported after its repair. */
+  readonly corruptionReportedMs?: number;
   /** The interval of anti-entropy comparisons with each other store. Default: `COMPARE_EVERY_MS`. */
   readonly compareEveryMs?: number;
   /**
@@ -73,8 +78,9 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
   const lostClaims = new ClaimsOfLostStores(context);
   const regular = new RegularComparisons(context, needs.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
   const pending = new PendingComparisons(context, comparison, lostClaims, regular);
+  const { corruptionReportedMs = CORRUPTION_REPORTED_MS } = options;
   const damagedRecords = new DamagedRecords(context);
-  const damagedStore = new DamagedStore(context, options.onStoreDamaged);
+  const damagedStore = new DamagedStore(context, options.onStoreDamaged, corruptionReportedMs);
   const scan = new BackgroundScan(context);
   return {
     comparison,
