@@ -30,7 +30,8 @@ export async function status(flags: StatusFlags, dependencies: Dependencies): Pr
   });
 }
 
-function isClusterWell(seen: ClusterStatus): boolean {
+/** Whether `--check` passes. */
+export function isClusterWell(seen: ClusterStatus): boolean {
   const hasFailure = concernsOf(seen, Date.now()).some(({ severity }) => severity === 'failure');
   const isWhole = seen.regions.every(({ nodes }) => nodes.every(isWell));
   return seen.health.status === 'ok' && isWhole && !hasFailure;
