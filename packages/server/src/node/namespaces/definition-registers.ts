@@ -4,8 +4,9 @@ import { ZERO_BALLOT } from '@meridian/core/consensus/paxos/ballot';
 import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import { type RegisterValue, registerRecord } from '@meridian/core/consensus/paxos/register';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import { begin } from '../runtime/deadline.ts';
+import { begin, type RunningRequest } from '../runtime/deadline.ts';
 import type { RequestOptions } from '../service/request.ts';
+import type { ChosenDefinition } from '../store/catalog/known-definitions.ts';
 import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
@@ -13,12 +14,6 @@ import { broadcastDefinition } from './broadcast-definition.ts';
 import { chosenRow } from './chosen-rows.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'peers'>;
-
-interface ChosenDefinition<Stored> {
-  readonly definition: Stored | undefined;
-  /** The version of the register that stores the definition; 0 if there is no such register. */
-  readonly version: number;
-}
 
 /**
  * Reads and changes the definitions in the catalog: namespaces, or tokens and roles. Each is a register that is changed by consensus,
@@ -61,31 +56,41 @@ export class DefinitionRegisters<Stored extends object = Definition> {
   ): Promise<Changed> {
     const request = begin(this.#context.clock, options);
     for (;;) {
+      const known = this.#context.catalog.chosen(name);
       const { definition: found, version } = await this.refresh(name, request);
+      // The stores were rolled back, and running nodes would ignore a change under a version that they already know.
+      if (known?.definition && known.version > version) {
+        await this.#write(name, known.definition, version, request);
+        continue;
+      }
       const changed = change(found);
-      if (changed === undefined) return changed;
-      const value = { body: definitionBody(changed), contentType: 'application/json', ttlMs: null };
-      const proposed: ChangeRequest = {
-        mutation: { kind: 'put', value },
-        condition: { kind: 'seen', version },
-        session: EMPTY_VECTOR,
-        idempotencyId: null,
-      };
-      const key = definitionKey(name);
-      const {
-        verdict,
-        value: current,
-        chosen,
-      } = await this.#registers
-        .change({ key, requestId: request.requestId, deadline: request.deadline }, proposed)
-        .catch((error: unknown) => {
-          throw isUnknown(error) ? undecided(error) : error;
-        });
-      this.#learn(name, current);
-      if (verdict.kind !== 'changed' && verdict.kind !== 'repeated') continue;
-      if (chosen) await broadcastDefinition(this.#context, chosenRow(key, chosen, current), request);
-      return changed;
+      if (changed === undefined || (await this.#write(name, changed, version, request))) return changed;
     }
+  }
+
+  /** Returns false if the register no longer has `version`. */
+  async #write(name: string, definition: object, version: number, request: RunningRequest): Promise<boolean> {
+    const value = { body: definitionBody(definition), contentType: 'application/json', ttlMs: null };
+    const proposed: ChangeRequest = {
+      mutation: { kind: 'put', value },
+      condition: { kind: 'seen', version },
+      session: EMPTY_VECTOR,
+      idempotencyId: null,
+    };
+    const key = definitionKey(name);
+    const {
+      verdict,
+      value: current,
+      chosen,
+    } = await this.#registers
+      .change({ key, requestId: request.requestId, deadline: request.deadline }, proposed)
+      .catch((error: unknown) => {
+        throw isUnknown(error) ? undecided(error) : error;
+      });
+    this.#learn(name, current);
+    if (verdict.kind !== 'changed' && verdict.kind !== 'repeated') return false;
+    if (chosen) await broadcastDefinition(this.#context, chosenRow(key, chosen, current), request);
+    return true;
   }
 }
 

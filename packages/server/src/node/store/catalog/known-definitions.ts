@@ -42,6 +42,12 @@ const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
  */
 export type Known = Namespace | 'dropped';
 
+export interface ChosenDefinition<Stored> {
+  readonly definition: Stored | undefined;
+  /** The version of the register that stores the definition; 0 if there is no such register. */
+  readonly version: number;
+}
+
 /** The generations of one namespace name. Each time that a name is created again, it gets a new generation. */
 interface Name {
   readonly lastGeneration: number;
@@ -75,8 +81,7 @@ export class KnownDefinitions {
   readonly #byName = new Map<string, Namespace>();
   readonly #byId = new Map<NamespaceId, Known>();
   readonly #names = new Map<string, Name>();
-  /** For each name, the version of its definition. */
-  readonly #versions = new Map<string, number>();
+  readonly #chosen = new Map<string, ChosenDefinition<object>>();
   /**
    * A 32-bit hash of the versions of all definitions, those of dropped namespaces included. Nodes compare it to detect that one is
    * behind.
@@ -150,9 +155,9 @@ export class KnownDefinitions {
   /** Learns a definition that was chosen, unless a newer one is known. */
   learn(name: string, record: VersionedRecord): void {
     const version = record.siblings[0]?.dot.sequence ?? 0;
-    const before = this.#versions.get(name) ?? 0;
+    const before = this.#chosen.get(name)?.version ?? 0;
     if (version <= before) return;
-    this.#versions.set(name, version);
+    this.#chosen.set(name, { version, definition: definitionIn<object>(record) });
     const added = this.#hashOf(name, version) - (before === 0 ? 0 : this.#hashOf(name, before));
     this.fingerprint = (this.fingerprint + added) >>> 0;
     if (name === ACCESS_NAME) {
@@ -174,7 +179,12 @@ export class KnownDefinitions {
 
   /** Whether consensus is known to have chosen a definition of this name. */
   hasDefinitionOf(name: string): boolean {
-    return this.#versions.has(name);
+    return this.#chosen.has(name);
+  }
+
+  /** The newest definition of this name that this node has learned. */
+  chosen(name: string): ChosenDefinition<object> | undefined {
+    return this.#chosen.get(name);
   }
 
   #hashOf(name: string, version: number): number {
