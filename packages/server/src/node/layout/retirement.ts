@@ -9,6 +9,10 @@ import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clusterClock' | 'peers' | 'placement' | 'self'>;
 
+/** Unlike a retirement, this needs no majority, and reports the loss of keys that had no other replica. */
+const REPLACE_FIRST =
+  'If its data is lost, start its node with an empty store, and run "meridian layout accept-loss" if "meridian status" then reports a loss. The other stores keep their keys. Afterwards, "meridian layout apply" can remove the store.';
+
 /**
  * Retires a store that is permanently lost, so that the other stores remove tombstones without waiting for it. A retired store may still
  * come back (`ReturnedStore`). The other stores' claims about it are not raised, because it may have had writes that none of them merged.
@@ -32,11 +36,21 @@ export async function retireStore(
   const agreed = await agreement.agreed(options);
   refuseLive(context, store);
   refuseOnlyHolder(context, store);
-  const changed = await agreement.change(options, (found = agreed) => {
+  const changing = agreement.change(options, (found = agreed) => {
     const isAway = found.retired.some((entry) => entry.store === store && entry.returnedAs === undefined);
     return isAway ? undefined : withRetired(found, store, idsOf(context, knownStores, store), clusterClock.wallMs());
   });
-  return changed ?? catalog.layout.latest ?? agreed;
+  return (await changing.catch((error: unknown) => rejectWithAdvice(error, store))) ?? catalog.layout.latest ?? agreed;
+}
+
+/** The usual advice is to try again later, but the majority may need the lost store itself. */
+function rejectWithAdvice(error: unknown, store: StoreName): never {
+  if (!(error instanceof MeridianError) || error.code !== 'QUORUM_UNAVAILABLE') throw error;
+  throw new MeridianError(
+    error.code,
+    `Retiring ${store} needs a majority of all stores, and too few responded. Start each store that is down. ${REPLACE_FIRST}`,
+    error.figures,
+  );
 }
 
 function refuseLive(context: Dependencies, store: StoreName): void {
@@ -63,7 +77,7 @@ function refuseOnlyHolder({ catalog }: Dependencies, store: StoreName): void {
   if (namespaces.length > 0)
     throw new MeridianError(
       'LAYOUT_CONFLICT',
-      `The store ${store} has the only replica of keys in ${namespaces.join(', ')}. Start it again. If it is lost for good, export what is left of these namespaces, and drop them.`,
+      `The store ${store} has the only replica of keys in ${namespaces.join(', ')}. Start it again. ${REPLACE_FIRST}`,
       { store, namespaces },
     );
   const later = namespacesLostWith(catalog, store, 'after');

@@ -74,5 +74,5 @@ export function refuseStranded(
 }
 
 export function strandedText(names: readonly string[]): string {
-  return `The new layout would leave these namespaces without replicas: ${names.join(', ')}. Keep a region of each, or delete them for good: meridian namespace drop NAME --purge`;
+  return `The new layout would leave these namespaces without replicas: ${names.join(', ')}. Keep a region of each, or move them first with "meridian namespace create NAME --update --placement". To delete one other than default for good: meridian namespace drop NAME --purge`;
 }

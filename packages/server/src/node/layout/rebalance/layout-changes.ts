@@ -113,7 +113,7 @@ export class LayoutChanges {
     if (waitsFor.length === 0) return;
     throw new MeridianError(
       'LAYOUT_CONFLICT',
-      `The layout cannot change before all stores are up and have finished the last change: ${waitsFor.join(', ')}. Start those that are down, or retire lost ones: meridian layout retire STORE`,
+      `The layout cannot change before all stores are up and have finished the last change: ${waitsFor.join(', ')}. Start those that are down, with an empty store if the data is lost. If other stores have all keys of a lost one, you can retire it instead: meridian layout retire STORE`,
       { stores: waitsFor },
     );
   }
