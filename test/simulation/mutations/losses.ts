@@ -45,6 +45,23 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/layout/accept-loss.ts`, find: 'replacedIds(context, loss.stores)', replacement: '[]' }],
     foundBy: scenario('lost-majority', 'lostDiskTurnsUpAfterAcceptance'),
   },
+  'fence-lifted-by-cluster-file': {
+    rule: 'a fenced disk stays fenced if its cluster has other stores',
+    edits: [{ file: `${NODE}/layout/fenced-store.ts`, find: ' && agreed.length <= 1', replacement: '' }],
+    foundBy: scenario('dead-ends', 'fencedDiskIsOpenedAsCopy'),
+  },
+  'fence-lifted-beside-replacement': {
+    rule: 'the only store goes back once no node uses its replacement',
+    edits: [{ file: `${NODE}/layout/fenced-store.ts`, find: 'ensureOneDatabase(context);', replacement: '' }],
+    foundBy: scenario('dead-ends', 'onlyStoreGoesBackNodeByNode'),
+  },
+  'lost-definition-not-rewritten': {
+    rule: 'a change builds on the newest definition, even if the stores have lost it',
+    edits: [
+      { file: `${NODE}/namespaces/definition-registers.ts`, find: 'known.version > version', replacement: 'false' },
+    ],
+    foundBy: scenario('dead-ends', 'onlyDatabaseLosesDefinitions'),
+  },
   'returning-store-awaited': {
     rule: 'a bootstrap does not wait until a majority has taken a retired store back',
     edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'peers.returning(name)', replacement: 'undefined' }],

@@ -62,7 +62,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'accept-loss',
     'continue after most replicas lost their data',
-    'Accepts the loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. Revoked tokens may become valid again.',
+    'Accepts the loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. In a single-store cluster, it also lets a shut-out store serve again. Revoked tokens may become valid again.',
   )
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', examples('meridian layout accept-loss'))

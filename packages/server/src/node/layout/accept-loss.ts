@@ -12,11 +12,12 @@ import type { AcceptedLoss } from '../service/layout.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import { storesIn } from '../store/losses/losses.ts';
+import { reinstateOnlyStore } from './fenced-store.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'appliedSequences' | 'bootstrap' | 'catalog' | 'clusterClock' | 'log' | 'losses' | 'peers' | 'store'
+  'appliedSequences' | 'bootstrap' | 'catalog' | 'clusterClock' | 'log' | 'losses' | 'peers' | 'self' | 'store'
 >;
 
 /**
@@ -24,7 +25,7 @@ type Dependencies = Pick<
  * resolves, all connected nodes know. If it fails half-way, the rest stays among the problems.
  *
  * Disks that were put back together cannot notice it. So if no loss is known, or some disks are known to be older, this raises the versions
- * of all strong namespaces.
+ * of all strong namespaces. So does going back to a fenced disk, which discards the writes to its replacement.
  * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, LAYOUT_CONFLICT
  */
 export async function acceptLoss(
@@ -34,6 +35,7 @@ export async function acceptLoss(
   options: RequestOptions,
 ): Promise<AcceptedLoss> {
   const { losses, clusterClock, log } = context;
+  if (losses.isOwnDiskShutOut) await reinstateOnlyStore(context, rollbackOfAll(context));
   const { open } = losses;
   const unnoticed = open.length === 0 || open.some(({ isRollback }) => isRollback) ? [rollbackOfAll(context)] : [];
   const all = [...open, ...unnoticed];

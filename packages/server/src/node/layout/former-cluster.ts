@@ -12,6 +12,7 @@ import type { RecordWrite, Store } from '../../ports/store.ts';
 import { CLUSTER_NOTE } from '../cluster/membership.ts';
 import { chosenRow } from '../namespaces/chosen-rows.ts';
 import { definitionBody, definitionIn } from '../store/catalog/stored-definition.ts';
+import { isFenced } from '../store/losses/losses.ts';
 import { mayBeCopy } from '../store/notes/disk-notes.ts';
 
 const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
@@ -27,7 +28,8 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   const before = layoutIn(await store.get(LAYOUT_KEY))?.running?.after ?? [];
   const known = before.flatMap(({ nodes }) => nodes);
   const own = file.regions.flatMap(({ nodes }) => nodes);
-  const isApart = own.length === 1 && known.some(({ name }) => name !== node);
+  // A fenced disk may have the last copy of some keys. The new id lets it serve them, and the new name keeps it out of its former cluster.
+  const isApart = own.length === 1 && (known.some(({ name }) => name !== node) || isFenced(store));
   // If the store has not recorded its cluster's name, it may be a real member whose cluster file is out of date. So it counts as a copy
   // only on two more signs: the stored layout does not list this node at its present address, and the store last ran on another file.
   const isElsewhere = known.every(({ name, peer }) => name !== node || peer !== own[0]?.peer);
@@ -39,7 +41,7 @@ export async function leaveFormerCluster(store: Store, node: NodeName, file: Lay
   // Take a new id first. Under the old id, this write would reuse a sequence that the original store may have given to another write.
   await store.renewId();
   await store.update([LAYOUT_KEY], (view) => ({
-    writes: withLayoutOf(file, view.record(0)),
+    writes: known.length > 0 ? withLayoutOf(file, view.record(0)) : [],
     notes: new Map([[CLUSTER_NOTE, file.cluster]]),
     result: undefined,
   }));

@@ -145,6 +145,11 @@ export class Losses {
   }
 }
 
+/** Like `Losses.isOwnDiskShutOut`, for a store that no node uses yet. */
+export function isFenced(store: Store): boolean {
+  return lossesIn(store.note(NOTE)).some(({ shutOut }) => shutOut?.includes(store.id));
+}
+
 export function storesIn(losses: readonly Loss[]): readonly StoreName[] {
   return [...new Set(losses.flatMap(({ stores }) => stores))].sort();
 }

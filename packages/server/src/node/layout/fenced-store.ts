@@ -1,0 +1,52 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { Loss } from '@meridian/core/cluster/definitions/loss';
+import { StoreFailedError } from '../../ports/store.ts';
+import type { NodeContext } from '../store/context.ts';
+import { asMeridianError } from '../store/store-errors.ts';
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'log' | 'losses' | 'peers' | 'self' | 'store'>;
+
+/**
+ * Lets a cluster's only store go back to a disk whose loss was accepted. No other store holds data that contradicts it. The fence names
+ * the store's id, so a new id lifts it, also for nodes of earlier releases and for stores that join later.
+ * @throws LAYOUT_CONFLICT, STORE_UNAVAILABLE, STORE_FULL
+ */
+export async function reinstateOnlyStore(context: Dependencies, rollback: Loss): Promise<void> {
+  const { log, losses, store } = context;
+  ensureOnlyStore(context);
+  ensureOneDatabase(context);
+  const former = store.id;
+  // The open loss blocks strong keys until their versions exceed those that the replacement has issued.
+  await losses.learn([rollback]).catch(rejectUnwritable);
+  await store.renewId().catch(asMeridianError);
+  log.warn({ former, store: store.id }, 'an operator has gone back to a disk whose loss was accepted');
+}
+
+/** The agreed layout counts too, because an edited cluster file may omit the other stores. */
+function ensureOnlyStore({ catalog, peers, self }: Dependencies): void {
+  const agreed = catalog.layout.latest?.regions.flatMap(({ stores }) => stores) ?? [];
+  if (peers.otherStores().length === 0 && agreed.length <= 1) return;
+  throw new MeridianError(
+    'LAYOUT_CONFLICT',
+    `The other stores have continued without this disk of ${self.store}, so it cannot rejoin them. Restart ${self.node} with the disk that replaced it, or a new one. To recover keys from this disk, start it as a separate cluster with one node and another name.`,
+    { store: self.store },
+  );
+}
+
+function ensureOneDatabase({ peers, store }: Dependencies): void {
+  const nodes = peers.sharingStore().flatMap(({ node, isUp, storeId }) => (isUp && storeId !== store.id ? node : []));
+  if (nodes.length === 0) return;
+  throw new MeridianError(
+    'LAYOUT_CONFLICT',
+    `Another database is still in use at ${nodes.join(', ')}. Point all nodes to the database that you want to keep, and try again.`,
+    { nodes },
+  );
+}
+
+function rejectUnwritable(error: unknown): never {
+  if (!(error instanceof StoreFailedError)) return asMeridianError(error);
+  throw new MeridianError(
+    'STORE_UNAVAILABLE',
+    "The store rejects writes. If you switched databases under running nodes, restart them to discard the other database's namespaces and tokens. Then run this command again.",
+  );
+}
