@@ -24,6 +24,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.node }} refuses requests, because damaged files held data that no other store has"
+      - alert: MeridianStoreIncomplete
+        expr: meridian_store_incomplete == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "The store of {{ $labels.node }} has lost rows that other replicas still have"
       - alert: MeridianMajorityLost
         expr: meridian_open_losses > 0
         for: 1m

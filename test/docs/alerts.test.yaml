@@ -94,6 +94,13 @@ tests:
     promql_expr_test:
       - { expr: 'count(ALERTS{alertname="MeridianDiskDamagesData",alertstate="firing",node="mended"})', eval_time: 2m, exp_samples: [{ labels: '{}', value: 1 }] }
       - { expr: 'count by (node) (ALERTS{alertname="MeridianStoreDamaged",alertstate="firing"})', eval_time: 15m, exp_samples: [{ labels: '{node="alone"}', value: 1 }] }
+  - name: one store lacks rows, and another was refilled
+    interval: 1m
+    input_series:
+      - { series: 'meridian_store_incomplete{node="lacks"}', values: '0x10 1x50' }
+      - { series: 'meridian_store_incomplete{node="refilled"}', values: '1x10 0x50' }
+    promql_expr_test:
+      - { expr: 'count by (node) (ALERTS{alertname="MeridianStoreIncomplete",alertstate="firing"})', eval_time: 15m, exp_samples: [{ labels: '{node="lacks"}', value: 1 }] }
   - name: a loss waits for an operator
     interval: 1m
     input_series:

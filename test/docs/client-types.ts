@@ -21,6 +21,7 @@ const ANSWERS: Readonly<Record<string, readonly [operation: string, list?: strin
   KeyInspection: ['inspectKey'],
   RingAnswer: ['getRing'],
   AcceptedLoss: ['acceptLoss'],
+  StartedRefill: ['refillStore'],
   LoneStart: ['startAlone'],
   LayoutInfo: ['getLayout'],
   LayoutChange: ['getRebalance'],
@@ -68,7 +69,7 @@ export function committedTypes(): string {
 function answerOf(document: OpenApi, id: string, list: string | undefined): Schema | undefined {
   const operations = Object.values(document.paths).flatMap((path) => Object.values(path));
   const operation = operations.find((one) => one.operationId === id);
-  const answer = operation?.responses['200'] ?? operation?.responses['201'];
+  const answer = operation?.responses['200'] ?? operation?.responses['201'] ?? operation?.responses['202'];
   const schema = withoutReferences(answer?.content?.['application/json']?.schema, document);
   const whole = schema?.anyOf?.[0] ?? schema;
   return list === undefined ? whole : whole?.properties?.[list]?.items;

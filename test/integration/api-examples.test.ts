@@ -154,7 +154,7 @@ const IN_ORDER = [
   ...['deleteValue', 'deleteValueInNamespace', 'createValue', 'createValueInNamespace'],
   ...['transactionInNamespace', 'dropNamespace', 'restoreNamespace'],
 ];
-const FILLED_IN = ['transaction', 'startBackup', 'restoreFromLedger', 'putLayout', 'retireStore'];
+const FILLED_IN = ['transaction', 'startBackup', 'restoreFromLedger', 'putLayout', 'refillStore', 'retireStore'];
 const OF_ACCESS = ['putRole', 'deleteRole', 'restoreAccess', 'createToken', 'revokeToken'];
 
 describe('the other examples work after their first step', () => {
@@ -180,6 +180,11 @@ describe('the other examples work after their first step', () => {
     await examples.send('putLayout', { parameters: { 'If-Match': `"${version}"` } });
     await eventually(async () => JSON.parse(await examples.send('getRebalance')).phase === 'stable', {
       what: 'the end of the change',
+    });
+
+    await examples.send('refillStore', { body: { store: 'us-east-1' } });
+    await eventually(async () => JSON.parse(await examples.send('getHealth')).status === 'ok', {
+      what: 'the end of the refill',
     });
 
     const pid = await demo.pid('ap-northeast');

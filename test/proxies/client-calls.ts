@@ -131,6 +131,7 @@ export async function callsOfOperators(client: MeridianClient, folder: string): 
   expect((await client.planLayout()).moves).toEqual([]);
   expect(await client.changeLayout(undefined, version)).toMatchObject({ phase: 'stable' });
   expect(await client.steerLayoutChange('resume')).toMatchObject({ isPaused: false });
+  await refused(client.refillStore('none'), 'INVALID_BODY');
   await refused(client.retireStore('none'), 'INVALID_BODY');
   expect((await client.acceptLoss()).stores).toEqual([]);
   expect((await client.startAlone()).wasWaiting).toBe(false);

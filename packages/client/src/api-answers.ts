@@ -385,6 +385,10 @@ export interface AcceptedLoss {
   readonly raised?: readonly string[];
 }
 
+export interface StartedRefill {
+  readonly store: string;
+}
+
 export interface LoneStart {
   readonly node: string;
   /** `false` if the node was already serving. */

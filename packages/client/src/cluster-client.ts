@@ -56,6 +56,7 @@ export class ClusterClient {
       finishUpgrade: 0,
       sendTestAlert: 0,
       retireStore: 1,
+      refillStore: 1,
       acceptLoss: 0,
       startAlone: 0,
       beginErasure: 1,
@@ -305,6 +306,16 @@ export class ClusterClient {
       repeated: 'same',
     });
     return this.#requests.withList<Api.AcceptedLoss>(answer, 'stores');
+  }
+
+  /**
+   * Makes a store that has lost rows copy them from the other replicas. Resolves once the copy has begun.
+   * @throws MeridianRequestError LAYOUT_CONFLICT if any store is down, or another is being bootstrapped
+   */
+  async refillStore(store: string): Promise<Api.StartedRefill> {
+    const body = bodyOf({ store: taken('store', store, TEXT) });
+    const response = await this.#requests.ask('POST', path`/admin/refill`, body, { repeated: 'same' });
+    return this.#requests.withField<Api.StartedRefill>(response, 'store');
   }
 
   /** Lets the first node of a new or renamed cluster serve before it has met a peer. Use a client with only that node's endpoint. */

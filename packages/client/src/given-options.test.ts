@@ -97,7 +97,10 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
   .map((method): Call => [method])
   .concat(
     (['namespace', 'dropNamespace', 'createToken', 'revokeToken', 'deleteRole'] as const).map((one) => [one, 'a']),
-    (['retireStore', 'beginErasure', 'steerLayoutChange', 'startBackup'] as const).map((one) => [one, 'a']),
+    (['retireStore', 'refillStore', 'beginErasure', 'steerLayoutChange', 'startBackup'] as const).map((one) => [
+      one,
+      'a',
+    ]),
     (['planLayout', 'restoreAccess', 'wan', 'replicate', 'sync'] as const).map((one) => [one, {}]),
     (['createNamespace', 'putNamespace', 'putRole', 'prepareRestore', 'restoreRecords'] as const).map((one) => [
       one,

@@ -162,6 +162,7 @@ const CALLS: readonly (readonly [method: string, Arguments])[] = [
   ['revokeToken', { id: TEXT }],
   ['putRole', { name: TEXT, grants: orNone(DATA) }],
   ['retireStore', { store: TEXT }],
+  ['refillStore', { store: TEXT }],
   ['planLayout', { layout: orNone(DATA) }],
   ['changeLayout', { layout: orNone(DATA), version: orNone(DATA) }],
   ['steerLayoutChange', { action: TEXT }],

@@ -22,9 +22,9 @@ import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store'
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
-import type { AbsentRecords } from '@meridian/server/node/eventual/absent-records';
 import { StoreComparison } from '@meridian/server/node/repair/compare-stores';
 import { answerDigests } from '@meridian/server/node/repair/digest-comparison';
+import type { MissingRows } from '@meridian/server/node/repair/missing-rows';
 import { Catalog } from '@meridian/server/node/store/catalog/catalog';
 import { StoreChunks } from '@meridian/server/node/store/chunks/store-chunks';
 import { type NodeContext, newMetrics } from '@meridian/server/node/store/context';
@@ -95,8 +95,11 @@ class Side {
       calls: { call: (_to: string, _id: string, _timeoutMs: number, call: Call) => this.#call(call) },
       metrics: newMetrics(),
     } as unknown as NodeContext;
-    const absentRecords = { removeAsAt: async (_peer: unknown, keys: readonly RecordKey[]) => keys };
-    this.comparison = new StoreComparison(this.context, undefined as never, absentRecords as unknown as AbsentRecords);
+    const missingRows = {
+      onMissingAt: async (_peer: unknown, toSend: readonly RecordKey[]) => ({ toSend, isConclusive: true }),
+      onMissingHere: async () => {},
+    };
+    this.comparison = new StoreComparison(this.context, undefined as never, missingRows as unknown as MissingRows);
     this.context.storeChunks.start();
   }
 

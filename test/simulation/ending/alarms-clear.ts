@@ -18,7 +18,10 @@ type Command = readonly [printed: RegExp, run: (service: Service, ...groups: str
  * All that the simulated operator can do. Commands that alarms print with a condition, such as `start-alone`, are not listed, because a
  * healed cluster must not need them.
  */
-const COMMANDS: readonly Command[] = [[/meridian layout accept-loss/, ({ layout }) => layout.acceptLoss(OPTIONS)]];
+const COMMANDS: readonly Command[] = [
+  [/meridian layout accept-loss/, ({ layout }) => layout.acceptLoss(OPTIONS)],
+  [/meridian layout refill (\S+)/, ({ refills }, store) => refills.start(store!, OPTIONS)],
+];
 
 /**
  * Invariant 27: once the faults have ended, `meridian status --check` passes at every node, by itself or after the commands that it prints.

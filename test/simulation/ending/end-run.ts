@@ -5,6 +5,7 @@ import { untilLagEnds } from '../cluster/waits.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { checkAlarmsClear } from './alarms-clear.ts';
 import { checkEverythingWorks } from './everything-works.ts';
+import { checkNoFalseAlarm } from './false-alarms.ts';
 import { checkNothingIsLeft } from './nothing-left.ts';
 
 /**
@@ -28,6 +29,7 @@ export async function endRun(cluster: SimulatedCluster, random: SeededRandom): P
 export async function checkQuietCluster(cluster: SimulatedCluster, random: SeededRandom): Promise<void> {
   await checkEverythingWorks(cluster, random);
   await checkNothingIsLeft(cluster);
+  checkNoFalseAlarm(cluster);
   await checkAlarmsClear(cluster);
   if ((await WriterLog.read(cluster.backups)).conflicts().length > 0)
     throw new InvariantBroken(11, 'a backup reports a second writer, although no machine was cloned');

@@ -45,8 +45,8 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/rows/merge-rows.ts',
-        find: 'isArriving(row.key) ? EMPTY_VECTOR : applied',
-        replacement: 'applied',
+        find: 'isArriving(row.key) || ',
+        replacement: '',
       },
     ],
     foundBy: scenario('layout', 'namespaceGainsRegion'),

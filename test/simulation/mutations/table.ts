@@ -11,6 +11,7 @@ import { LEASE_MUTATIONS } from './leases.ts';
 import { LEFTOVER_MUTATIONS } from './leftovers.ts';
 import { LINK_MUTATIONS } from './links.ts';
 import { LOSS_MUTATIONS } from './losses.ts';
+import { LOST_ROW_MUTATIONS } from './lost-rows.ts';
 import { MISTAKE_MUTATIONS } from './mistakes.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
@@ -54,6 +55,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...LAYOUT_MUTATIONS,
   ...MISTAKE_MUTATIONS,
   ...LOSS_MUTATIONS,
+  ...LOST_ROW_MUTATIONS,
   ...REGISTER_MUTATIONS,
   ...REPLICATION_MUTATIONS,
   ...SMALL_RECORD_MUTATIONS,

@@ -69,7 +69,7 @@ export function drawPlan(names: readonly string[], random: SeededRandom): Plan {
 }
 
 function writersIn(plan: Plan): number {
-  return [...plan].filter((name) => name in WORKLOADS && name !== 'watch-all').length;
+  return [...plan].filter((name) => name in WORKLOADS && name !== 'watch-all' && name !== 'lost-rows').length;
 }
 
 function withNeeds(names: readonly string[]): Plan {

@@ -23,6 +23,7 @@ const KINDS = [
   'recoveries',
   'large-cluster+outages',
   'promotions',
+  'lost-rows',
 ];
 /** These find a fault that one seed in a hundred has, with a probability of 95%. */
 const USUAL_SEEDS = 300;

@@ -5,6 +5,7 @@ import { BurstWorkload } from './bursts.ts';
 import { DuplicateWorkload } from './duplicates.ts';
 import { KeyValueWorkload } from './key-values/workload.ts';
 import { LargeValueWorkload } from './large-values.ts';
+import { LostRowsWorkload } from './lost-rows.ts';
 import { MixedWorkload } from './mixed/workload.ts';
 import { RaceWorkload } from './races.ts';
 import { StepWorkload } from './steps/workload.ts';
@@ -116,6 +117,15 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     faultsMs: 16_000,
     restMs: 3_000,
     needs: ['wide-windows'],
+  },
+  'lost-rows': {
+    about: 'a store silently loses rows and is refilled, beside the workloads that the seed draws',
+    create: (run, random) => new LostRowsWorkload(run, random),
+    share: 0,
+    faultsMs: 16_000,
+    restMs: 3_000,
+    // The other stores must stay current, and keep their keys.
+    excludes: ['lost-disks', 'retirements', 'layout-changes', 'namespace-moves'],
   },
   'watch-all': {
     about: 'two watchers of the namespaces of the other workloads',

@@ -46,7 +46,13 @@ const LAWS = Object.entries<(status: NodeStatus, is: NodeFacts) => boolean>({
     status.isStoreWritable === (is.lastWrite === 'stored') && status.isStoreFull === (is.lastWrite === 'no-room'),
   'a node is serving just if all is well, and its state explains a refusal': (status, is) => {
     const { state, refusal } = status;
-    const isWell = status.isReady && status.mayVote && status.isStoreWorking && !status.isDamaged && !is.hasOpenLoss;
+    const isWell =
+      status.isReady &&
+      status.mayVote &&
+      status.isStoreWorking &&
+      !status.isDamaged &&
+      !is.hasOpenLoss &&
+      !is.isIncomplete;
     return state === 'serving' ? isWell : !isWell && (refusal === undefined || refusal === reasonFor(state));
   },
 });

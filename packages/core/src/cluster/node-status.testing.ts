@@ -23,6 +23,7 @@ export const WELL: NodeFacts = {
   hasStandIn: false,
   hasDamagedFiles: false,
   hasLostKeys: false,
+  isIncomplete: false,
   hasOpenLoss: false,
   store: 'answering',
   lastWrite: 'stored',

@@ -46,6 +46,8 @@ export interface NodeFacts {
   readonly hasDamagedFiles: boolean;
   /** Damaged files held keys that have no other replica. */
   readonly hasLostKeys: boolean;
+  /** A peer has live values that this store claims to have merged, but has no record of. */
+  readonly isIncomplete: boolean;
   /** Acknowledged writes may be lost with a majority of their replicas, and no operator has accepted that. */
   readonly hasOpenLoss: boolean;
 }
@@ -57,7 +59,7 @@ interface Rule {
   readonly forbids: readonly Activity[];
   readonly isReady: boolean | ((facts: NodeFacts) => boolean);
   /** Operators are told only one state of each subject, because the others mostly follow from it. */
-  readonly subject: 'node' | 'store' | 'keys' | 'cluster';
+  readonly subject: 'node' | 'store' | 'keys' | 'rows' | 'cluster';
   /** Names of files or stores can take the place of `{}`. */
   readonly reason: string;
 }
@@ -177,6 +179,14 @@ const RULES = {
     subject: 'cluster',
     reason:
       'acknowledged writes may be lost with most or all of their replicas{}, and such strong keys are refused; to go on: meridian layout accept-loss',
+  },
+  // It goes on voting, or one store with a wrong finding could take the majority away.
+  incomplete: {
+    when: (facts) => facts.isIncomplete,
+    forbids: [],
+    isReady: true,
+    subject: 'rows',
+    reason: 'its store has lost rows that other replicas still have; copy them back with: meridian layout refill STORE',
   },
   refused: {
     when: (facts) => facts.isRefused,

@@ -270,6 +270,7 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
   'GET /admin/erasure': [{ path: '/admin/erasure', tells: false }],
   'POST /admin/erasure': [{ path: '/admin/erasure', body: { step: 'remove' }, tells: false }],
   'POST /admin/loss': [{ path: '/admin/loss', body: { action: 'accept' }, tells: false }],
+  'POST /admin/refill': [{ path: '/admin/refill', body: { store: 'none' }, tells: false }],
   'POST /admin/start': [{ path: '/admin/start', body: { action: 'alone' }, tells: false }],
   'PUT /admin/layout': [
     { path: '/admin/layout', headers: 'If-Match: "1"\r\n', body: CHANGED_LAYOUT, tells: false },

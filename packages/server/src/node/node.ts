@@ -239,6 +239,7 @@ export class MeridianNode {
       isWritable: context.status.isStoreWorking,
       slow: slowParts(context),
       isDamaged: context.status.isDamaged,
+      isIncomplete: context.incompleteStores.hasOwn,
       openLosses: context.losses.open.length,
       clockAheadMs: context.clusterClock.ownAheadMs(),
       requestsRefused: context.requestLimits?.refused,

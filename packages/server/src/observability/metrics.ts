@@ -69,6 +69,9 @@ export class Metrics {
       'Corrupted files of this store, until an hour after their repair',
       (now) => now.filesDamaged,
     );
+    add('store_incomplete', '1 if the store has lost rows that other replicas still have', (now) =>
+      Number(now.isIncomplete),
+    );
     add('open_losses', 'Losses of a majority of replicas that no operator has accepted yet', (now) => now.openLosses);
     add('store_damaged', '1 while this store refuses requests because of damaged files', (now) =>
       now.isDamaged ? 1 : 0,

@@ -150,6 +150,21 @@ describe('layout accept-loss', () => {
   });
 });
 
+describe('layout refill', () => {
+  it('asks first, and reaches a store of another node', async () => {
+    expect([(await meridian(['layout', 'refill', 'us-east-2'], 'n\n')).code, changes()]).toEqual([1, []]);
+    const { code, out } = await meridian(['layout', 'refill', 'us-east-2', '--yes']);
+    expect([code, changes()]).toEqual([0, [{ store: 'us-east-2' }]]);
+    expect(out).toContain('us-east-2 is copying its keys');
+  });
+
+  it('names the store that it has to wait for', async () => {
+    await loseSecondStore();
+    const { code, err } = await meridian(['layout', 'refill', 'us-east-1', '--yes']);
+    expect([code, err]).toEqual([1, expect.stringContaining('being refilled: us-east-2')]);
+  });
+});
+
 describe('layout retire', () => {
   beforeEach(loseSecondStore);
 

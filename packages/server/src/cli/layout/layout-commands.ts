@@ -60,6 +60,16 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
     .action(async (store: string, flags) => (await import('./layout.ts')).retire(store, flags, dependencies));
 
   command(
+    'refill',
+    'copy lost rows back into a store',
+    'Makes a store copy its keys from the other replicas again, without deleting its data first. Use it when "meridian status" reports lost rows. The store counts in no quorum until the copy is complete, so all other stores must be serving.',
+  )
+    .argument('<STORE>', 'the store name, from "meridian status"')
+    .option('--yes', 'skip the confirmation prompt')
+    .addHelpText('after', examples('meridian layout refill eu-1'))
+    .action(async (store: string, flags) => (await import('./layout.ts')).refill(store, flags, dependencies));
+
+  command(
     'accept-loss',
     'continue after most replicas lost their data',
     'Accepts the loss that "meridian status" reports. The affected strong keys are served again with their surviving values, and new versions exceed the lost ones. Also run it after rolling back all disks to older copies, which nodes cannot detect: with no known loss, it raises the versions in all strong namespaces. In a single-store cluster, it also lets a shut-out store serve again. Revoked tokens may become valid again.',

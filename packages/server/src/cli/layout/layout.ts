@@ -83,6 +83,14 @@ export async function retire(store: string, flags: ConfirmedFlags, dependencies:
   await printOutcome(line, layout, flags, dependencies);
 }
 
+export async function refill(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
+  const question = `Refill the store ${store}? Until it has finished, quorum and strong requests fail for its keys that have fewer than three replicas.`;
+  await confirm(question, flags, dependencies);
+  const started = await clientOf(flags, dependencies).refillStore(store);
+  const line = `The store ${store} is copying its keys from the other replicas. "meridian status" shows it as bootstrapping until it has finished.`;
+  await printOutcome(line, started, flags, dependencies);
+}
+
 export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   const question =
     'Go on without the lost writes? Keys may have older values, held locks may be free, transactions may be partial, and revoked tokens may be valid again.';

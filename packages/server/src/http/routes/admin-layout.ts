@@ -72,6 +72,7 @@ export function layoutRoutes(app: App, http: HttpContext): void {
   changeRoute(app, http);
   lossRoute(app, http);
   loneStartRoute(app, http);
+  refillRoute(app, http);
   jsonRoute(app, http, {
     method: 'GET',
     url: '/admin/layout',
@@ -130,6 +131,33 @@ function loneStartRoute(app: App, http: HttpContext): void {
     respond: async (service, options) => ({
       status: 200,
       body: await service.layout.startAlone(options),
+    }),
+  });
+}
+
+function refillRoute(app: App, http: HttpContext): void {
+  jsonRoute(app, http, {
+    method: 'POST',
+    url: '/admin/refill',
+    config: { body: 'json', isIdempotent: true },
+    schema: {
+      tags,
+      operationId: 'refillStore',
+      summary: 'Refill a store that has lost rows',
+      description:
+        'The store keeps its data, and copies its keys from the other replicas again. Until it has finished, it counts in ' +
+        'no quorum, so all other stores must be serving.',
+      querystring: NoQuery,
+      headers: OptionsHeaders,
+      body: strictModel('RefillRequest', { store: Type.String() }),
+      response: responses(
+        { 202: jsonAnswer('The refill is running.', model('StartedRefill', { store: Type.String() })) },
+        ['LAYOUT_CONFLICT', ...WRITE_ERRORS],
+      ),
+    },
+    respond: async (service, options, { body }) => ({
+      status: 202,
+      body: await service.refills.start(body.store, options),
     }),
   });
 }

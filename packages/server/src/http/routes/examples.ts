@@ -108,6 +108,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
     body: { action: 'retire', store: 'name-of-the-lost-store' },
     first: 'Fill in the name of a store that is down.',
   },
+  refillStore: { body: { store: 'name-of-the-store' }, first: 'Fill in the name of a store that has lost rows.' },
   acceptLoss: { body: { action: 'accept' } },
   startAlone: { body: { action: 'alone' } },
   finishUpgrade: { body: { action: 'finish' } },

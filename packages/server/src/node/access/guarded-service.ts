@@ -17,7 +17,7 @@ import { KEY_VALUE_RIGHTS, LISTING_RIGHTS, SESSION_RIGHTS } from '../service/key
 import { LAYOUT_RIGHTS } from '../service/layout.ts';
 import { DROP_RIGHTS, LEDGER_RIGHTS, NAMESPACE_RIGHTS } from '../service/namespaces.ts';
 import { asFailure } from '../service/outcome.ts';
-import { CHANGE_RIGHTS, COMPARISON_RIGHTS, IMPORT_RIGHTS } from '../service/replication.ts';
+import { CHANGE_RIGHTS, COMPARISON_RIGHTS, IMPORT_RIGHTS, REFILL_RIGHTS } from '../service/replication.ts';
 import type { Caller } from '../service/request.ts';
 import type { Guard, Right, Rights, WantedRight, WantedSomewhere } from '../service/rights.ts';
 import type { Service } from '../service/service.ts';
@@ -54,6 +54,7 @@ export const RIGHTS: { readonly [Name in ServicePart]: Rights<Service[Name]> } =
   ledger: LEDGER_RIGHTS,
   recordImport: IMPORT_RIGHTS,
   storeComparison: COMPARISON_RIGHTS,
+  refills: REFILL_RIGHTS,
   changeFeed: CHANGE_RIGHTS,
   status: STATUS_RIGHTS,
   inspection: INSPECTION_RIGHTS,

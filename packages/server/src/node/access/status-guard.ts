@@ -19,6 +19,7 @@ const NEEDS_DATA = {
   namespaces: false,
   drops: false,
   storeComparison: false,
+  refills: false,
   changeFeed: false,
   status: false,
   slowRequests: false,

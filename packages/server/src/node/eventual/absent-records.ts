@@ -1,4 +1,4 @@
-import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
+import { namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { ABSENT, type AbsentCall, type AbsentResult, absentResult } from '@meridian/core/protocol/calls';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
@@ -14,17 +14,30 @@ import { removedOf, untracedRemoval } from '../store/notes/removed-notes.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'appliedSequences' | 'calls' | 'catalog' | 'clusterClock' | 'localStore' | 'status' | 'store' | 'storeChunks'
+  | 'appliedSequences'
+  | 'calls'
+  | 'catalog'
+  | 'clusterClock'
+  | 'incompleteStores'
+  | 'localStore'
+  | 'status'
+  | 'store'
+  | 'storeChunks'
 >;
 
-/** The maximum number of keys in one call that asks a peer which of them it lacks. */
-const KEYS_MAX = 1_000;
+/** The keys of which a store has no record, and its claims from before it looked. It has no claims if it cannot vouch for its data. */
+export interface Absence {
+  readonly id: StoreId;
+  readonly claims: VersionVector;
+  readonly keys: readonly RecordKey[];
+}
 
 /**
  * Removes local records that another store has already deleted and garbage-collected. A store that was away, or was restored from a copy,
  * still has them, and would bring deleted values back.
  *
- * The rule: if a fully bootstrapped replica has merged a write and yet has no record of its key, the key was deleted there.
+ * The rule: if a fully bootstrapped replica has merged a write and yet has no record of its key, the key was deleted there. It applies only
+ * to a store that may have missed the tombstone. For any other, the replica has lost the row (`repair/missing-rows.ts`).
  */
 export class AbsentRecords {
   readonly #context: Dependencies;
@@ -52,28 +65,41 @@ export class AbsentRecords {
     return [id, isSure ? vectorEntries(claims) : [], areAbsent];
   }
 
+  /** Asks a peer which of these keys it lacks. @throws CallFailed, MeridianError */
+  async ask({ node }: Peer, keys: readonly RecordKey[], { requestId, timeoutMs }: RequestOptions): Promise<Absence> {
+    const [id, entries, areAbsent] = await this.#context.calls.call(
+      node,
+      requestId,
+      timeoutMs,
+      [ABSENT, keys],
+      absentResult,
+    );
+    return { id, claims: vectorOf(entries), keys: keys.filter((_key, at) => areAbsent[at] === true) };
+  }
+
   /**
-   * Asks a peer that seems to lack these keys whether it has removed them, and removes the same records here. Returns the keys that were
-   * not removed.
+   * Removes the gained records that all their old replicas among `sources` have garbage-collected. One of them is not enough, because it
+   * may have lost the row. A replica that still has a tombstone has sent it with the copy.
    * @throws CallFailed, MeridianError
    */
-  async removeAsAt(
-    { node }: Peer,
-    keys: readonly RecordKey[],
-    { requestId, timeoutMs }: RequestOptions,
-  ): Promise<readonly RecordKey[]> {
-    const { calls } = this.#context;
-    const left: RecordKey[] = [];
-    for (let from = 0; from < keys.length; from += KEYS_MAX) {
-      const asked = keys.slice(from, from + KEYS_MAX);
-      const [, entries, areAbsent] = await calls.call(node, requestId, timeoutMs, [ABSENT, asked], absentResult);
-      const removed = await this.remove(
-        asked.filter((_key, at) => areAbsent[at] === true),
-        vectorOf(entries),
-      );
-      left.push(...asked.filter((key) => !removed.has(key)));
+  async removeGained(sources: readonly Peer[], keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
+    const { catalog, incompleteStores } = this.#context;
+    const left = new Set(keys);
+    const absences: Absence[] = [];
+    for (const peer of sources) {
+      const asked = [...left].filter((key) => catalog.replicas(key).some(({ store }) => store === peer.storeName));
+      if (asked.length === 0) continue;
+      const absence = await this.ask(peer, asked, options);
+      if (absence.claims.size === 0 || incompleteStores.has(absence.id)) continue;
+      const absent = new Set(absence.keys);
+      for (const key of asked) if (!absent.has(key)) left.delete(key);
+      absences.push(absence);
     }
-    return left;
+    for (const { keys: absent, claims } of absences)
+      await this.remove(
+        absent.filter((key) => left.has(key)),
+        claims,
+      );
   }
 
   /**

@@ -21,7 +21,10 @@ import { NO_TOKEN, type RecordReads } from './record-reads.ts';
 import { countsAllRegions } from './record-writes.ts';
 
 type Dependencies = DeciderContext &
-  Pick<NodeContext, 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'lostKeys' | 'sharedCalls' | 'sleeps'>;
+  Pick<
+    NodeContext,
+    'calls' | 'clock' | 'incompleteStores' | 'lifecycle' | 'localStore' | 'lostKeys' | 'sharedCalls' | 'sleeps'
+  >;
 
 type Outcomes = readonly ReadOutcome[];
 /** It is told how many bytes were read so far, and may end the read by throwing. A read of a single key has none. */

@@ -1,5 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { ABSENT, READ, READ_MANY, READ_STEP, WRITE, WRITE_MANY, WRITE_STEP } from '@meridian/core/protocol/calls';
+import { READ, READ_MANY, READ_STEP, WRITE, WRITE_MANY, WRITE_STEP } from '@meridian/core/protocol/calls';
 import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -16,7 +16,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
   | ('store' | 'localStore' | 'storeChunks' | 'askToWrite')
-  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'lostKeys' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'lostKeys' | 'status')
   // The other replicas, and the ways to them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'sharedCalls')
   // The process.
@@ -35,8 +35,7 @@ export interface Eventual {
   readonly recordWrites: RecordWrites;
   readonly absentRecords: AbsentRecords;
   readonly calls: CallHandlers<
-    | (typeof READ | typeof READ_MANY | typeof READ_STEP | typeof ABSENT)
-    | (typeof WRITE | typeof WRITE_MANY | typeof WRITE_STEP)
+    (typeof READ | typeof READ_MANY | typeof READ_STEP) | (typeof WRITE | typeof WRITE_MANY | typeof WRITE_STEP)
   >;
 }
 
@@ -59,7 +58,6 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Ne
       [READ_MANY]: ([, keys]) => recordReads.onManyCall(keys),
       [READ_STEP]: (call, from, request, deadline) =>
         decidedReads.onCall(from, call, request[REQUEST_FIELD.requestId], deadline),
-      [ABSENT]: (call) => absentRecords.onCall(call),
       [WRITE]: (call, from, request, deadline) => recordWrites.onCall(from, request, call, deadline),
       [WRITE_MANY]: (call, _from, request, deadline) => recordWrites.onManyCall(request, call, deadline),
       [WRITE_STEP]: (call, from, request, deadline) => recordWrites.onStepCall(from, request, call, deadline),

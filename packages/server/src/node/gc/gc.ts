@@ -10,6 +10,7 @@ import type { LinkOwner } from '../replication/link-owner.ts';
 import type { BackgroundTask } from '../runtime/background-task.ts';
 import { REMOVE_EVERY_MS, TOMBSTONES_KEPT_MS } from '../runtime/limits.ts';
 import type { RemoveAbsent } from '../store/bootstrap/bootstrap.ts';
+import { hasReadRenewedStore } from '../store/bootstrap/sources.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { ClaimReports } from './claim-reports.ts';
@@ -30,7 +31,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
   | ('store' | 'localStore' | 'storeChunks' | 'valueCompressor')
-  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'incompleteStores' | 'status')
   // The other replicas.
   | ('self' | 'catalog' | 'peers' | 'links' | 'calls')
   // The process.
@@ -103,8 +104,10 @@ export function buildGc(context: Dependencies, needs: Needs, options: GcOptions)
     throttle,
     removedKeys,
     async removeAbsent(heldData, mayLack) {
-      // An empty disk may have copied deleted values from a store that was retired.
-      const mayHaveCopiedDeleted = [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName));
+      // An empty disk may have copied deleted values from a store that was retired or rolled back.
+      const mayHaveCopiedDeleted =
+        [...peers.all()].some(({ storeName }) => catalog.layout.wasRetired(storeName)) ||
+        hasReadRenewedStore(context.store);
       if (heldData || mayHaveCopiedDeleted) await repair.compareInBootstrap();
       await learnRemovals(context, mayLack);
       await promises.takeOver();

@@ -45,6 +45,7 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
     clusterClock: { wallMs: () => 1_234 },
     localStore: { removedNotes: new RemovedNotes(), removedRegisters },
     losses: { add: addLoss },
+    incompleteStores: { has: () => false },
     lostKeys: { isWithoutReplica: () => given.isOnlyReplica ?? false },
     storeChunks: { onRemoved },
     catalog: {

@@ -34,7 +34,10 @@ import { type Removed, untracedRemoval } from '../store/notes/removed-notes.ts';
 import { pagesOf } from '../store/rows/pages.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'bootstrap' | 'calls' | 'clusterClock' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'>;
+  Pick<
+    NodeContext,
+    'bootstrap' | 'calls' | 'clusterClock' | 'incompleteStores' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'
+  >;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const TIMEOUT_MS = 10_000;
@@ -257,7 +260,7 @@ async function lackingAt(
     const peer = peers.ofStore(name);
     const held = keys.filter((key) => lacking.has(key) && catalog.isHeldBy(name, key));
     if (!peer?.isBootstrapped || !peers.isStoreServing(name) || held.length === 0) continue;
-    const [, claims, areAbsent] = await calls.call(
+    const [id, claims, areAbsent] = await calls.call(
       peer.node,
       'fill',
       { timeoutMs: TIMEOUT_MS },
@@ -266,7 +269,7 @@ async function lackingAt(
     );
     held.forEach((key, at) => {
       if (areAbsent[at] !== true) lacking.delete(key);
-      else if (claims.length > 0) lacking.get(key)?.add(name);
+      else if (claims.length > 0 && !context.incompleteStores.has(id)) lacking.get(key)?.add(name);
     });
   }
   return lacking;

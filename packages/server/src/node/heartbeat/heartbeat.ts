@@ -18,10 +18,12 @@ import { ClaimExchange } from './claim-exchange.ts';
 import { type GreetingParts, Greetings } from './greetings.ts';
 import { ownState, type StateSources } from './own-state.ts';
 import { collectReports, deliverReports, type Reporters } from './reports.ts';
-import { learnLosses } from './told-losses.ts';
+import { learnIncomplete, learnLosses } from './told-losses.ts';
 import { UnansweredPings } from './unanswered-pings.ts';
 
-type Dependencies = StateSources & Reporters & Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log'>;
+type Dependencies = StateSources &
+  Reporters &
+  Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log' | 'missedDeletes'>;
 
 interface Parts extends GreetingParts {
   readonly replication: Pick<Replication, 'identity' | 'receiver' | 'sender'>;
@@ -181,6 +183,7 @@ export class Heartbeat {
       withExtras<Pong>([PONG, wallMs], [...this.#claims.confirmation(peer), ...renewal]),
     );
     learnLosses(this.#context, ping);
+    learnIncomplete(this.#context, ping);
     if (!claims) return;
     deliverReports(this.#context, this.#parts.throttle, peer, ping);
     const isFirst = peer.clockAheadMs === undefined;

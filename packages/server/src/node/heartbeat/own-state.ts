@@ -15,7 +15,7 @@ import { warningsOf } from '../store/health/warnings.ts';
 import { layoutProgress } from '../store/notes/layout-notes.ts';
 import { notedPromise } from '../store/notes/promise-note.ts';
 import { timelineFields } from '../store/shared-store-nodes.ts';
-import { lossFields } from './told-losses.ts';
+import { incompleteFields, lossFields } from './told-losses.ts';
 
 export type StateSources = ProblemSources &
   Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'layoutFingerprint' | 'self' | 'unstreamed' | 'upgrade'>;
@@ -55,6 +55,7 @@ export function ownState(
     ...(store.shared ? [[EXTRA.isStoreShared, true] as const] : []),
     ...timelineFields(context),
     ...lossFields(losses),
+    ...incompleteFields(context),
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
   ];

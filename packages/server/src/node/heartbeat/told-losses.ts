@@ -1,7 +1,15 @@
-// How pings spread the news of lost disks.
+// How pings spread the news of lost disks and lost rows.
 
+import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
-import { EXTRA, type Extras, extraOf, toldLosses, toldMarks } from '@meridian/core/protocol/extra-fields';
+import {
+  EXTRA,
+  type Extras,
+  extraOf,
+  toldIncomplete,
+  toldLosses,
+  toldMarks,
+} from '@meridian/core/protocol/extra-fields';
 import type { Ping } from '@meridian/core/protocol/messages';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -19,6 +27,26 @@ export function lossFields(losses: readonly Loss[]): Extras {
     ...(lost.length === 0 ? [] : [[EXTRA.losses, lost] as const]),
     ...(marks.length === 0 ? [] : [[EXTRA.rollbackMarks, marks] as const]),
   ];
+}
+
+/** Leaves out the ids that their stores are known to have replaced. */
+export function incompleteFields({
+  incompleteStores,
+  peers,
+  store,
+}: Pick<NodeContext, 'incompleteStores' | 'peers' | 'store'>): Extras {
+  const mayBeInUse = (id: StoreId): boolean =>
+    id === store.id || peers.nodesOf(storeNameOf(id)).some(({ storeId = id }) => storeId === id);
+  const ids = incompleteStores.ids().filter(mayBeInUse);
+  return ids.length === 0 ? [] : [[EXTRA.incomplete, ids]];
+}
+
+export function learnIncomplete(
+  { incompleteStores, log }: Pick<NodeContext, 'incompleteStores' | 'log'>,
+  ping: Ping,
+): void {
+  const ids = extraOf(ping, EXTRA.incomplete, toldIncomplete);
+  if (ids) inBackground(log, 'recording an incomplete store', incompleteStores.add(ids));
 }
 
 export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>, ping: Ping): void {

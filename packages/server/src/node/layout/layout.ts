@@ -40,7 +40,17 @@ const LAYOUT_KEY = definitionKey(LAYOUT_NAME);
 type Dependencies = Pick<
   NodeContext,
   // The store, and the keys that it holds.
-  | ('appliedSequences' | 'askToWrite' | 'bootstrap' | 'localStore' | 'losses' | 'lostKeys' | 'store' | 'storeChunks')
+  | (
+      | 'appliedSequences'
+      | 'askToWrite'
+      | 'bootstrap'
+      | 'incompleteStores'
+      | 'localStore'
+      | 'losses'
+      | 'lostKeys'
+      | 'store'
+      | 'storeChunks'
+    )
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls' | 'membership' | 'upgrade')
   // The process.

@@ -21,7 +21,6 @@ import type { DigestRange } from '@meridian/core/replication/digests/range-diges
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
-import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { ComparisonService, SyncAnswer } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -30,13 +29,20 @@ import { fingerprintOf } from '../store/rows/fingerprint.ts';
 import { above } from '../store/rows/pages.ts';
 import { sendRows } from '../store/rows/send-rows.ts';
 import { asMeridianError } from '../store/store-errors.ts';
-import { differingForLonger, differingIn, scanAgain } from './digest-comparison.ts';
+import { type ComparisonOptions, differingForLonger, differingIn, scanAgain } from './digest-comparison.ts';
+import type { MissingRows } from './missing-rows.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'calls' | 'clock' | 'hashes' | 'localStore' | 'metrics' | 'placement' | 'storeChunks'>;
+  Pick<
+    NodeContext,
+    'calls' | 'clock' | 'hashes' | 'localStore' | 'metrics' | 'missedDeletes' | 'placement' | 'storeChunks'
+  >;
 
 /** Limits of one page of a comparison. */
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
+
+/** A database is compared with many peers each hour. This keeps it from rereading a small namespace for each of them. */
+const SPOT_CHECK_AGE_MS = 1_800_000;
 
 interface Counts {
   /** The partitions in which the stores differed. */
@@ -49,13 +55,15 @@ interface Counts {
   received: number;
   /** The number of undecided proposals of the peers that this store has not accepted, because it has promised a higher ballot. */
   refused: number;
+  /** How often a peer lacked records, and could not vouch for its data. */
+  inconclusive: number;
 }
 
 /** The state of a running comparison with one other store. */
 interface Run {
   readonly peer: Peer;
   readonly counts: Counts;
-  readonly options: RequestOptions;
+  readonly options: ComparisonOptions;
 }
 
 /**
@@ -66,12 +74,12 @@ interface Run {
 export class StoreComparison implements ComparisonService {
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
-  readonly #absentRecords: AbsentRecords;
+  readonly #missingRows: MissingRows;
 
-  constructor(context: Dependencies, namespaces: Namespaces, absentRecords: AbsentRecords) {
+  constructor(context: Dependencies, namespaces: Namespaces, missingRows: MissingRows) {
     this.#context = context;
     this.#namespaces = namespaces;
-    this.#absentRecords = absentRecords;
+    this.#missingRows = missingRows;
   }
 
   /**
@@ -103,7 +111,7 @@ export class StoreComparison implements ComparisonService {
     let failure: unknown;
     for (const { name } of stores) {
       try {
-        await this.#compareStore(name, ids, counts, options);
+        await this.#compareStore(name, ids, counts, { ...options, spotCheckAgeMs: 0 });
       } catch (error) {
         if (isUnreachable(error)) missed.push(name);
         else failure ??= error;
@@ -125,15 +133,26 @@ export class StoreComparison implements ComparisonService {
    * are then checked again after a pause, because most differences are only writes in flight. @throws REPLICA_UNAVAILABLE
    */
   async compareWith(store: StoreName, options: RequestOptions, mayRecheck: boolean): Promise<void> {
-    const counts = noCounts();
-    await this.#compareStore(store, this.#context.storeChunks.namespaces(), counts, options, mayRecheck);
+    const { missedDeletes, peers, storeChunks } = this.#context;
+    const [counts, before] = [noCounts(), missedDeletes.state];
+    const wasBootstrapped = peers.ofStore(store)?.isBootstrapped;
+    await this.#compareStore(
+      store,
+      storeChunks.namespaces(),
+      counts,
+      { ...options, spotCheckAgeMs: SPOT_CHECK_AGE_MS },
+      mayRecheck,
+    );
+    if (wasBootstrapped && counts.inconclusive === 0) await missedDeletes.settle(store, before);
   }
 
-  /** Compares the eventual namespaces with one store. @throws REPLICA_UNAVAILABLE */
-  async compareEventualWith(store: StoreName, options: RequestOptions): Promise<void> {
+  /** Compares the eventual namespaces with one store, and returns whether it could vouch for its data. @throws REPLICA_UNAVAILABLE */
+  async compareEventualWith(store: StoreName, options: RequestOptions): Promise<boolean> {
     const eventual = this.#context.catalog.held().filter(({ mode }) => mode === 'eventual');
     const ids = eventual.map(({ id }) => id);
-    await this.#compareStore(store, ids, noCounts(), options);
+    const counts = noCounts();
+    await this.#compareStore(store, ids, counts, options);
+    return counts.inconclusive === 0;
   }
 
   /**
@@ -151,7 +170,7 @@ export class StoreComparison implements ComparisonService {
     store: StoreName,
     ids: readonly NamespaceId[],
     counts: Counts,
-    options: RequestOptions,
+    options: ComparisonOptions,
     mayRecheck = false,
   ): Promise<void> {
     const { peers, metrics } = this.#context;
@@ -252,8 +271,9 @@ export class StoreComparison implements ComparisonService {
       (fingerprint ? toSend : missingThere).push(key);
     }
     for (const key of theirs.keys()) if (catalog.isHeldHere(key)) toFetch.push(key);
-    // The peer may lack a record because it has garbage-collected it. Remove such records here too, and send only the others.
-    toSend.push(...(await this.#absentRecords.removeAsAt(peer, missingThere, options)));
+    const checked = await this.#missingRows.onMissingAt(peer, missingThere, options);
+    toSend.push(...checked.toSend);
+    if (!checked.isConclusive) counts.inconclusive += 1;
     counts.keys += missingThere.length + toSend.length + toFetch.length;
     for (const key of [...toSend, ...toFetch]) {
       const namespace = catalog.byId(namespaceIdOf(key));
@@ -266,6 +286,12 @@ export class StoreComparison implements ComparisonService {
       const { changed } = await localStore.merge(rows.map(([key, bytes]) => ({ key, bytes })));
       counts.received += changed.length;
       fetched = new Map(rows);
+      const taken = new Set(changed.map(({ key }) => key));
+      await this.#missingRows.onMissingHere(
+        peer,
+        rows.filter(([key]) => theirs.has(key) && !taken.has(key)),
+        options,
+      );
       const undecided = rows.filter(([, bytes]) => isUndecided(bytes));
       const own = undecided.length > 0 ? await localStore.readAllBytes(undecided.map(([key]) => key)) : [];
       counts.refused += undecided.filter(([, bytes], at) => hasAcceptedLess(own[at], bytes)).length;
@@ -285,15 +311,22 @@ const BEFORE_BOOTSTRAP_END_MS = 10_000;
 /**
  * Keeps deleted keys from coming back when a store that already had data is bootstrapped again. Its old data may include records that the
  * peers have garbage-collected since. An anti-entropy comparison with each live, fully bootstrapped peer removes them here too. It covers
- * only the eventual namespaces.
+ * only the eventual namespaces. The other peers are compared as soon as they can be.
  */
-export async function compareInBootstrap(context: Dependencies, comparison: StoreComparison): Promise<void> {
-  const { peers } = context;
+export async function compareInBootstrap(
+  context: Dependencies & Pick<NodeContext, 'appliedSequences'>,
+  comparison: StoreComparison,
+): Promise<void> {
+  const { appliedSequences, missedDeletes, peers } = context;
+  const unchecked: StoreName[] = [];
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_BOOTSTRAP_END_MS } as const;
   for (const [store] of peers.otherStores()) {
     const peer = peers.ofStore(store);
-    if (peer?.isBootstrapped && peers.isLive(peer)) await comparison.compareEventualWith(store, options);
+    const isChecked =
+      peer?.isBootstrapped && peers.isLive(peer) && (await comparison.compareEventualWith(store, options));
+    if (!isChecked) unchecked.push(store);
   }
+  if (unchecked.length > 0) await missedDeletes.add(unchecked, appliedSequences.allClaims());
 }
 
 /** A row that was merged from the peer's is often the same as that, and need not cross again. */
@@ -313,7 +346,7 @@ function hasAcceptedLess(mine: Uint8Array | undefined, theirs: Uint8Array): bool
 }
 
 function noCounts(): Counts {
-  return { different: new Set(), compared: new Set(), keys: 0, sent: 0, received: 0, refused: 0 };
+  return { different: new Set(), compared: new Set(), keys: 0, sent: 0, received: 0, refused: 0, inconclusive: 0 };
 }
 
 function isUnreachable(error: unknown): boolean {

@@ -20,6 +20,7 @@ function started({ store, clock }: StoreAlone) {
   const context = stub<NodeContext>({
     self: { store: 'us' },
     log: SILENT_LOG,
+    missedDeletes: { witnesses: () => [] },
     metrics: { storesReplaced: 0 },
     catalog: { all: () => [] },
     placement: { allStores: () => [{ name: 'us' }, { name: 'eu' }, { name: 'ap' }] },

@@ -120,6 +120,7 @@ function decide(
     takesAll: true,
     addChosen: (_key, state) => state,
     isArriving: () => false,
+    missingRecords: { isCopying: () => true, removedWrites: () => undefined },
   };
   return { writes: mergeRows(empty, rows, rules).writes, result: true };
 }

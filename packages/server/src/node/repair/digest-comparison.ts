@@ -1,5 +1,6 @@
 import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
 import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import {
   type DigestRange,
@@ -35,6 +36,11 @@ const REPLICATED_MS = 2_000;
 /** After computing digests for this long, the node pauses for the same time, so that client requests are served. */
 const WORK_MS = 10;
 
+export interface ComparisonOptions extends RequestOptions {
+  /** If set, each side that is a database begins with `StoreChunks.spotCheck`. */
+  readonly spotCheckAgeMs?: number;
+}
+
 /**
  * Yields the ranges of keys in which this store and the peer's differ, by comparing digests of their records. Every differing key lies in
  * one of the ranges, unless it was written during the comparison. @throws CallFailed, MeridianError
@@ -43,9 +49,12 @@ export async function* differingIn(
   context: Dependencies,
   peer: Peer,
   range: DigestRange,
-  options: RequestOptions,
+  options: ComparisonOptions,
 ): AsyncGenerator<DigestRange> {
-  for await (const large of compare(context, peer, range, CHUNKS_JOINED, options))
+  const { spotCheckAgeMs: ageMs } = options;
+  if (ageMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(range.after), ageMs);
+  const extras: Extras = ageMs !== undefined && peer.isStoreShared ? [[EXTRA.spotCheck, ageMs]] : [];
+  for await (const large of compare(context, peer, range, CHUNKS_JOINED, options, extras))
     yield* compare(context, peer, large, 1, options);
 }
 
@@ -57,7 +66,7 @@ export async function* differingForLonger(
   context: Dependencies,
   peer: Peer,
   range: DigestRange,
-  options: RequestOptions,
+  options: ComparisonOptions,
 ): AsyncGenerator<DigestRange> {
   const found: DigestRange[] = [];
   for await (const differing of differingIn(context, peer, range, options)) {
@@ -75,14 +84,15 @@ async function* compare(
   peer: Peer,
   { after, upTo }: DigestRange,
   chunksJoined: number,
-  options: RequestOptions,
+  options: ComparisonOptions,
+  firstExtras: Extras = [],
 ): AsyncGenerator<DigestRange> {
   const { store, storeChunks } = context;
   const keys = chunksJoined * storeChunks.chunkKeys;
   const pair = pairWith(context, peer.storeName);
   for (let begun = after; begun !== upTo; ) {
     const call = [DIGESTS, begun, upTo, keys] as const;
-    const [, answeredUpTo, bytes] = await askDigests(context, peer, call, options);
+    const [, answeredUpTo, bytes] = await askDigests(context, peer, call, options, begun === after ? firstExtras : []);
     await store.shared?.refresh().catch(asMeridianError);
     const { chunks } = await readChunks(context, { after: begun, upTo: answeredUpTo }, Number.POSITIVE_INFINITY, pair);
     yield* differingRanges({ after: begun, upTo: answeredUpTo }, chunks, decodeRanges(bytes), pair);
@@ -96,10 +106,11 @@ async function askDigests(
   peer: Peer,
   call: DigestsCall,
   { requestId, timeoutMs }: RequestOptions,
+  extras: Extras,
 ) {
   for (const untilMs = clock.monotonicMs() + ASK_AGAIN_MS; ; ) {
     try {
-      return await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult);
+      return await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult, extras);
     } catch (error) {
       const mayBeCounting = error instanceof CallFailed && error.wasSent && peers.isLive(peer) && peer.isServing;
       if (!mayBeCounting || clock.monotonicMs() >= untilMs) throw error;
@@ -120,10 +131,12 @@ export async function answerDigests(
   context: Dependencies,
   from: NodeName,
   [, after, upTo, keys]: DigestsCall,
+  spotCheckAgeMs?: number,
 ): Promise<DigestsResult> {
   const { store, placement } = context;
   const pair = pairWith(context, placement.node(from)?.store as StoreName);
   await store.shared?.refresh().catch(asMeridianError);
+  if (spotCheckAgeMs !== undefined) context.storeChunks.spotCheck(namespaceIdOf(after), spotCheckAgeMs);
   const read = await readChunks(context, { after, upTo }, COUNT_MS, pair);
   return [store.id, read.upTo, encodeRanges(rangesOf(read.chunks, pair, keys))];
 }

@@ -11,7 +11,7 @@ import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'log' | 'metrics' | 'placement'>;
+type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'log' | 'metrics' | 'missedDeletes' | 'placement'>;
 
 /** The delay before the first anti-entropy comparison after a peer's disk was replaced, and before a failed comparison is retried. */
 const COMPARE_AFTER_MS = 5_000;
@@ -39,6 +39,7 @@ interface HeldOfAbsent {
  * differ in a way that no replication stream will repair:
  * - With all others, after a peer's disk was replaced, because each may have received different writes of the lost disk.
  * - With all others, while a store stays down, for the same reason.
+ * - With those that may have removed tombstones which this store never saw.
  * - With replicas that missed records of an import.
  * - With all others, if one has a higher claim about a lost store than this one.
  */
@@ -138,7 +139,9 @@ export class PendingComparisons {
     const { peers } = this.#context;
     this.#forgetFormerStores();
     // A store that is being bootstrapped is sent nothing, so its second comparison waits until it is bootstrapped.
-    const again = [...this.#again].filter((name) => peers.ofStore(name)?.isBootstrapped);
+    const again = [...this.#again, ...this.#context.missedDeletes.witnesses()].filter(
+      (name) => peers.ofStore(name)?.isBootstrapped,
+    );
     const urgent = new Set([...this.pendingStores(), ...again, ...this.#uncompared(), ...this.#lostClaims.due()]);
     const due = new Set([...urgent, ...this.#regular.due()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));

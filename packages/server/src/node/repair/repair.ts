@@ -1,14 +1,17 @@
 // The entry of repair/: anti-entropy, and recovery from damage and lost disks. Other folders import only this file.
 
-import { DIGESTS } from '@meridian/core/protocol/calls';
+import { flag, whole } from '@meridian/core/base/shape';
+import { ABSENT, DIGESTS } from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { LinkOwner } from '../replication/link-owner.ts';
 import type { BackgroundTask } from '../runtime/background-task.ts';
 import { COMPARE_EVERY_MS } from '../runtime/limits.ts';
-import type { ComparisonService } from '../service/replication.ts';
+import type { ComparisonService, RefillService } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
+import type { StoreIdentity } from '../store/identity/identity.ts';
 import { BackgroundScan } from './background-scan.ts';
 import { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import { compareInBootstrap, StoreComparison } from './compare-stores.ts';
@@ -16,7 +19,9 @@ import { DamagedRecords } from './damaged-records.ts';
 import { DamagedStore } from './damaged-store.ts';
 import { answerDigests } from './digest-comparison.ts';
 import { noteLostMajority } from './lost-majority.ts';
+import { MissingRows } from './missing-rows.ts';
 import { PendingComparisons } from './pending-comparisons.ts';
+import { Refills } from './refills.ts';
 import { RegularComparisons } from './regular-comparisons.ts';
 import { backUpRepairedStore } from './repaired-store.ts';
 
@@ -24,6 +29,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
   | ('appliedSequences' | 'bootstrap' | 'localStore' | 'losses' | 'lostKeys' | 'store' | 'storeChunks')
+  | ('incompleteStores' | 'missedDeletes' | 'status')
   // The other replicas.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls')
   // The process.
@@ -49,11 +55,13 @@ interface Needs {
   readonly namespaces: Namespaces;
   readonly absentRecords: AbsentRecords;
   readonly linkOwner: LinkOwner;
+  readonly identity: Pick<StoreIdentity, 'renewIncomplete'>;
 }
 
 export interface Repair {
   /** Compares this store with others now. */
   readonly comparison: ComparisonService & Pick<StoreComparison, 'takeRegistersOf'>;
+  readonly refills: RefillService;
   /** The comparisons that are owed, because the last writes of a lost disk spread in no other way. */
   readonly pending: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
   /** Lets the remaining stores agree on how many writes of a lost disk they have. */
@@ -66,7 +74,7 @@ export interface Repair {
   compareInBootstrap(): Promise<void>;
   /** In a bootstrap: notes the strong keys whose majority is lost. */
   noteLostMajority(): Promise<void>;
-  readonly calls: CallHandlers<typeof DIGESTS>;
+  readonly calls: CallHandlers<typeof ABSENT | typeof DIGESTS>;
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
   readonly tasks: Readonly<
     Record<'damagedFiles' | 'comparisons' | 'damagedRecords' | 'scannedSizes' | 'scan', BackgroundTask>
@@ -74,7 +82,9 @@ export interface Repair {
 }
 
 export function buildRepair(context: Dependencies, needs: Needs, options: RepairOptions): Repair {
-  const comparison = new StoreComparison(context, needs.namespaces, needs.absentRecords);
+  const missingRows = new MissingRows(context, needs.absentRecords);
+  const refills = new Refills(context, needs.identity);
+  const comparison = new StoreComparison(context, needs.namespaces, missingRows);
   const lostClaims = new ClaimsOfLostStores(context);
   const regular = new RegularComparisons(context, needs.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
   const pending = new PendingComparisons(context, comparison, lostClaims, regular);
@@ -84,6 +94,7 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
   const scan = new BackgroundScan(context);
   return {
     comparison,
+    refills,
     pending,
     lostClaims,
     damagedRecords,
@@ -91,7 +102,18 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
     backUpRepairedStore: () => backUpRepairedStore(context),
     compareInBootstrap: () => compareInBootstrap(context, comparison),
     noteLostMajority: () => noteLostMajority(context),
-    calls: { [DIGESTS]: (call, from) => answerDigests(context, from, call) },
+    calls: {
+      [DIGESTS]: (call, from, request) => answerDigests(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),
+      [ABSENT]: async (call, from, request) => {
+        const [[, keys], [, , requestId, timeoutMs]] = [call, request];
+        const asked = { requestId, timeoutMs, level: 'eventual' } as const;
+        const refill = extraOf(request, EXTRA.refill, flag);
+        if (refill === true) await refills.startHere(asked);
+        if (refill === false) refills.ensureVoting();
+        if (extraOf(request, EXTRA.senderLacks, flag)) await missingRows.onCall(from, keys, asked);
+        return needs.absentRecords.onCall(call);
+      },
+    },
     tasks: {
       damagedFiles: damagedStore.job,
       comparisons: pending.job,

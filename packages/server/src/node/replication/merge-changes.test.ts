@@ -40,6 +40,7 @@ function positionsAfter(
     note: () => undefined,
   };
   const { positions } = mergeChanges(view, [batch], {
+    missingRecords: { isCopying: () => false, removedWrites: () => undefined },
     origin: ORIGIN,
     deferredClaims: { extend: (_origin, position) => position },
     stream: { mergedTo: mergedTo as Sequence, isBootstrap: true },

@@ -6,7 +6,7 @@ import type { Decompress } from '@meridian/core/record/values/compressed-value';
 import { joinsOn, positionAfter, START_POSITION, type StreamPosition } from '@meridian/core/replication/change-stream';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { DeferredClaims } from '../store/freshness/deferred-claims.ts';
-import { type MergeView, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
+import { type MergeView, type MissingRecords, mergeRows, type RowToMerge } from '../store/rows/merge-rows.ts';
 
 /** The state of the replication stream that delivered the batches. */
 interface Stream {
@@ -32,6 +32,7 @@ interface Receiver {
    * stream does not carry those writes. Only a stream of all records does.
    */
   readonly missingOfFormerIds: () => readonly (readonly [StoreId, Sequence])[];
+  readonly missingRecords: MissingRecords;
   readonly wallMs: number;
   readonly addChosen: AddChosen;
   readonly decompress?: Decompress;
@@ -98,6 +99,7 @@ export function mergeChanges(
     takesAll,
     addChosen,
     isArriving: receiver.isArriving,
+    missingRecords: receiver.missingRecords,
     decompress: receiver.decompress,
   };
   const { writes, result } = mergeRows(shifted, joined, rules);

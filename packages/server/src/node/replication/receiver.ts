@@ -382,6 +382,7 @@ export class StreamReceiver {
             isHeldHere: (key) => this.#context.catalog.isHeldHere(key) && !this.#comesLater(origin, key),
             isArriving: (key) => this.#context.catalog.isArriving(key),
             missingOfFormerIds: () => this.#missingOfFormerIds(origin),
+            missingRecords: this.#context.localStore.missingRecords,
             wallMs: this.#context.clock.wallMs(),
             addChosen: this.#context.localStore.addChosen,
           }),

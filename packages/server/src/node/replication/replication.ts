@@ -17,7 +17,17 @@ import { StreamSender } from './sender.ts';
 type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
-  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'localStore' | 'losses' | 'status' | 'store' | 'valueCompressor')
+  | (
+      | 'appliedSequences'
+      | 'bootstrap'
+      | 'incompleteStores'
+      | 'catchUp'
+      | 'localStore'
+      | 'losses'
+      | 'status'
+      | 'store'
+      | 'valueCompressor'
+    )
   // The other replicas, and the ways to them.
   | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'links' | 'calls' | 'sharedCalls')
   // The process.

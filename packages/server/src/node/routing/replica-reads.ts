@@ -14,7 +14,7 @@ import type { ReadOutcome } from './outcomes.ts';
 import { hedgeDelayFor, hopTo, liveReplicas, readFromPeer } from './peer-reads.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'sharedCalls'>;
+  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'incompleteStores' | 'localStore' | 'lostKeys' | 'sharedCalls'>;
 
 /**
  * Reads of a key from one other replica, in namespaces of both modes. They are hedged: the nearest replica is asked first, and the next one
@@ -122,7 +122,8 @@ async function readAt(context: Dependencies, peer: Peer, { key, token, request }
   const hop = hopTo(context, peer, startedAtMs);
   return {
     record: bytes ? decodeStored(bytes) : undefined,
-    mergedBefore: !bytes && isCounted && before?.id === store ? before.claims : undefined,
+    mergedBefore:
+      !bytes && isCounted && before?.id === store && !context.incompleteStores.has(store) ? before.claims : undefined,
     node: peer.node,
     region: peer.region,
     store,

@@ -1,4 +1,4 @@
-import type { StoreId } from '@meridian/core/base/ids';
+import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Caller, RequestOptions } from './request.ts';
 import { onCluster, type Rights } from './rights.ts';
 
@@ -22,6 +22,22 @@ export interface ComparisonService {
 
 export const COMPARISON_RIGHTS: Rights<ComparisonService> = {
   compareRegions: onCluster('admin', { act: 'compare regions', target: 1 }),
+};
+
+export interface RefillService {
+  /**
+   * Makes a store that has lost rows copy its keys from the other replicas again. It keeps what it has. Resolves once the copy has begun.
+   * @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if any store is down, or another is being bootstrapped
+   */
+  start(store: string, options: RequestOptions): Promise<StartedRefill>;
+}
+
+export interface StartedRefill {
+  readonly store: StoreName;
+}
+
+export const REFILL_RIGHTS: Rights<RefillService> = {
+  start: onCluster('admin', { act: 'refill store', target: 0 }),
 };
 
 export interface ChangeService {

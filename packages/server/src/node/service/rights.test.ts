@@ -165,6 +165,7 @@ describe('a call of an operator', () => {
     ['slowRequests.list', 'monitor'],
     ['status.regions', 'monitor'],
     ['status.rings', 'monitor'],
+    ['refills.start', 'admin', 'refill store'],
     ['storeComparison.compareRegions', 'admin', 'compare regions'],
     ['upgrade.status', 'monitor'],
     ['upgrade.finish', 'admin', 'finish upgrade'],

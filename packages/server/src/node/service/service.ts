@@ -9,7 +9,7 @@ import type { InspectionService } from './inspection.ts';
 import type { KeyValueService, ListingService, SessionService } from './key-values.ts';
 import type { LayoutService } from './layout.ts';
 import type { DropService, LedgerService, NamespaceService } from './namespaces.ts';
-import type { ChangeService, ComparisonService, ImportService } from './replication.ts';
+import type { ChangeService, ComparisonService, ImportService, RefillService } from './replication.ts';
 import type { Caller } from './request.ts';
 import type { WantedRight, WantedSomewhere } from './rights.ts';
 import type { SeveralKeysService } from './several-keys.ts';
@@ -35,6 +35,7 @@ export interface Service {
   readonly ledger: LedgerService;
   readonly recordImport: ImportService;
   readonly storeComparison: ComparisonService;
+  readonly refills: RefillService;
   readonly changeFeed: ChangeService;
   readonly status: StatusService;
   readonly inspection: InspectionService;

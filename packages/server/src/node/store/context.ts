@@ -32,6 +32,7 @@ import type { LocalStore } from './local-store.ts';
 import type { IncompleteStores } from './losses/incomplete-stores.ts';
 import type { Losses } from './losses/losses.ts';
 import type { LostKeys } from './losses/lost-keys.ts';
+import type { MissedDeletes } from './losses/missed-deletes.ts';
 import type { ValueCompressor } from './writes/value-compressor.ts';
 
 /** This node's name, region and store. */
@@ -91,6 +92,7 @@ export interface NodeContext {
   readonly losses: Losses;
   readonly lostKeys: LostKeys;
   readonly incompleteStores: IncompleteStores;
+  readonly missedDeletes: MissedDeletes;
   readonly valueCompressor: ValueCompressor;
   readonly catalog: Catalog;
   /** Digests, key counts and sizes of the store's key ranges, for anti-entropy repair and for quotas. */

@@ -4,6 +4,8 @@ import type { LocalStoreHooks } from './local-store.ts';
 export const HOOKS_OF_LONE_STORE: LocalStoreHooks = {
   monotonicMs: () => 0,
   mayVote: () => true,
+  isCopying: () => false,
+  isIncomplete: () => false,
   deltasFromBytes: Number.POSITIVE_INFINITY,
   onConflicts: () => undefined,
   readyToMerge: () => undefined,

@@ -56,7 +56,17 @@ export type { RelaxedAnswer } from './registers/relaxed-reads.ts';
 type Dependencies = Pick<
   NodeContext,
   // The store, and whether it may vote.
-  | ('store' | 'localStore' | 'valueCompressor' | 'askToWrite' | 'bootstrap' | 'losses' | 'lostKeys' | 'status')
+  | (
+      | 'store'
+      | 'localStore'
+      | 'valueCompressor'
+      | 'askToWrite'
+      | 'bootstrap'
+      | 'incompleteStores'
+      | 'losses'
+      | 'lostKeys'
+      | 'status'
+    )
   // The other replicas, and the ways to them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'links' | 'calls' | 'sharedCalls')
   // The process.

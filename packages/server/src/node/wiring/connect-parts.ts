@@ -86,7 +86,11 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
   const catalogMonitor = new CatalogMonitor(context, namespaces);
 
   // Upkeep of the store.
-  const repair = buildRepair(context, { namespaces, absentRecords, linkOwner }, options);
+  const repair = buildRepair(
+    context,
+    { namespaces, absentRecords, linkOwner, identity: replication.identity },
+    options,
+  );
   const backups = new Backups(context, linkOwner, options);
   const purge = new Purge(context, (id) => earlyWrites.needs(id));
   const { leftoverBytes } = layout;

@@ -33,6 +33,7 @@ import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
 import { IncompleteStores } from '../store/losses/incomplete-stores.ts';
 import { Losses } from '../store/losses/losses.ts';
 import { LostKeys } from '../store/losses/lost-keys.ts';
+import { MissedDeletes } from '../store/losses/missed-deletes.ts';
 import { ValueCompressor } from '../store/writes/value-compressor.ts';
 import type { NodeOptions } from './node-options.ts';
 
@@ -90,6 +91,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
   const metrics = newMetrics();
   const localStore = new LocalStore(store, catalog, clusterClock, valueCompressor.atOnce, {
     mayVote: () => status.mayVote,
+    isCopying: () => !bootstrap.isBootstrapped() && !bootstrap.isEnding,
+    isIncomplete: () => incompleteStores.hasOwn,
     onConflicts: (count) => {
       metrics.conflicts += count;
     },
@@ -121,6 +124,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     losses: new Losses({ store, catalog, clusterClock, layoutFingerprint: fileHash, log }),
     lostKeys,
     incompleteStores,
+    missedDeletes: new MissedDeletes(store, () => status.mayVote),
     valueCompressor,
     catalog,
     storeChunks,

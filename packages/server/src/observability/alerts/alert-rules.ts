@@ -55,6 +55,14 @@ export const ALERT_RULES: readonly AlertRule[] = [
     find: ofNode(({ node }) => node.isDamaged),
   },
   {
+    name: 'MeridianStoreIncomplete',
+    severity: 'page',
+    forMs: MINUTE,
+    label: 'node',
+    summary: 'The store of {} has lost rows that other replicas still have',
+    find: ofNode(({ node }) => node.isIncomplete),
+  },
+  {
     name: 'MeridianMajorityLost',
     severity: 'page',
     forMs: MINUTE,

@@ -20,10 +20,7 @@ const KEY = storedKey('cart');
 const BYTES = encodeRecord(record([sibling(dot('eu.a', 1), 1)]));
 
 /** A store that gains a key from eu, while ap is retired. */
-function gaining(
-  { store, clock }: StoreAlone,
-  { phase = 'copying', isCancelled = false, mode = 'eventual', holder = 'eu' } = {},
-) {
+function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled = false, mode = 'eventual' } = {}) {
   const running = stub<RunningLayout>({ epoch: 2, since: 1, phase, isCancelled });
   const namespace = { id: namespaceIdOf(KEY), mode, partitionBy: 'key' };
   const eu = {
@@ -39,7 +36,7 @@ function gaining(
     away: vi.fn().mockReturnValue(['ap']),
     isWithout: (name: string) => name === 'ap',
   };
-  const [merge, removeAsAt] = [vi.fn(), vi.fn()];
+  const [merge, removeGained] = [vi.fn(), vi.fn()];
   const context = stub<NodeContext>({
     self: { store: 'us' },
     bootstrap: { isBootstrapped: () => true },
@@ -54,7 +51,7 @@ function gaining(
       layout,
       held: () => [namespace],
       byId: () => namespace,
-      replicas: () => replicasOn(holder),
+      replicas: () => replicasOn('eu'),
       change: { isNew: () => false, isGained: () => true, storesAtFirst: vi.fn().mockReturnValue(['us', 'eu', 'ap']) },
     },
     calls: {
@@ -65,8 +62,11 @@ function gaining(
       },
     },
   });
-  const arrivals = new Arrivals({ ...context, store, clock, hashes: xxh3Hashes }, stub<AbsentRecords>({ removeAsAt }));
-  return { eu, layout, merge, removeAsAt, copy: () => arrivals.copy(running), mayLack: () => arrivals.mayLack(KEY) };
+  const arrivals = new Arrivals(
+    { ...context, store, clock, hashes: xxh3Hashes },
+    stub<AbsentRecords>({ removeGained }),
+  );
+  return { eu, layout, merge, removeGained, copy: () => arrivals.copy(running), mayLack: () => arrivals.mayLack(KEY) };
 }
 
 describe('a store that gains keys', () => {
@@ -117,13 +117,12 @@ describe('a store that gains keys', () => {
   it.each([
     [{}, 1],
     [{ mode: 'strong' }, 0],
-    [{ holder: 'ap' }, 0],
-  ])('takes only records for removed, and only on the word of their replica: %j', (situation, times) =>
+  ])('takes only records for removed: %j', (situation, times) =>
     onStore(async (alone) => {
-      const { copy, removeAsAt } = gaining(alone, situation);
+      const { copy, removeGained } = gaining(alone, situation);
       await putRow(alone.store, KEY, BYTES);
       await copy();
-      expect(removeAsAt).toHaveBeenCalledTimes(times);
+      expect(removeGained).toHaveBeenCalledTimes(times);
     }),
   );
 });

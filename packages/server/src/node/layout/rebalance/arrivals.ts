@@ -34,7 +34,10 @@ import { mustRejoin } from './rejoining.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'calls' | 'bootstrap' | 'hashes' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'>;
+  Pick<
+    NodeContext,
+    'calls' | 'bootstrap' | 'hashes' | 'incompleteStores' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'
+  >;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
@@ -145,8 +148,7 @@ export class Arrivals {
     }
     // Remove the copied records that the old replicas have since garbage-collected. Any earlier, a late message could have brought an old
     // value back. Now this store's claims cover the gained keys, so such a message is dropped as already seen.
-    for (const peer of sources)
-      await inParallel(this.#gaining(), NAMESPACES_AT_ONCE, ({ id }) => this.#removeAsAt(peer, id));
+    await inParallel(this.#gaining(), NAMESPACES_AT_ONCE, ({ id }) => this.#removeDeleted(sources, id));
     return true;
   }
 
@@ -215,14 +217,13 @@ export class Arrivals {
     await localStore.merge(rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []));
   }
 
-  async #removeAsAt(peer: Peer, id: NamespaceId): Promise<void> {
+  async #removeDeleted(sources: readonly Peer[], id: NamespaceId): Promise<void> {
     const { store, catalog, clock } = this.#context;
     const namespace = catalog.byId(id);
     if (!namespace || namespace === 'dropped' || namespace.mode === 'strong') return;
     for await (const rows of pagesOf(store, id, PAGE, clock)) {
-      const wasThere = (key: RecordKey) => catalog.replicas(key).some((replica) => replica.store === peer.storeName);
-      const gained = rows.map(({ key }) => key).filter((key) => this.#isGained(key) && wasThere(key));
-      if (gained.length > 0) await this.#absentRecords.removeAsAt(peer, gained, OPTIONS);
+      const gained = rows.map(({ key }) => key).filter((key) => this.#isGained(key));
+      await this.#absentRecords.removeGained(sources, gained, OPTIONS);
     }
   }
 }

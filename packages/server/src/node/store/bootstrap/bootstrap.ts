@@ -291,7 +291,7 @@ export class Bootstrap {
     // if every store can be reached.
     if (missing.length === 0) for (const name of incompleteSources) sources.add(name);
     const unread = others.filter(({ name }) => !sources.has(name)).map(({ name }) => name);
-    if (!this.#mayLack(unread) || !this.#hasReadOlder()) {
+    if (!this.mayLack(unread) || !this.#hasReadOlder()) {
       this.#reportMissing(missing);
       return;
     }
@@ -345,7 +345,7 @@ export class Bootstrap {
   async #end(count: number, note: string | undefined, sources: number): Promise<void> {
     await this.#parts.noteLosses();
     await this.#inheritClaims(count);
-    await this.#parts.removeAbsent(note !== undefined, (stores) => this.#mayLack(stores));
+    await this.#parts.removeAbsent(note !== undefined, (stores) => this.mayLack(stores));
     if (count !== this.count) return;
     const layout = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
     if (!(await this.#parts.store.replaceNote(BOOTSTRAPPED_NOTE, note, layout))) return;
@@ -364,7 +364,7 @@ export class Bootstrap {
    * One exception is a retired peer that is back with a new disk. It has no acknowledged write, so it may stay unread. Waiting for it would
    * be a deadlock: it can be read only after a majority has taken it back, and that majority may need this store.
    */
-  #mayLack(stores: readonly StoreName[]): boolean {
+  mayLack(stores: readonly StoreName[]): boolean {
     const unread = stores.filter((name) => !this.#parts.peers.isBackWithNewDisk(name));
     const { catalog, store } = this.#parts;
     // A store that is not known to have the changed file may still serve by the old one, and may have the only replica of some keys.

@@ -24,6 +24,12 @@ export function wasReadIncomplete(store: Store, id: StoreId): boolean {
   return store.note(readIncompleteNote(id)) === id;
 }
 
+/** Whether this store has read a peer that was bootstrapping under a new id. Such a peer may have been an older copy, with deleted values. */
+export function hasReadRenewedStore(store: Store): boolean {
+  const idsByStore = Map.groupBy(store.positions.keys(), readIncompleteNote);
+  return [...idsByStore].some(([note, ids]) => ids.length > 1 && store.note(note) !== undefined);
+}
+
 /**
  * Marks on disk a peer that is itself still bootstrapping, so that this store reads it again once it has all its records. Call this before
  * asking the peer `id` for all its records. The mark is cleared only when the peer has finished, and is about to be read from the

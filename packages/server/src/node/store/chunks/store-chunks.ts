@@ -2,6 +2,7 @@ import { type NamespaceId, namespaceIdOf, type RecordKey, type StoreId, type Sto
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
+import type { PlacedChunk } from '@meridian/core/replication/digests/chunk-list';
 import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-scan';
 import { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
 import type { Clock, WallClock } from '../../../ports/clock.ts';
@@ -23,6 +24,9 @@ import { type SavedSize, savedSizes, saveSizes } from './saved-sizes.ts';
 
 /** A namespace with fewer chunks is not saved, because checking the replicas of all its partitions usually costs more than a scan. */
 const SAVED_CHUNKS_MIN = 4;
+
+/** How much of a namespace one spot check rereads: about 8,000 keys. */
+const SPOT_CHECK = { chunksMax: 16, bytesMax: 16 * 1024 * 1024 };
 
 /** The size of a namespace in this node's store. */
 export interface Usage {
@@ -182,6 +186,24 @@ export class StoreChunks {
   /** Code that removes records must call it, because a shared store reports no removals. It flags the chunks of these keys as stale. */
   onRemoved(keys: Iterable<RecordKey>): void {
     if (!this.#store.onRowChanges) this.#flag(keys);
+  }
+
+  /**
+   * Other programs can delete rows of a database, which no digest would show before the weekly scan. So this flags the chunks with the
+   * oldest scans as stale, if those are at least `ageMs` old.
+   */
+  spotCheck(id: NamespaceId, ageMs: number): void {
+    const list = this.#store.shared && this.of(id)?.list;
+    if (!list) return;
+    const latestMs = this.#parts.clock.monotonicMs() - ageMs;
+    const oldest = Array.from({ length: list.length }, (_none, at) => list.at(at) as PlacedChunk)
+      .filter(({ chunk }) => chunk.scannedAtMs <= latestMs)
+      .sort((one, other) => one.chunk.scannedAtMs - other.chunk.scannedAtMs);
+    let bytes = 0;
+    for (const { after, chunk } of oldest.slice(0, SPOT_CHECK.chunksMax)) {
+      if (bytes < SPOT_CHECK.bytesMax) list.scanAgain(after, chunk.upTo);
+      bytes += chunk.bytes;
+    }
   }
 
   #flag(keys: Iterable<RecordKey>): void {

@@ -8,6 +8,7 @@ type Sources = Pick<
   | 'catchUp'
   | 'clock'
   | 'emptyStart'
+  | 'incompleteStores'
   | 'lifecycle'
   | 'localStore'
   | 'losses'
@@ -142,6 +143,10 @@ export class LiveFacts implements NodeFacts {
 
   get hasLostKeys(): boolean {
     return this.#from.lostKeys.withoutReplica().length > 0;
+  }
+
+  get isIncomplete(): boolean {
+    return this.#from.incompleteStores.hasOwn;
   }
 
   get hasOpenLoss(): boolean {

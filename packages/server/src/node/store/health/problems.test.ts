@@ -38,6 +38,7 @@ it.each([
     processor: { isLasting: isStarved },
   };
   const sources = stub<ProblemSources>({
+    incompleteStores: { ids: () => [] },
     membership: { problems: () => [] },
     adapterProblems: () => [],
     clusterClock: { ownAheadMs: () => facts.aheadMs },

@@ -1,3 +1,4 @@
+import { storeNameOf } from '@meridian/core/base/ids';
 import { reasonFor, type Trouble } from '@meridian/core/cluster/node-status';
 import type { NodeContext } from '../context.ts';
 import { storesIn } from '../losses/losses.ts';
@@ -8,6 +9,7 @@ export type ProblemSources = Pick<
   | 'adapterProblems'
   | 'cacheProblem'
   | 'clusterClock'
+  | 'incompleteStores'
   | 'links'
   | 'localStore'
   | 'losses'
@@ -29,7 +31,8 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   const cacheProblem = context.cacheProblem?.();
   const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
   return [
-    ...status.troubles.map((state) => reasonFor(state, named(namesIn(state, context)))),
+    ...status.troubles.map((state) => reasonOf(state, context)),
+    ...incompletePeers(context),
     ...context.membership.problems(),
     ...slowProblems(context),
     ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
@@ -43,6 +46,21 @@ export function problemsOf(context: ProblemSources): readonly string[] {
     ...(cacheProblem ? [cacheProblem] : []),
     ...adapterProblems(),
   ];
+}
+
+function reasonOf(state: Trouble, context: ProblemSources): string {
+  if (state === 'incomplete') return reasonFor(state).replace('STORE', storeNameOf(context.store.id));
+  return reasonFor(state, named(namesIn(state, context)));
+}
+
+/** An incomplete store reports that itself, unless it has not heard of it yet, or runs 0.9.0 or earlier. */
+function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly string[] {
+  if (incompleteStores.ids().length === 0) return [];
+  return peers.otherStores().flatMap(([name]) => {
+    const peer = peers.ofStore(name);
+    const isUnaware = peer && peers.isLive(peer) && incompleteStores.has(peer.storeId) && peer.state !== 'incomplete';
+    return isUnaware ? `it has rows that ${name} has lost; copy them back with: meridian layout refill ${name}` : [];
+  });
 }
 
 function linkProblems({ links, peers }: ProblemSources): readonly string[] {

@@ -14,7 +14,16 @@ import type { WriteGate } from './write-gate.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'appliedSequences' | 'bootstrap' | 'clock' | 'localStore' | 'log' | 'losses' | 'peers' | 'self' | 'store'
+  | 'appliedSequences'
+  | 'bootstrap'
+  | 'clock'
+  | 'incompleteStores'
+  | 'localStore'
+  | 'log'
+  | 'losses'
+  | 'peers'
+  | 'self'
+  | 'store'
 >;
 
 /** The delay before a retry, after the disk failed to store a new id or the database did not answer. */
@@ -335,6 +344,13 @@ export class StoreIdentity {
     this.#renew('this store comes back after it had left the layout', reason, () => this.renewRejoined(note), { note });
   }
 
+  /** Takes a new id and bootstraps the store again, because it has lost rows, and with them perhaps Paxos promises. */
+  renewIncomplete(): void {
+    if (this.#isRenewing) return;
+    if (this.#isVerified) this.#surelyHeldTo = undefined;
+    this.#renew('an operator has asked to refill this store', 'it has lost rows', () => this.renewIncomplete());
+  }
+
   /**
    * Takes a new id as a precaution, because a peer that could prove lost writes has not answered. A new id only costs an entry in version
    * vectors, while a reused sequence loses a write.
@@ -435,6 +451,9 @@ export class StoreIdentity {
     // Start both calls together, so that one commit stores the new id and lowers this store's claim to the writes of its old id.
     await Promise.all([store.renewId(), heldTo === undefined ? undefined : this.#lowerClaim(id, heldTo)]);
     this.#surelyHeldTo = undefined;
+    // Only a bootstrap brings lost rows back.
+    const { bootstrap, incompleteStores } = this.#context;
+    if (incompleteStores.has(id) && bootstrap.isBootstrapped()) await incompleteStores.add([store.id]);
     for (const peer of peers.all()) if (peer.isUp) this.#events.greet(peer);
     this.#events.followAllAgain();
   }

@@ -26,6 +26,7 @@ describe('a new disk whose claims cover only the write that has ended a key', ()
         wallMs: endMs + 30_000,
         isBootstrap: true,
         takesAll: false,
+        missingRecords: { isCopying: () => false, removedWrites: () => view.applied },
         addChosen: (_key, state) => state,
         isArriving: () => false,
       });

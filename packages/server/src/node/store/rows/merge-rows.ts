@@ -2,7 +2,12 @@ import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { type AddChosen, mergeRegister } from '@meridian/core/consensus/paxos/merge-register';
-import { descends, EMPTY_VECTOR, type VectorLookup } from '@meridian/core/record/causality/version-vector';
+import {
+  descends,
+  EMPTY_VECTOR,
+  type VectorLookup,
+  type VersionVector,
+} from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
@@ -40,6 +45,17 @@ interface MergedRow {
   readonly isConflict: boolean;
 }
 
+/**
+ * What it means that the store has no record of a key. Normally it has removed all writes of the key that its claims cover. But it may have
+ * lost the row. If it then stored an incoming version vector without the values, that record would delete them on the other replicas.
+ */
+export interface MissingRecords {
+  /** Whether a bootstrap is copying records. It takes them whole, and its last step removes those that were deleted. */
+  isCopying(): boolean;
+  /** Covers all writes of the key that the store may have removed. */
+  removedWrites(view: MergeView, key: RecordKey): VersionVector | undefined;
+}
+
 /** How rows are merged. Nothing here has a default, because a wrong answer loses data or brings deleted data back. */
 export interface MergeRules {
   readonly wallMs: number;
@@ -57,6 +73,7 @@ export interface MergeRules {
   readonly addChosen: AddChosen;
   /** Whether a layout change may have left this store without writes of the key. If so, no incoming version is dropped as already seen. */
   readonly isArriving: (key: RecordKey) => boolean;
+  readonly missingRecords: MissingRecords;
   /** Only a caller that counts `newConflicts` needs it. */
   readonly decompress?: Decompress | undefined;
 }
@@ -68,7 +85,7 @@ export interface MergeRules {
 export function mergeRows(
   view: MergeView,
   rows: readonly RowToMerge[],
-  { wallMs, isBootstrap, takesAll, addChosen, isArriving, decompress }: MergeRules,
+  { wallMs, isBootstrap, takesAll, addChosen, isArriving, missingRecords, decompress }: MergeRules,
 ): { readonly writes: readonly RecordWrite[]; readonly result: MergeResult } {
   const written = new Map<RecordKey, MergedRow>();
   let missingOwnSequence: Sequence | undefined;
@@ -76,6 +93,11 @@ export function mergeRows(
   // `view.applied` would copy the claims about all stores.
   const applied: VectorLookup = {
     get: (id) => (id === view.store ? ((view.nextSequence - 1) as Sequence) : view.position(id)?.applied),
+  };
+  const isCopying = missingRecords.isCopying();
+  const removedOf = (key: RecordKey): VectorLookup => {
+    const removed = missingRecords.removedWrites(view, key);
+    return { get: (id) => Math.min(applied.get(id) ?? 0, removed?.get(id) ?? 0) as Sequence };
   };
   const merge = (row: RowToMerge, at: number): void => {
     if (isRegisterBytes(row.bytes)) {
@@ -91,11 +113,14 @@ export function mergeRows(
       missingOwnSequence = Math.max(missingOwnSequence ?? 0, ownSequence) as Sequence;
     const before = view.record(at);
     const local = written.get(row.key)?.record ?? (before && decodeRecord(before));
-    let outcome = mergeRecords(local, incoming, isArriving(row.key) ? EMPTY_VECTOR : applied);
+    const claims = isArriving(row.key) || (isCopying && !local) ? EMPTY_VECTOR : applied;
+    let outcome = mergeRecords(local, incoming, claims);
     if (!outcome.changed) return;
-    // The claims of a new disk may cover the TTL that has ended a record, but not its changes. Taking only those would revive the key.
-    if (!local && !outcome.isIncoming && incoming.changes && isDeadAt(incoming, wallMs))
-      outcome = mergeRecords(undefined, incoming);
+    if (!local && !outcome.isIncoming && claims === applied) {
+      // The claims of a new disk may cover the TTL that has ended a record, but not its changes. Taking only those would revive the key.
+      const isEnded = incoming.changes && isDeadAt(incoming, wallMs);
+      outcome = mergeRecords(undefined, incoming, isEnded ? EMPTY_VECTOR : removedOf(row.key));
+    }
     const { record } = outcome;
     invariant(!local || descends(record.vector, local.vector), 'a merge never forgets what a record has seen');
     if (

@@ -15,7 +15,18 @@ import type { UnfinishedProposals } from './chosen/unfinished-proposals.ts';
 import type { VisibleRegister } from './chosen/visible-register.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'calls' | 'clock' | 'bootstrap' | 'localStore' | 'lostKeys' | 'metrics' | 'sharedCalls' | 'sleeps'>;
+  Pick<
+    NodeContext,
+    | 'calls'
+    | 'clock'
+    | 'bootstrap'
+    | 'incompleteStores'
+    | 'localStore'
+    | 'lostKeys'
+    | 'metrics'
+    | 'sharedCalls'
+    | 'sleeps'
+  >;
 
 export interface RelaxedAnswer {
   readonly value: RegisterValue | null;

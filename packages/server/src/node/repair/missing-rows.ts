@@ -1,0 +1,135 @@
+import { type NodeName, namespaceIdOf, type RecordKey, storeNameOf } from '@meridian/core/base/ids';
+import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
+import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
+import { EXTRA } from '@meridian/core/protocol/extra-fields';
+import { descends, meet } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import { deadFromMs, isReadable } from '@meridian/core/replication/stored-record';
+import type { Peer } from '../cluster/peer.ts';
+import type { Absence, AbsentRecords } from '../eventual/absent-records.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
+import { notedPromise } from '../store/notes/promise-note.ts';
+import { asMeridianError } from '../store/store-errors.ts';
+
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'incompleteStores' | 'missedDeletes' | 'status'> &
+  Pick<NodeContext, 'calls' | 'clusterClock' | 'localStore' | 'log'>;
+
+interface Checked {
+  /** The keys with writes that the peer has not merged. */
+  readonly toSend: readonly RecordKey[];
+  /** False if the peer could not vouch for its data. */
+  readonly isConclusive: boolean;
+}
+
+/**
+ * Decides what it means if a comparison finds a record on one side only, although the other side claims to have merged it.
+ *
+ * No replica removes a tombstone before all have merged it. So if a store that has been current all along has a live value, the key was not
+ * deleted: the other store has lost the row. The value is kept, and that store is reported. Only a store that may have missed deletes
+ * removes its value instead.
+ */
+export class MissingRows {
+  readonly #context: Dependencies;
+  readonly #absentRecords: AbsentRecords;
+
+  constructor(context: Dependencies, absentRecords: AbsentRecords) {
+    this.#context = context;
+    this.#absentRecords = absentRecords;
+  }
+
+  /** For local rows that the peer seems to lack. @throws CallFailed, MeridianError */
+  async onMissingAt(peer: Peer, keys: readonly RecordKey[], options: RequestOptions): Promise<Checked> {
+    if (keys.length === 0) return { toSend: keys, isConclusive: true };
+    const absence = await this.#absentRecords.ask(peer, keys, options);
+    if (absence.claims.size === 0) return { toSend: keys, isConclusive: false };
+    const isKnown = this.#context.incompleteStores.has(absence.id);
+    const removed = isKnown ? new Set<RecordKey>() : await this.#removeDeleted(peer, absence);
+    const merged = await this.#mergedBy(absence);
+    if (!isKnown && this.#lostAmong(merged, peer).length > 0) await this.#reportIfLost(peer, absence, options);
+    return { toSend: keys.filter((key) => !removed.has(key) && !merged.has(key)), isConclusive: true };
+  }
+
+  /**
+   * For rows of the peer that this store lacks, and has dropped as already merged. Only the peer knows whether it has been current, so it is
+   * asked to check. @throws CallFailed, MeridianError
+   */
+  async onMissingHere(
+    peer: Peer,
+    rows: readonly (readonly [RecordKey, Uint8Array])[],
+    options: RequestOptions,
+  ): Promise<void> {
+    const { calls, incompleteStores } = this.#context;
+    const keys = rows.filter(([, bytes]) => !isRegisterBytes(bytes) && this.#isLive(bytes, peer)).map(([key]) => key);
+    if (keys.length === 0 || incompleteStores.hasOwn) return;
+    await calls.call(peer.node, options.requestId, options.timeoutMs, [ABSENT, keys], absentResult, [
+      [EXTRA.senderLacks, true],
+    ]);
+  }
+
+  /** Handles the call of a peer's `onMissingHere`. */
+  async onCall(from: NodeName, keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
+    const peer = this.#context.peers.get(from);
+    if (peer) await this.onMissingAt(peer, keys, options);
+  }
+
+  async #removeDeleted({ storeName }: Peer, { keys, claims }: Absence): Promise<ReadonlySet<RecordKey>> {
+    const { bootstrap, catalog, missedDeletes } = this.#context;
+    if (!bootstrap.isBootstrapped()) return this.#absentRecords.remove(keys, claims);
+    // No tombstone reaches a row that an earlier layout has left here.
+    const leftovers = await this.#absentRecords.remove(
+      keys.filter((key) => !catalog.isHeldHere(key)),
+      claims,
+    );
+    const outdated = await this.#absentRecords.remove(keys, meet(claims, missedDeletes.upTo(storeName)));
+    return new Set([...leftovers, ...outdated]);
+  }
+
+  /** The local records that the peer lacks although it has merged all their writes. */
+  async #mergedBy({ keys, claims }: Absence): Promise<ReadonlyMap<RecordKey, Uint8Array>> {
+    const found = await this.#context.localStore.readAllBytes(keys);
+    const isMerged = (bytes: Uint8Array): boolean =>
+      !isRegisterBytes(bytes) && isReadable(bytes) && descends(claims, decodeVector(bytes));
+    return new Map(keys.flatMap((key, at) => (found[at] && isMerged(found[at]) ? [[key, found[at]] as const] : [])));
+  }
+
+  /** The live values whose delete this store could not have missed. */
+  #lostAmong(merged: ReadonlyMap<RecordKey, Uint8Array>, peer: Peer): readonly RecordKey[] {
+    const { catalog, missedDeletes, status } = this.#context;
+    if (!status.isCounted) return [];
+    const witnesses = missedDeletes.witnesses().filter((name) => !catalog.layout.isWithout(name));
+    const isCurrent = (key: RecordKey): boolean =>
+      catalog.isReplicaHere(key) && !catalog.isArriving(key) && !witnesses.some((name) => catalog.isHeldBy(name, key));
+    return [...merged].filter(([key, bytes]) => this.#isLive(bytes, peer) && isCurrent(key)).map(([key]) => key);
+  }
+
+  /** A value may have been removed as expired before the clock was set back. The expiry promises remember that time. */
+  #isLive(bytes: Uint8Array, { promisedPastMs }: Peer): boolean {
+    const { clusterClock, store } = this.#context;
+    const { pastMs, ahead } = notedPromise(store);
+    const expiredUpToMs = Math.max(clusterClock.wallMs(), pastMs, ahead.pastMs, promisedPastMs);
+    return (deadFromMs(bytes) ?? Number.POSITIVE_INFINITY) > expiredUpToMs;
+  }
+
+  /**
+   * This store may be outdated without knowing it. If it was retired, it gets no more of the peer's stream, and if it was rolled back, the
+   * peer has more of its writes. So it must first have all that the peer had from the two of them.
+   */
+  async #reportIfLost(peer: Peer, absence: Absence, { timeoutMs }: RequestOptions): Promise<void> {
+    const { appliedSequences, incompleteStores, log, self, store } = this.#context;
+    const ofBoth = new Map([...absence.claims].filter(([id]) => id === absence.id || storeNameOf(id) === self.store));
+    const isCaughtUp = (): boolean => descends(appliedSequences.allClaims(), ofBoth);
+    if (!(await appliedSequences.wait(isCaughtUp, timeoutMs / 2))) return;
+    const { id } = store;
+    const merged = await this.#mergedBy(absence);
+    await store.shared?.refresh().catch(asMeridianError);
+    const [lost] = this.#lostAmong(merged, peer);
+    if (lost === undefined || store.id !== id || !isCaughtUp()) return;
+    log.error(
+      { store: absence.id, namespaceId: namespaceIdOf(lost) },
+      `another store has lost rows; copy them back with: meridian layout refill ${peer.storeName}`,
+    );
+    await incompleteStores.add([absence.id]).catch(asMeridianError);
+  }
+}

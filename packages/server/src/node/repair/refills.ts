@@ -1,0 +1,120 @@
+import { MeridianError } from '@meridian/core/base/errors';
+import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
+import { EXTRA } from '@meridian/core/protocol/extra-fields';
+import { CallFailed } from '../cluster/calls.ts';
+import type { Peer } from '../cluster/peer.ts';
+import { isDoneWithin } from '../runtime/timing.ts';
+import type { RefillService, StartedRefill } from '../service/replication.ts';
+import type { RequestOptions } from '../service/request.ts';
+import type { ClusterView, NodeContext } from '../store/context.ts';
+import type { StoreIdentity } from '../store/identity/identity.ts';
+import { asMeridianError } from '../store/store-errors.ts';
+
+type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'calls' | 'clock' | 'incompleteStores' | 'status'>;
+
+/**
+ * Carries out `meridian layout refill`: the store takes a new id, and is bootstrapped in place.
+ *
+ * It cannot vote meanwhile, so two stores must never do this at once. A node first marks itself as starting, and then asks all others. Of two
+ * nodes that start together, at least one therefore finds the other.
+ */
+export class Refills implements RefillService {
+  readonly #context: Dependencies;
+  readonly #identity: Pick<StoreIdentity, 'renewIncomplete'>;
+  #starting: Promise<void> | undefined;
+
+  constructor(context: Dependencies, identity: Pick<StoreIdentity, 'renewIncomplete'>) {
+    this.#context = context;
+    this.#identity = identity;
+  }
+
+  async start(name: string, options: RequestOptions): Promise<StartedRefill> {
+    const store = name as StoreName;
+    await (store === this.#context.self.store ? this.startHere(options) : this.#startAt(store, options));
+    return { store };
+  }
+
+  async #startAt(store: StoreName, options: RequestOptions): Promise<void> {
+    const { peers } = this.#context;
+    const peer = peers.ofStore(store);
+    if (!peer) {
+      const shown = store.slice(0, 64);
+      throw new MeridianError('INVALID_BODY', `The cluster has no store "${shown}". See "meridian layout show".`, {
+        store: shown,
+      });
+    }
+    if (!peers.isLive(peer)) throw conflict(`The store ${store} cannot be reached. Start its node first.`);
+    const { storeId: before, isBootstrapped } = peer;
+    // Nodes of 0.9.0 and earlier ignore the request.
+    if ((await this.#call(peer, true, options)) === before && isBootstrapped)
+      throw conflict(`${peer.node} has not begun a refill. If it runs 0.9.0 or earlier, upgrade it first.`);
+  }
+
+  /** Does nothing if the store is being bootstrapped already, so a repeated request does not start the copy over. */
+  async startHere(options: RequestOptions): Promise<void> {
+    if (!this.#starting && !this.#context.bootstrap.isBootstrapped()) return;
+    this.#starting ??= this.#start(options).finally(() => {
+      this.#starting = undefined;
+    });
+    await this.#starting;
+  }
+
+  async #start(options: RequestOptions): Promise<void> {
+    const { clock, incompleteStores, peers, self, store } = this.#context;
+    const { id } = store;
+    const half = { ...options, timeoutMs: Math.ceil(options.timeoutMs / 2) };
+    this.#ensurePossible();
+    const others = [...peers.all()].filter((peer) => peers.isLive(peer) && peer.isServing && !peers.sharesStore(peer));
+    await Promise.all(others.map((peer) => this.#call(peer, false, half)));
+    // The operator may know of lost rows that no comparison has found yet. Restores must not trust this id either.
+    await incompleteStores.add([id]).catch(asMeridianError);
+    if (store.id === id) this.#identity.renewIncomplete();
+    if (!(await isDoneWithin(clock, half.timeoutMs, () => store.id !== id)))
+      throw new MeridianError(
+        'OUTCOME_UNKNOWN',
+        `${self.store} has not saved its new id yet. Check "meridian status".`,
+      );
+  }
+
+  #ensurePossible(): void {
+    const { bootstrap, catalog, peers, self, status } = this.#context;
+    const others = peers.otherStores().map(([name]) => name);
+    if (others.length === 0)
+      throw conflict(`No other store has the data of ${self.store}. Restore it from a backup instead.`);
+    if (!status.mayWrite || !status.isStoreWorking)
+      throw conflict(`${self.node} is in the state "${status.state}". Resolve that first: see "meridian status".`);
+    const missing = others.filter((name) => !peers.isStoreServing(name) || !peers.ofStore(name)?.isBootstrapped);
+    if (missing.some((name) => !catalog.layout.isWithout(name)) || !bootstrap.mayLack(missing))
+      throw mustWaitFor(missing);
+  }
+
+  /** Handles the question of a peer that is about to refill its store. @throws LAYOUT_CONFLICT */
+  ensureVoting(): void {
+    const { self, status } = this.#context;
+    if (this.#starting || !status.mayVote) throw mustWaitFor([self.store]);
+  }
+
+  async #call({ node }: Peer, isStart: boolean, { requestId, timeoutMs }: RequestOptions): Promise<StoreId> {
+    try {
+      const [id] = await this.#context.calls.call(node, requestId, timeoutMs, [ABSENT, []], absentResult, [
+        [EXTRA.refill, isStart],
+      ]);
+      return id;
+    } catch (error) {
+      if (!(error instanceof CallFailed)) throw error;
+      const code = isStart && error.wasSent ? 'OUTCOME_UNKNOWN' : 'REPLICA_UNAVAILABLE';
+      throw new MeridianError(code, `${node} did not respond. Check "meridian status", and try again.`, { node });
+    }
+  }
+}
+
+function mustWaitFor(stores: readonly StoreName[]): MeridianError {
+  return conflict(
+    `A refill needs all other stores, but these are down, starting or being refilled: ${stores.join(', ')}. Try again when they are serving.`,
+  );
+}
+
+function conflict(detail: string): MeridianError {
+  return new MeridianError('LAYOUT_CONFLICT', detail);
+}

@@ -1,0 +1,117 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+const NODE = 'packages/server/src/node';
+
+export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'current-store-drops-absent': {
+    rule: 'a current store keeps a value that a peer lacks',
+    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: '!bootstrap.isBootstrapped()', replacement: 'true' }],
+    foundBy: seeds('lost-rows+counters+calm+plain'),
+  },
+  'own-loss-unnoticed': {
+    rule: 'a store finds its lost rows in its own comparison',
+    edits: [
+      {
+        file: `${NODE}/repair/missing-rows.ts`,
+        find: 'keys.length === 0 || incompleteStores.hasOwn',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('lost-rows', 'storeLosesAllRows'),
+  },
+  'incomplete-not-told': {
+    rule: 'every node hears of an incomplete store',
+    edits: [{ file: `${NODE}/heartbeat/heartbeat.ts`, find: 'learnIncomplete(this.#context, ping);', replacement: '' }],
+    foundBy: scenario('lost-rows', 'storeLosesAllRows'),
+  },
+  'refill-without-peer': {
+    rule: 'a refill begins only while all other stores vote',
+    edits: [{ file: `${NODE}/repair/refills.ts`, find: 'throw mustWaitFor(missing)', replacement: 'return' }],
+    foundBy: scenario('lost-rows', 'storeLosesAllRows'),
+  },
+  'digests-never-rechecked': {
+    rule: 'a comparison rereads some rows of a database',
+    edits: [
+      { file: `${NODE}/store/chunks/store-chunks.ts`, find: 'bytes < SPOT_CHECK.bytesMax', replacement: 'false' },
+    ],
+    foundBy: scenario('lost-rows', 'databaseLosesRowsWhileNodesRun'),
+  },
+  'bootstrap-trusts-own-claims': {
+    rule: 'a bootstrap takes back writes that the store claims but lacks',
+    edits: [{ file: `${NODE}/store/rows/merge-rows.ts`, find: 'isCopying && !local', replacement: 'false' }],
+    foundBy: scenario('lost-rows', 'olderCopyLacksRows'),
+  },
+  'lost-row-taken-for-removed': {
+    rule: 'a store drops no incoming value that it cannot have removed',
+    edits: [{ file: `${NODE}/store/rows/merge-rows.ts`, find: 'removedOf(row.key)', replacement: 'applied' }],
+    foundBy: scenario('lost-rows', 'lostKeyIsUpdatedElsewhere'),
+  },
+  'incomplete-store-trims-updates': {
+    rule: 'an incomplete store takes updated records whole',
+    edits: [{ file: `${NODE}/store/local-store.ts`, find: 'this.#hooks.isIncomplete()', replacement: 'false' }],
+    foundBy: scenario('lost-rows', 'lostKeyIsUpdatedElsewhere'),
+  },
+  'incomplete-witness-in-bootstrap': {
+    rule: 'an incomplete store proves no delete to a bootstrap',
+    edits: [
+      {
+        file: `${NODE}/repair/missing-rows.ts`,
+        find: 'this.#context.incompleteStores.has(absence.id)',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('lost-rows', 'incompleteStoreIsNoWitness'),
+  },
+  'incomplete-witness-in-read': {
+    rule: 'an incomplete store hides no value from a read',
+    edits: [
+      { file: `${NODE}/routing/replica-reads.ts`, find: 'context.incompleteStores.has(store)', replacement: 'false' },
+    ],
+    foundBy: scenario('lost-rows', 'incompleteStoreIsNoWitness'),
+  },
+  'incomplete-witness-of-register': {
+    rule: 'an incomplete store proves no removal of a register',
+    edits: [
+      { file: `${NODE}/gc/removed-elsewhere.ts`, find: 'context.incompleteStores.has(id)', replacement: 'false' },
+    ],
+    foundBy: scenario('lost-rows', 'incompleteStoreIsNoWitness'),
+  },
+  'new-id-ends-incomplete': {
+    rule: 'a store stays incomplete under a precautionary new id',
+    edits: [{ file: `${NODE}/store/identity/identity.ts`, find: 'incompleteStores.has(id)', replacement: 'false' }],
+    foundBy: scenario('lost-rows', 'incompleteStoreIsNoWitness'),
+  },
+  'two-refills-at-once': {
+    rule: 'two stores are never refilled at once',
+    edits: [
+      { file: `${NODE}/repair/refills.ts`, find: 'this.#starting || !status.mayVote', replacement: '!status.mayVote' },
+    ],
+    foundBy: scenario('lost-rows', 'twoStoresLoseDifferentRows'),
+  },
+  'one-source-proves-delete': {
+    rule: 'a gained key stays while any old replica has it',
+    edits: [{ file: `${NODE}/eventual/absent-records.ts`, find: 'left.delete(key)', replacement: 'continue' }],
+    foundBy: scenario('lost-rows', 'namespaceMovesFromIncompleteStore'),
+  },
+  'hidden-rollback-trusted': {
+    rule: 'a store that was rolled back unnoticed keeps no deleted value',
+    edits: [{ file: `${NODE}/store/losses/missed-deletes.ts`, find: 'if (hasSeenMore', replacement: 'if (false' }],
+    foundBy: scenario('lost-rows', 'rolledBackStoresBelieveThemselvesCurrent'),
+  },
+  'witness-never-settled': {
+    rule: 'a store is current again once it has been compared',
+    edits: [
+      {
+        file: `${NODE}/repair/compare-stores.ts`,
+        find: 'wasBootstrapped && counts.inconclusive === 0',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('lost-rows', 'rolledBackStoresBelieveThemselvesCurrent'),
+  },
+  'record-of-older-disk-kept': {
+    rule: 'a new disk keeps no deleted record that it has copied from an older one',
+    edits: [{ file: `${NODE}/gc/gc.ts`, find: 'hasReadRenewedStore(context.store)', replacement: 'false' }],
+    foundBy: scenario('lost-rows', 'newDiskCopiesFromOlderOne'),
+  },
+};

@@ -1,0 +1,65 @@
+import { deepStrictEqual } from 'node:assert';
+import type { RecordKey } from '@meridian/core/base/ids';
+import { optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
+
+/** Long enough for the comparisons that follow a new store id. */
+export const COMPARED_MS = 22_000;
+
+export const isInDefault = (key: RecordKey): boolean => key.startsWith('default.');
+
+export async function loseRows(cluster: TestCluster, node: string, isLost = isInDefault): Promise<void> {
+  cluster.crash(node);
+  cluster.member(node).disk.loseRows(isLost);
+  await cluster.start(node);
+  await cluster.time.sleep(3_000);
+}
+
+export async function compareAt(cluster: TestCluster, ...nodes: string[]): Promise<void> {
+  for (const node of nodes)
+    await cluster.node(node).service.storeComparison.compareRegions(undefined, undefined, optionsOf());
+  await cluster.time.sleep(1_500);
+}
+
+export function refill(cluster: TestCluster, at: string, store: string) {
+  return cluster.node(at).service.refills.start(store, optionsOf());
+}
+
+/** Both stores have a share in the counter `n`, which is 2 afterwards. */
+export async function countAtUsAndEu(cluster: TestCluster): Promise<void> {
+  for (const node of ['eu-1', 'us-1']) await increment(cluster, node);
+}
+
+export async function increment(cluster: TestCluster, node: string): Promise<void> {
+  await cluster.node(node).service.keyValues.edit('default', 'n', { kind: 'increment', by: 1 }, optionsOf());
+  await cluster.time.sleep(1_000);
+}
+
+/** Waits until the reachable stores have removed the tombstone. */
+export async function deleteForGood(cluster: TestCluster, node: string, key: string): Promise<void> {
+  await cluster.node(node).service.keyValues.delete('default', key, undefined, optionsOf());
+  await cluster.time.sleep(4_000);
+  deepStrictEqual(
+    [...cluster.member(node).disk.durableKeys()].filter((stored) => stored.endsWith(`\0${key}`)),
+    [],
+  );
+}
+
+export function withQuickRemoval({ simulated }: TestCluster): void {
+  simulated.removeEveryMs = 250;
+}
+
+/** `expected` has the value at each running node, in the order of the layout. */
+export async function expectValues(cluster: TestCluster, key: string, expected: readonly string[]): Promise<void> {
+  const found = await Promise.all(cluster.simulated.alive.map(({ name }) => cluster.get(name, key)));
+  deepStrictEqual(
+    found.map((values) => values.join()),
+    expected,
+  );
+}
+
+export function expectIncomplete({ simulated }: TestCluster, expected: readonly string[]): void {
+  deepStrictEqual(
+    simulated.alive.filter(({ process }) => process?.node.metrics().isIncomplete).map(({ name }) => name),
+    expected,
+  );
+}

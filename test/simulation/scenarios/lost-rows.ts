@@ -1,0 +1,239 @@
+import { deepStrictEqual, equal, notEqual, ok, rejects } from 'node:assert';
+import { ABSENT, DIGESTS } from '@meridian/core/protocol/calls';
+import { carries } from '@meridian/core/protocol/messages.testing';
+import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+import { checkAlarmsClear } from '../ending/alarms-clear.ts';
+import {
+  COMPARED_MS,
+  compareAt,
+  countAtUsAndEu,
+  deleteForGood,
+  expectIncomplete,
+  expectValues,
+  increment,
+  isInDefault,
+  loseRows,
+  refill,
+  withQuickRemoval,
+} from './lost-rows.testing.ts';
+
+const TWO_REGIONS = { us: 1, eu: 1 };
+
+/** A store loses all rows, the catalog's too. It finds that by its own comparison, still votes, and is healed by the printed command. */
+export function storeLosesAllRows(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    await countAtUsAndEu(cluster);
+    await loseRows(cluster, 'us-1', () => true);
+    await compareAt(cluster, 'us-1');
+    expectIncomplete(cluster, ['us-1']);
+    await compareAt(cluster, 'eu-1', 'ap-1');
+    await expectValues(cluster, 'n', ['', '2', '2']);
+    cluster.crash('ap-1');
+    await cluster.time.sleep(1_000);
+    deepStrictEqual(await cluster.get('us-1', 'n', { level: 'quorum' }), ['2']);
+    await rejects(refill(cluster, 'eu-1', 'us-1'), { code: 'LAYOUT_CONFLICT', message: /ap-1/ });
+    await cluster.start('ap-1');
+    await cluster.time.sleep(3_000);
+    deepStrictEqual(await checkAlarmsClear(cluster.simulated), ['meridian layout refill us-1']);
+    await expectValues(cluster, 'n', ['2', '2', '2']);
+  });
+}
+
+/** Rows vanish under running nodes, whose digests still include them. */
+export function databaseLosesRowsWhileNodesRun(): Promise<void> {
+  return onCluster({ us: { sharing: 2 }, eu: 1 }, async (cluster) => {
+    await countAtUsAndEu(cluster);
+    for (const comparing of ['eu-1', 'us-2']) {
+      await compareAt(cluster, 'us-1', 'us-2');
+      cluster.member('us-1').disk.loseRows(isInDefault);
+      await compareAt(cluster, comparing);
+      expectIncomplete(cluster, ['us-1', 'us-2']);
+      await checkAlarmsClear(cluster.simulated);
+      await expectValues(cluster, 'n', ['2', '2', '2']);
+    }
+  });
+}
+
+/** The incomplete dump is also outdated, so the store bootstraps by itself. It must take back its own writes, which it claims to have. */
+export function olderCopyLacksRows(): Promise<void> {
+  return onCluster(TWO_REGIONS, async (cluster) => {
+    await cluster.put('us-1', 'own', 'one');
+    await countAtUsAndEu(cluster);
+    const older = cluster.disk('us-1').copy();
+    await increment(cluster, 'us-1');
+    cluster.simulated.replaceDisk(cluster.member('us-1'), older);
+    await loseRows(cluster, 'us-1');
+    await cluster.time.sleep(COMPARED_MS);
+    await expectValues(cluster, 'n', ['3', '3']);
+    await expectValues(cluster, 'own', ['one', 'one']);
+  });
+}
+
+/** An update from another region brings the whole record back, if the store cannot have removed it, or knows that it has lost rows. */
+export function lostKeyIsUpdatedElsewhere(): Promise<void> {
+  return onCluster(
+    TWO_REGIONS,
+    async (cluster) => {
+      await countAtUsAndEu(cluster);
+      await loseRows(cluster, 'us-1');
+      await increment(cluster, 'eu-1');
+      await expectValues(cluster, 'n', ['3', '3']);
+      await cluster.put('us-1', 'other', 'one');
+      await deleteForGood(cluster, 'us-1', 'other');
+      await loseRows(cluster, 'us-1');
+      await compareAt(cluster, 'eu-1');
+      await increment(cluster, 'eu-1');
+      await expectValues(cluster, 'n', ['4', '4']);
+    },
+    withQuickRemoval,
+  );
+}
+
+/** The only good store is moved, and bootstraps from the incomplete one, which has taken a new id meanwhile. */
+export function incompleteStoreIsNoWitness(): Promise<void> {
+  return onCluster(
+    TWO_REGIONS,
+    async (cluster) => {
+      const exact = { in: 'exact', level: 'strong' } as const;
+      const { keyValues, namespaces } = cluster.node('eu-1').service;
+      await namespaces.put('exact', { mode: 'strong' }, optionsOf());
+      for (const key of ['kept', 'gone']) await cluster.put('eu-1', key, 'one', exact);
+      await keyValues.delete('exact', 'gone', undefined, optionsOf(exact));
+      await countAtUsAndEu(cluster);
+      await cluster.settle();
+      await loseRows(cluster, 'us-1');
+      await compareAt(cluster, 'eu-1');
+      cluster.split('us-1', 'eu-1');
+      await loseRows(cluster, 'us-1', (key) => key.startsWith('exact.'));
+      cluster.simulated.replaceDisk(cluster.member('eu-1'), cluster.disk('eu-1').copy());
+      await cluster.start('eu-1');
+      await cluster.time.sleep(4_000);
+      for (const node of ['us-1', 'eu-1']) await cluster.put(node, node, 'alone');
+      cluster.passes = (_from, _to, message) => !carries(message, DIGESTS);
+      cluster.heal();
+      await cluster.time.sleep(3_000);
+      equal(cluster.node('eu-1').isBootstrapped, false);
+      await expectValues(cluster, 'n', ['', '2']);
+      cluster.passes = (from, _to, message) => from === 'eu-1' || !carries(message, DIGESTS);
+      await cluster.time.sleep(COMPARED_MS);
+      equal(cluster.node('eu-1').isBootstrapped, true);
+      await expectValues(cluster, 'n', ['', '2']);
+      ok([...cluster.disk('eu-1').durableKeys()].some((key) => key.endsWith('\0kept')));
+    },
+    ({ simulated }) => Object.assign(simulated, { removeEveryMs: 250, tombstonesKeptMs: 100 }),
+  );
+}
+
+/** Each of two stores has the only copy of a key. Operators refill both at once. */
+export function twoStoresLoseDifferentRows(): Promise<void> {
+  return onCluster(TWO_REGIONS, async (cluster) => {
+    const nodes = ['us-1', 'eu-1'];
+    for (const node of nodes) await cluster.put(node, node, 'one', { level: 'quorum' });
+    for (const node of nodes) await loseRows(cluster, node, (key) => isInDefault(key) && key.endsWith(node));
+    await compareAt(cluster, 'us-1');
+    expectIncomplete(cluster, nodes);
+    const codes = await Promise.all(nodes.map((node) => codeOf(refill(cluster, node, node))));
+    ok(codes.includes('LAYOUT_CONFLICT'), `both refills have begun: ${codes.join()}`);
+    await checkAlarmsClear(cluster.simulated);
+    for (const node of nodes) await expectValues(cluster, node, ['one', 'one']);
+  });
+}
+
+/** A proxy repeats the request, and the node crashes during the copy. A write that only this store has survives. */
+export function refillIsRepeatedAndInterrupted(): Promise<void> {
+  return onCluster(TWO_REGIONS, async (cluster) => {
+    await countAtUsAndEu(cluster);
+    await loseRows(cluster, 'us-1');
+    const before = cluster.storeId('us-1');
+    await rejects(refill(cluster, 'us-1', 'mars'), { code: 'INVALID_BODY' });
+    await Promise.all([
+      refill(cluster, 'us-1', 'us-1'),
+      refill(cluster, 'us-1', 'us-1'),
+      cluster.put('us-1', 'new', 'one'),
+    ]);
+    const renewed = cluster.storeId('us-1');
+    await refill(cluster, 'us-1', 'us-1');
+    notEqual(renewed, before);
+    equal(cluster.storeId('us-1'), renewed);
+    cluster.crash('us-1');
+    await cluster.start('us-1');
+    await cluster.settle();
+    await expectValues(cluster, 'n', ['2', '2']);
+    await expectValues(cluster, 'new', ['one', 'one']);
+  });
+}
+
+export function onlyStoreIsNotRefilled(): Promise<void> {
+  return onCluster({ us: 1 }, (cluster) => rejects(refill(cluster, 'us-1', 'us-1'), /from a backup/));
+}
+
+/** The namespace moves away from both old replicas, before anybody has noticed that one of them lacks its rows. */
+export function namespaceMovesFromIncompleteStore(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    const { namespaces } = cluster.node('eu-1').service;
+    await namespaces.put('moving', { placement: { us: 1, eu: 1 } }, optionsOf());
+    await cluster.put('eu-1', 'k', 'one', { in: 'moving', level: 'quorum' });
+    await loseRows(cluster, 'us-1', (key) => key.startsWith('moving.'));
+    await namespaces.put('moving', { placement: { ap: 1 } }, optionsOf());
+    await cluster.time.sleep(COMPARED_MS);
+    deepStrictEqual(await cluster.get('ap-1', 'k', { in: 'moving' }), ['one']);
+    equal(
+      [...cluster.disk('eu-1').durableKeys()].some((key) => key.startsWith('moving.')),
+      false,
+    );
+  });
+}
+
+/** Two stores go back to volume snapshots, confirm each other, and write so much that their sequences hide the rollback. */
+export function rolledBackStoresBelieveThemselvesCurrent(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      const nodes = ['us-1', 'eu-1'];
+      await countAtUsAndEu(cluster);
+      const snapshots = nodes.map((node) =>
+        Object.assign(cluster.disk(node).copy(), { birth: cluster.disk(node).birth }),
+      );
+      await deleteForGood(cluster, 'ap-1', 'n');
+      for (const [at, node] of nodes.entries()) {
+        cluster.simulated.replaceDisk(cluster.member(node), snapshots[at]);
+        cluster.split(node, 'ap-1');
+      }
+      for (const node of nodes) await cluster.start(node);
+      await cluster.time.sleep(4_000);
+      for (let at = 0; at < 5; at++) await cluster.put('us-1', 'later', `${at}`, { level: 'quorum' });
+      cluster.heal();
+      await cluster.time.sleep(COMPARED_MS);
+      await expectValues(cluster, 'n', ['', '', '']);
+      expectIncomplete(cluster, []);
+      // From then on they are current again.
+      await loseRows(cluster, 'ap-1');
+      await compareAt(cluster, 'us-1');
+      expectIncomplete(cluster, ['ap-1']);
+    },
+    withQuickRemoval,
+  );
+}
+
+/** A new disk copies a deleted value from a store that was rolled back, and has yet to remove it. */
+export function newDiskCopiesFromOlderOne(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      await countAtUsAndEu(cluster);
+      const older = cluster.disk('eu-1').copy();
+      await deleteForGood(cluster, 'ap-1', 'n');
+      cluster.simulated.replaceDisk(cluster.member('eu-1'), older);
+      cluster.wipe('us-1');
+      cluster.passes = (from, _to, message) => from !== 'eu-1' || !carries(message, ABSENT);
+      for (const node of ['eu-1', 'us-1']) await cluster.start(node);
+      await cluster.settle();
+      cluster.passes = () => true;
+      await cluster.time.sleep(COMPARED_MS);
+      await compareAt(cluster, 'us-1');
+      await expectValues(cluster, 'n', ['', '', '']);
+      expectIncomplete(cluster, []);
+    },
+    withQuickRemoval,
+  );
+}
