@@ -68,7 +68,11 @@ export class Machine {
   #command(service: Service): Command {
     if (service === 'patroni') return this.patroniCommand('patroni');
     const args = service === 'haproxy' ? ['-db', '-f', 'etc/haproxy/haproxy.cfg'] : [];
-    return [service, args, { env: this.#environment(`etc/default/${service}`) }];
+    return [
+      service === 'etcd' ? this.#programs.etcd : service,
+      args,
+      { env: this.#environment(`etc/default/${service}`) },
+    ];
   }
 
   #environment(file: string): NodeJS.ProcessEnv {

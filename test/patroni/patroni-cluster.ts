@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import pg from 'pg';
 import { eventually } from '../support/eventually.ts';
 import { Machine } from './machine.ts';
-import { installPrograms } from './programs.ts';
+import { type EtcdApi, installPrograms } from './programs.ts';
 
 export interface Member {
   readonly name: string;
@@ -36,12 +36,13 @@ export class PatroniCluster {
   readonly #basePort: number;
   #isKilled = false;
 
-  constructor(folder: string, basePort: number) {
+  constructor(folder: string, basePort: number, api: EtcdApi) {
     this.#basePort = basePort;
-    const programs = installPrograms(join(folder, 'programs'));
+    const programs = installPrograms(join(folder, 'programs'), api);
     const variables = {
       ...Object.fromEntries(PORTS.map((name) => [name, String(this.#port(name))])),
       ...Object.fromEntries(ADDRESSES.map((address, at) => [`MEMBER_${at + 1}`, address])),
+      ETCD_API: api,
       SUPERUSER_PASSWORD: PASSWORD,
       REPLICATION_PASSWORD: randomUUID(),
       API_PASSWORD: randomUUID(),

@@ -3,6 +3,7 @@ import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const DOWNLOAD_MS_MAX = 120_000;
+const DEBIAN_KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
 
 /**
  * Unpacks packages of Debian or Ubuntu into `root` in a folder, with those of their dependencies that the machine lacks.
@@ -10,10 +11,49 @@ const DOWNLOAD_MS_MAX = 120_000;
  * @throws Error if there is no apt, or it cannot download them
  */
 export function unpackDebianPackages(folder: string, packages: readonly string[]): void {
+  unpackDownloads(folder, (apt, downloads) => {
+    const download = ['install', '--download-only', '--reinstall', '--no-install-recommends', '--yes', ...packages];
+    try {
+      apt(...download);
+    } catch {
+      // The machine's lists of packages are missing or out of date, and only root may update them.
+      const ownLists = ['-o', `Dir::State::Lists=${join(downloads, 'lists')}`];
+      try {
+        apt(...ownLists, 'update');
+      } catch {
+        // One source that fails may not be the one with these packages.
+      }
+      apt(...ownLists, ...download);
+    }
+  });
+}
+
+/**
+ * Like `unpackDebianPackages`, but from the Debian release `suite` and without dependencies.
+ * @throws Error also if the machine lacks the package `debian-archive-keyring`
+ */
+export function unpackFromDebianSuite(folder: string, suite: string, packages: readonly string[]): void {
+  unpackDownloads(folder, (apt, downloads) => {
+    const sources = join(downloads, 'sources.list');
+    writeFileSync(sources, `deb [signed-by=${DEBIAN_KEYRING}] http://deb.debian.org/debian ${suite} main\n`);
+    const options = [
+      `Dir::Etc::SourceList=${sources}`,
+      'Dir::Etc::SourceParts=-',
+      `Dir::State::Lists=${join(downloads, 'lists')}`,
+    ].flatMap((option) => ['-o', option]);
+    apt(...options, 'update');
+    apt(...options, 'download', ...packages.map((name) => `${name}/${suite}`));
+  });
+}
+
+function unpackDownloads(
+  folder: string,
+  download: (apt: (...args: readonly string[]) => void, downloads: string) => void,
+): void {
   const downloads = join(folder, 'downloads');
   for (const name of ['archives', 'lists']) mkdirSync(join(downloads, name, 'partial'), { recursive: true });
   const run = (command: string, ...args: readonly string[]) =>
-    execFileSync(command, args, { cwd: folder, stdio: 'ignore', timeout: DOWNLOAD_MS_MAX });
+    execFileSync(command, args, { cwd: join(downloads, 'archives'), stdio: 'ignore', timeout: DOWNLOAD_MS_MAX });
   const apt = (...args: readonly string[]) =>
     run(
       'apt-get',
@@ -27,21 +67,9 @@ export function unpackDebianPackages(folder: string, packages: readonly string[]
     );
   // The machine's hooks would clean or update its own folders.
   writeFileSync(join(downloads, 'apt.conf'), '#clear APT::Update;\n#clear DPkg;\n');
-  const download = ['install', '--download-only', '--reinstall', '--no-install-recommends', '--yes', ...packages];
-  try {
-    apt(...download);
-  } catch {
-    // The machine's lists of packages are missing or out of date, and only root may update them.
-    const ownLists = ['-o', `Dir::State::Lists=${join(downloads, 'lists')}`];
-    try {
-      apt(...ownLists, 'update');
-    } catch {
-      // One source that fails may not be the one with these packages.
-    }
-    apt(...ownLists, ...download);
-  }
+  download(apt, downloads);
   for (const file of globSync('archives/*.deb', { cwd: downloads }))
-    run('dpkg', '--extract', join(downloads, file), 'root');
+    run('dpkg', '--extract', join(downloads, file), join(folder, 'root'));
   rmSync(downloads, { recursive: true });
 }
 
