@@ -50,7 +50,8 @@ interface FailedCheck {
 
 async function statusCheck(service: Service): Promise<FailedCheck | undefined> {
   const [health, regions] = await Promise.all([service.status.health(), service.status.regions()]);
-  const seen: ClusterStatus = { health, regions };
+  // A namespace that a workload has filled is still full, so the cause of that alarm is not gone.
+  const seen: ClusterStatus = { health: { ...health, nearQuota: [] }, regions };
   if (isClusterWell(seen)) return undefined;
   const down = health.peers.filter(({ reachable }) => !reachable).map(({ node }) => `${node} is down`);
   const failures = concernsOf(seen, 0).flatMap(({ severity, text }) => (severity === 'failure' ? text : []));
