@@ -48,7 +48,6 @@ export const KEPT: Readonly<Record<string, string>> = {
   Links: '#bulk #counts',
   MajorityChecks: '#checked',
   Membership: '#origins',
-  MissedDeletes: '#claimsAtStart #greeted',
   NamespaceQuotas: '#reported #told',
   Peer: 'applied problems slowLinks troubledLinks',
   PeerDigests: '#slots',

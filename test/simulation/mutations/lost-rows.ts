@@ -93,10 +93,21 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/eventual/absent-records.ts`, find: 'left.delete(key)', replacement: 'continue' }],
     foundBy: scenario('lost-rows', 'namespaceMovesFromIncompleteStore'),
   },
-  'hidden-rollback-trusted': {
-    rule: 'a store that was rolled back unnoticed keeps no deleted value',
-    edits: [{ file: `${NODE}/store/losses/missed-deletes.ts`, find: 'if (hasSeenMore', replacement: 'if (false' }],
-    foundBy: scenario('lost-rows', 'rolledBackStoresBelieveThemselvesCurrent'),
+  'unchecked-bootstrap-trusted': {
+    rule: 'a store whose bootstrap had no witness removes its deleted values later',
+    edits: [{ file: `${NODE}/repair/compare-stores.ts`, find: 'unchecked.length > 0', replacement: 'false' }],
+    foundBy: scenario('lost-rows', 'bootstrapEndsWithoutWitness'),
+  },
+  'outdated-store-reports-peer': {
+    rule: 'a store reports a peer only once it has caught up with it',
+    edits: [
+      {
+        file: `${NODE}/repair/missing-rows.ts`,
+        find: 'descends(appliedSequences.allClaims(), ofBoth)',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('lost-rows', 'retiredStoreReportsNobody'),
   },
   'witness-never-settled': {
     rule: 'a store is current again once it has been compared',
@@ -107,7 +118,7 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'false',
       },
     ],
-    foundBy: scenario('lost-rows', 'rolledBackStoresBelieveThemselvesCurrent'),
+    foundBy: scenario('lost-rows', 'bootstrapEndsWithoutWitness'),
   },
   'record-of-older-disk-kept': {
     rule: 'a new disk keeps no deleted record that it has copied from an older one',

@@ -1,5 +1,9 @@
 import { deepStrictEqual, equal, notEqual, ok, rejects } from 'node:assert';
-import { ABSENT, DIGESTS } from '@meridian/core/protocol/calls';
+import { inspect } from 'node:util';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { ABSENT, absentResult, DIGESTS } from '@meridian/core/protocol/calls';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { ANSWER, ANSWER_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { checkAlarmsClear } from '../ending/alarms-clear.ts';
@@ -184,7 +188,7 @@ export function namespaceMovesFromIncompleteStore(): Promise<void> {
   });
 }
 
-/** Two stores go back to volume snapshots, confirm each other, and write so much that their sequences hide the rollback. */
+/** Two stores go back to volume snapshots, and hide that with writes and a restart. The third must not take their deleted value. */
 export function rolledBackStoresBelieveThemselvesCurrent(): Promise<void> {
   return onCluster(
     THREE_REGIONS,
@@ -202,14 +206,16 @@ export function rolledBackStoresBelieveThemselvesCurrent(): Promise<void> {
       for (const node of nodes) await cluster.start(node);
       await cluster.time.sleep(4_000);
       for (let at = 0; at < 5; at++) await cluster.put('us-1', 'later', `${at}`, { level: 'quorum' });
+      for (const node of nodes) await loseRows(cluster, node, () => false);
+      const id = cluster.storeId('ap-1');
       cluster.heal();
-      await cluster.time.sleep(COMPARED_MS);
-      await expectValues(cluster, 'n', ['', '', '']);
-      expectIncomplete(cluster, []);
-      // From then on they are current again.
-      await loseRows(cluster, 'ap-1');
-      await compareAt(cluster, 'us-1');
+      await cluster.settle();
+      await compareAt(cluster, 'us-1', 'eu-1', 'ap-1');
       expectIncomplete(cluster, ['ap-1']);
+      deepStrictEqual([await cluster.get('ap-1', 'n'), cluster.storeId('ap-1')], [[], id]);
+      await deleteForGood(cluster, 'us-1', 'n');
+      await checkAlarmsClear(cluster.simulated);
+      await expectValues(cluster, 'n', ['', '', '']);
     },
     withQuickRemoval,
   );
@@ -232,6 +238,58 @@ export function newDiskCopiesFromOlderOne(): Promise<void> {
       await cluster.time.sleep(COMPARED_MS);
       await compareAt(cluster, 'us-1');
       await expectValues(cluster, 'n', ['', '', '']);
+      expectIncomplete(cluster, []);
+    },
+    withQuickRemoval,
+  );
+}
+
+/** A rolled-back store ends its bootstrap while its peer cannot vouch for its data, as just after a restart. */
+export function bootstrapEndsWithoutWitness(): Promise<void> {
+  return onCluster(
+    TWO_REGIONS,
+    async (cluster) => {
+      await countAtUsAndEu(cluster);
+      await cluster.put('us-1', 'kept', 'one');
+      const older = cluster.disk('us-1').copy();
+      await deleteForGood(cluster, 'eu-1', 'n');
+      cluster.simulated.replaceDisk(cluster.member('us-1'), older);
+      cluster.passes = (_from, _to, message) => {
+        const result = message[KIND] === ANSWER && message[ANSWER_FIELD.result];
+        if (absentResult.check(result)) Object.assign(result, { [absentResult.field.claims]: [] });
+        return true;
+      };
+      await cluster.start('us-1');
+      await cluster.time.sleep(COMPARED_MS);
+      equal(cluster.node('us-1').isBootstrapped, true);
+      cluster.passes = () => true;
+      await cluster.time.sleep(COMPARED_MS);
+      await expectValues(cluster, 'n', ['', '']);
+      expectIncomplete(cluster, []);
+      // From then on it is current again.
+      await loseRows(cluster, 'eu-1');
+      await compareAt(cluster, 'us-1');
+      await expectValues(cluster, 'kept', ['one', '']);
+    },
+    withQuickRemoval,
+  );
+}
+
+/** A store was retired, and has not heard of that. Its old value says nothing against its peers. */
+export function retiredStoreReportsNobody(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      await countAtUsAndEu(cluster);
+      for (const node of ['us-1', 'eu-1']) cluster.split('ap-1', node);
+      await cluster.settle();
+      await cluster.node('us-1').service.layout.retire('ap-1', optionsOf());
+      await deleteForGood(cluster, 'eu-1', 'n');
+      cluster.passes = (_from, _to, message) => !inspect(message, { depth: 5 }).includes(CATALOG_NAMESPACE);
+      cluster.heal();
+      await cluster.time.sleep(3_000);
+      await cluster.node('ap-1').service.storeComparison.compareRegions('eu', 'default', optionsOf());
+      await cluster.time.sleep(1_500);
       expectIncomplete(cluster, []);
     },
     withQuickRemoval,

@@ -3,10 +3,9 @@ import type { Greeting } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
 import type { Repair } from '../repair/repair.ts';
 import type { Replication } from '../replication/replication.ts';
-import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'log' | 'losses' | 'missedDeletes' | 'peers' | 'store'>;
+type Dependencies = Pick<NodeContext, 'log' | 'losses' | 'peers' | 'store'>;
 
 export interface GreetingParts {
   readonly replication: Pick<Replication, 'identity' | 'receiver'>;
@@ -37,7 +36,6 @@ export class Greetings {
     if (this.shutOutIfLost(peer)) return;
     identity.compareWith(peer);
     if (!peers.sharesStore(peer)) {
-      inBackground(this.#context.log, 'recording a possible rollback', this.#context.missedDeletes.onGreeting(peer));
       receiver.follow(peer);
       // The peer's disk was lost, or was older than its peers remembered.
       if (formerId !== undefined) this.#parts.repair.pending.onStoreReplaced(peer, formerId);

@@ -21,9 +21,7 @@ import { collectReports, deliverReports, type Reporters } from './reports.ts';
 import { learnIncomplete, learnLosses } from './told-losses.ts';
 import { UnansweredPings } from './unanswered-pings.ts';
 
-type Dependencies = StateSources &
-  Reporters &
-  Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log' | 'missedDeletes'>;
+type Dependencies = StateSources & Reporters & Pick<NodeContext, 'appliedSequences' | 'calls' | 'catchUp' | 'log'>;
 
 interface Parts extends GreetingParts {
   readonly replication: Pick<Replication, 'identity' | 'receiver' | 'sender'>;

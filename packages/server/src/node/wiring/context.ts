@@ -124,7 +124,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     losses: new Losses({ store, catalog, clusterClock, layoutFingerprint: fileHash, log }),
     lostKeys,
     incompleteStores,
-    missedDeletes: new MissedDeletes(store, () => status.mayVote),
+    missedDeletes: new MissedDeletes(store),
     valueCompressor,
     catalog,
     storeChunks,

@@ -1,10 +1,8 @@
-import type { Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { StoreName } from '@meridian/core/base/ids';
 import type { VectorEntries } from '@meridian/core/protocol/message-fields';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Store } from '../../../ports/store.ts';
-import type { Peer } from '../../cluster/peer.ts';
-import { heldAtStart } from '../notes/disk-notes.ts';
 
 const NOTE = 'missed-deletes';
 
@@ -12,23 +10,15 @@ type Noted = readonly [witnesses: readonly StoreName[], upTo: VectorEntries];
 
 /**
  * Records that this store counts in quorums, but may still hold values whose tombstones it never saw. That happens if a bootstrap has ended
- * while a peer could not vouch for its data, or if a rollback shows only after other rolled-back stores have confirmed this one.
+ * while a peer could not vouch for its data.
  *
  * Such a peer is a *witness* until the next comparison with it: if it lacks one of the old values, that value was deleted.
  */
 export class MissedDeletes {
   readonly #store: Store;
-  readonly #mayVote: () => boolean;
-  readonly #idAtStart: StoreId;
-  readonly #claimsAtStart: VersionVector;
-  readonly #greeted = new Set<StoreName>();
 
-  constructor(store: Store, mayVote: () => boolean) {
+  constructor(store: Store) {
     this.#store = store;
-    this.#mayVote = mayVote;
-    this.#idAtStart = store.id;
-    const claims = [...store.positions].map(([id, { applied }]): [StoreId, Sequence] => [id, applied]);
-    this.#claimsAtStart = new Map([...claims, [store.id, heldAtStart(store)]]);
   }
 
   /** Changes with each `add` and `settle`. */
@@ -45,19 +35,6 @@ export class MissedDeletes {
   upTo(store: StoreName): VersionVector {
     const [witnesses, upTo] = notedIn(this.state);
     return witnesses.includes(store) ? vectorOf(upTo) : EMPTY_VECTOR;
-  }
-
-  /**
-   * A peer that has not been connected since the start cannot have received later writes. If it has, the disk was probably rolled back,
-   * and new writes have hidden that from `StoreIdentity`. A database has other nodes, so this says nothing about it.
-   */
-  async onGreeting({ storeName, applied }: Peer): Promise<void> {
-    if (this.#greeted.has(storeName)) return;
-    this.#greeted.add(storeName);
-    const id = this.#idAtStart;
-    const hasSeenMore = sequenceIn(applied, id) > sequenceIn(this.#claimsAtStart, id);
-    if (hasSeenMore && !this.#store.shared && !this.#store.isNew && this.#mayVote())
-      await this.add([storeName], this.#claimsAtStart);
   }
 
   add(stores: readonly StoreName[], claims: VersionVector): Promise<void> {
