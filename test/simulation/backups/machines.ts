@@ -68,9 +68,9 @@ export class Machines {
   }
 
   /** Writes a key, and backs it up. */
-  async save(key: string, text: string): Promise<void> {
+  async save(key: string, text: string, level: 'quorum' | 'eventual' = 'quorum'): Promise<void> {
     const value = { body: Buffer.from(text), contentType: 'text/plain', ttlSeconds: null };
-    const options = () => this.#requests.options('quorum');
+    const options = () => this.#requests.options(level);
     await inVirtualTime(this.cluster, this.#service.keyValues.put('default', key, value, undefined, options()));
     if (!this.#setup.isContinuous)
       await inVirtualTime(this.cluster, this.#service.backups.start({ target: TARGET }, options()));

@@ -480,8 +480,8 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/writer-watch.ts',
-        find: '!this.#seen.has(id) && (rival || atMs >= fromMs)',
-        replacement: 'id || rival || atMs >= fromMs',
+        find: '!this.#seen.has(id) && atMs >= fromMs',
+        replacement: '(id || atMs >= fromMs)',
       },
     ],
     foundBy: scenario('cloned-machines', 'movedOrRolledBackDiskIsNoClone'),

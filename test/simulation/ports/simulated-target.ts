@@ -11,6 +11,9 @@ export class SimulatedTarget implements BackupTarget, Backup {
   /** Objects that a disk has damaged. The checksum of a real segment shows that. */
   readonly damaged = new Set<string>();
 
+  /** The credentials may not list, or may not change, objects with these prefixes. */
+  denied: { readonly list?: string; readonly write?: string } = {};
+
   /** Delays each call of a node. A restore is not delayed, because simulated time stands still while it reads. */
   beforeCall: (() => Promise<void>) | undefined;
 
@@ -45,6 +48,7 @@ export class SimulatedTarget implements BackupTarget, Backup {
   }
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
+    ensureAllowed(name, this.denied.write);
     await this.onWrite(name, bytes, () => {
       if (!this.objects.has(name)) this.objects.set(name, bytes);
     });
@@ -61,11 +65,18 @@ export class SimulatedTarget implements BackupTarget, Backup {
   }
 
   async *list(prefix: string) {
+    ensureAllowed(prefix, this.denied.list);
     for (const name of [...this.objects.keys()].sort())
       if (name.startsWith(prefix)) yield { name, bytes: this.objects.get(name)?.length ?? 0 };
   }
 
   async remove(name: string): Promise<void> {
+    ensureAllowed(name, this.denied.write);
     this.objects.delete(name);
   }
+}
+
+function ensureAllowed(name: string, denied: string | undefined): void {
+  if (denied !== undefined && name.startsWith(denied))
+    throw new BackupTargetError('DENIED', `Access to ${name} is denied.`);
 }

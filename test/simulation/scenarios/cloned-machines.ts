@@ -3,9 +3,11 @@
 import { deepStrictEqual, match, ok } from 'node:assert';
 import { copiesOf, listBackup } from '@meridian/server/node/backup/listing';
 import { WriterLog } from '@meridian/server/node/backup/writer-log';
+import { excludeWriters } from '@meridian/server/restore/manage/exclude-writers';
+import { verifyBackup } from '@meridian/server/restore/manage/verify-backup';
 import { ask, restoredBy } from '../backups/advised-operator.ts';
 import { Machines, type Setup } from '../backups/machines.ts';
-import { wallMsOf } from '../backups/simulated-restore.ts';
+import { inVirtualTime, SILENT, wallMsOf } from '../backups/simulated-restore.ts';
 
 const EMBEDDED: Setup = { regions: [['us-east', 1]], isContinuous: true };
 const SHARED: Setup = { regions: [['us-east', 2, 'shared']], isContinuous: true };
@@ -54,6 +56,15 @@ async function ensureOneWriter(machines: Machines, values: Record<string, string
   deepStrictEqual(await machines.problems(), []);
 }
 
+/** Runs the commands that the status prints. */
+async function excludeAsAdvised(machines: Machines): Promise<void> {
+  for (const problem of await machines.problems()) {
+    const [, writers = ''] = /run: meridian backup exclude main (.+)$/.exec(problem) ?? [];
+    await inVirtualTime(machines.cluster, excludeWriters(machines.cluster.backups, writers.split(' ')));
+  }
+  await machines.wait(6_000);
+}
+
 /** The full copies beyond the first of each store id. A restart may give a store a new id. */
 async function extraCopiesIn({ cluster }: Machines): Promise<number> {
   const { segments } = await listBackup(cluster.backups);
@@ -91,7 +102,7 @@ export function cloneFromOlderSnapshot(): Promise<void> {
     production.stop();
     await production.start();
     await production.save('later', 'again');
-    deepStrictEqual([await production.problems(), await extraCopiesIn(production)], [[], copies]);
+    deepStrictEqual([await advisedFlags(production), await extraCopiesIn(production)], [flags, copies]);
     await ensureRejected(production);
     deepStrictEqual((await restoredBy(production.restore(flags))).values, {
       order: 'real',
@@ -189,4 +200,91 @@ export function nodesOfOneDatabaseAreNoClones(): Promise<void> {
       [],
     );
   });
+}
+
+/** The clone keeps running, and the operator first runs the command in the wrong cluster. */
+export function exclusionEndsConflict(): Promise<void> {
+  return withProduction(SETUPS, async (production) => {
+    const clone = production.clone();
+    await clone.start();
+    await clone.save('order', 'test');
+    await production.save('later', 'real');
+    await ensureRejected(production);
+    await ensureRejected(clone);
+    const flagsOfClone = await advisedFlags(clone);
+    await excludeAsAdvised(clone);
+    await excludeAsAdvised(production);
+    await clone.save('other', 'test');
+    await ensureOneWriter(production, { order: 'real', later: 'real' });
+    match((await restoredBy(production.restore())).notes, /us-east-\S*@.* is omitted/);
+    deepStrictEqual((await restoredBy(clone.restore(flagsOfClone))).values, { order: 'test', other: 'test' });
+  });
+}
+
+/** Replaces the first machine, and then boots the old one where it reaches no peer. */
+async function bootReplacedMachine(production: Machines): Promise<Machines> {
+  const [{ cluster }, old] = [production, production.clone()];
+  cluster.crash(cluster.members[0]!);
+  old.cluster.members[0]!.disk = cluster.members[0]!.disk;
+  cluster.replaceDisk(cluster.members[0]!);
+  await production.start();
+  await production.save('later', 'real');
+  await inVirtualTime(cluster, old.cluster.start(old.cluster.members[0]!));
+  await old.wait(70_000);
+  return old;
+}
+
+export function replacedMachineStaysOutOfBackup(): Promise<void> {
+  return withProduction([SEVERAL], async (production) => {
+    const old = await bootReplacedMachine(production);
+    await ensureOneWriter(production, { order: 'real', later: 'real' });
+    match((await old.problems()).join(), /stop this machine if it was replaced/);
+  });
+}
+
+/** Release 0.9.0 left this conflict even if the machine took no write. */
+export function excludedMachineKeepsItsEarlierBackups(): Promise<void> {
+  return withProduction([SEVERAL], async (production) => {
+    const atMs = wallMsOf(production.cluster) - 1;
+    const old = await bootReplacedMachine(production);
+    await old.save('order', 'stray', 'eventual');
+    await old.wait();
+    old.stop();
+    await ensureRejected(production);
+    await excludeAsAdvised(production);
+    await ensureOneWriter(production, { order: 'real', later: 'real' });
+    const ofOldDisk = production.restore({ atMs, withoutStores: [production.cluster.members[1]!.storeName] });
+    deepStrictEqual((await restoredBy(ofOldDisk)).values, { order: 'real' });
+  });
+}
+
+export function storeRestartedAloneIsBackedUp(): Promise<void> {
+  return withProduction([SEVERAL], async (production) => {
+    const { cluster } = production;
+    cluster.backups.denied = { write: '' };
+    await production.save('later', 'real');
+    production.stop();
+    cluster.backups.denied = {};
+    await inVirtualTime(cluster, cluster.start(cluster.members[0]!));
+    await production.wait(20_000);
+    deepStrictEqual(await production.problems(), []);
+    production.stop();
+    await ensureOneWriter(production, { order: 'real', later: 'real' });
+  });
+}
+
+export async function backupWorksWithoutLogOfWriters(): Promise<void> {
+  for (const denied of [{ write: 'writers/' }, { write: 'writers/', list: 'writers/' }]) {
+    const production = new Machines(EMBEDDED);
+    const { backups } = production.cluster;
+    backups.denied = denied;
+    await production.start();
+    await production.save('order', 'real');
+    await ensureOneWriter(production, { order: 'real' });
+    deepStrictEqual((await restoredBy(production.restore())).notes.includes('not detected'), 'list' in denied);
+    deepStrictEqual((await verifyBackup(backups, SILENT)).damage, []);
+    backups.denied = {};
+    await production.wait(70_000);
+    deepStrictEqual((await WriterLog.read(backups)).entries.length, 1);
+  }
 }

@@ -80,8 +80,13 @@ export interface BackupWriter {
   readonly knows: (store: StoreId) => boolean;
   /** Otherwise another node has begun the backup. If this one does not find it, the two do not share the place. */
   readonly mayBegin: boolean;
-  /** Whether it may go on in a place that a former cluster of the same name has used. Only one node may be told so at a time. */
+  /**
+   * Whether it may go on in a place that a former cluster of the same name has used, or its own under a former name.
+   * Only one node may be told so at a time.
+   */
   readonly maySucceed?: boolean;
+  /** Whether another disk has backed up the writer's store in this place since the writer did. */
+  readonly isBehind?: (place: BackupTarget) => Promise<boolean>;
 }
 
 /** @throws BackupTargetError, also if another cluster has its backups there */

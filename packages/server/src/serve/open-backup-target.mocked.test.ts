@@ -36,8 +36,14 @@ const TARGETS = [{ name: 'nightly', url: 's3://backups/shop', publicKey: PUBLIC_
 /** The nodes of a cluster, which knows these stores. The first one writes. */
 const of = (cluster: string, ...stores: readonly string[]) => {
   const open = backupTargetsOf({ cluster, regions: [], backupTargets: TARGETS } as unknown as ClusterFile);
-  return (wanted: BackupPlace, mayBegin = true, maySucceed = false) =>
-    open(wanted, { store: stores[0] as StoreId, knows: (store) => stores.includes(store), mayBegin, maySucceed });
+  return (wanted: BackupPlace, mayBegin = true, maySucceed = false, isBehind = false) =>
+    open(wanted, {
+      store: stores[0] as StoreId,
+      knows: (store) => stores.includes(store),
+      mayBegin,
+      maySucceed,
+      isBehind: async () => isBehind,
+    });
 };
 const open = of('shop', 'us.1', 'eu.1');
 const SEGMENT = '1767323045678.0/0000000000000000-0000000000000009-1767323045678-end';
@@ -108,6 +114,31 @@ describe('tells clusters of the same name apart', () => {
     copied('eu.1');
     await open({ target: TARGET });
     await expect(of('shop', 'us.3')({ target: TARGET })).rejects.toThrow(refusal);
+  });
+});
+
+describe('a renamed cluster', () => {
+  const nightly = { target: 'nightly' };
+  beforeEach(async () => void (await open(nightly)));
+
+  it('continues its backup on all nodes after the command that the error names', async () => {
+    await expect(of('mall', 'us.1')(nightly)).rejects.toThrow('"meridian backup create nightly --take-over"');
+    await of('mall', 'us.1')(nightly, true, true);
+    await (await of('mall', 'eu.1', 'us.1')(nightly, false)).target.write('stores/a', Buffer.from(''));
+    expect(objects.has('stores/a')).toBe(true);
+    await expect(of('staging', 'us.1')(nightly)).rejects.toThrow('A clone needs another location.');
+  });
+
+  it('is taken for a clone if the original has continued the backup', async () => {
+    await expect(of('staging', 'us.1')(nightly, true, true, true)).rejects.toThrow('may be a clone of "shop"');
+    expect([...objects.keys()]).toEqual([BACKUP_MARKER]);
+  });
+
+  it('can be rebuilt under its new name', async () => {
+    await of('shop', 'us.2')(nightly, true, true);
+    await of('mall', 'us.2')(nightly, true, true);
+    await of('mall', 'us.3')(nightly, true, true);
+    expect(objects.has(`clusters/3/${BACKUP_MARKER}`)).toBe(true);
   });
 });
 

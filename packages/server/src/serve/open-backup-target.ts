@@ -66,14 +66,47 @@ async function numberIn(
   for (const number of numbers) {
     const its = targetOfCluster(place, number);
     const marker = await markerOf(its, target);
-    if (marker && marker.cluster !== wanted.cluster) throw otherName(target, marker, wanted);
+    const hasOtherName = marker && !(await hasName(its, marker, wanted.cluster));
+    if (await isOwn(its, marker?.store, writer, numbers.length === 1 && !hasOtherName)) {
+      if (hasOtherName) await addName(its, target, marker, wanted, writer);
+      return number;
+    }
+    if (hasOtherName && !latest) throw otherName(target, marker, wanted);
     latest ??= marker;
-    if (await isOwn(its, marker?.store, writer, numbers.length === 1)) return number;
   }
   if (known !== undefined) return numberIn(place, target, wanted, writer, undefined);
   if (!writer.maySucceed) throw usedByAnother(target, wanted.cluster);
   ensureEncrypted(target, latest, wanted);
   return Math.max(...numbers) + 1;
+}
+
+/** A marker never changes, so each later name of its cluster has an object. All credentials for a backup cover `stores/`. */
+const renameNote = (cluster: string): string => `stores/_renamed/${cluster}`;
+
+async function hasName(place: BackupTarget, marker: Marker, cluster: string): Promise<boolean> {
+  return marker.cluster === cluster || place.has(renameNote(cluster));
+}
+
+/** Continues the backup of a renamed cluster. A clone that was given another name looks the same, so an operator has to ask for it. */
+async function addName(
+  place: BackupTarget,
+  target: string,
+  found: Marker,
+  wanted: Marker,
+  writer: BackupWriter,
+): Promise<void> {
+  if (!writer.maySucceed)
+    throw new BackupTargetError(
+      'INVALID',
+      `This backup belongs to the cluster "${found.cluster}". If you have renamed that cluster, run "meridian backup create ${target} --take-over". A clone needs another location.`,
+    );
+  if (await writer.isBehind?.(place))
+    throw new BackupTargetError(
+      'INVALID',
+      `Another disk has since backed up this node's store to ${target}, so this may be a clone of "${found.cluster}". Use another location. If this node's disk was replaced or rolled back, send the command to another node.`,
+    );
+  ensureEncrypted(target, found, wanted);
+  await place.write(renameNote(wanted.cluster), Buffer.from('\n'));
 }
 
 function unknownName(target: string, known: readonly { readonly name: string }[]): BackupTargetError {
@@ -110,7 +143,7 @@ async function claim(place: BackupTarget, target: string, wanted: Marker, writer
       `This node does not find the backup that another one has just begun in ${target}. All nodes must share this place.`,
     );
   const marker = found ?? (await mark(place, target, wanted));
-  if (marker.cluster !== wanted.cluster) throw otherName(target, marker, wanted);
+  if (!(await hasName(place, marker, wanted.cluster))) throw otherName(target, marker, wanted);
   ensureEncrypted(target, marker, wanted);
   return marker;
 }

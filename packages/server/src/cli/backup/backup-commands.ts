@@ -53,7 +53,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     command('create', 'back up the cluster now', 'Backs up every store incrementally, and waits for completion.'),
   )
     .option('--public-key <KEY>', 'encrypt with this public key: age1..., from "meridian backup key"')
-    .option('--take-over', 'take over this location from the original cluster, after a restore')
+    .option('--take-over', 'take over this location from the original cluster, after a restore or rename')
     .addHelpText(
       'after',
       examples(
@@ -82,6 +82,20 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     .option('--yes', 'skip the confirmation prompt')
     .option('--json', 'print data as JSON')
     .action(async (target: string, flags) => (await import('./backup.ts')).prune(target, flags, dependencies));
+
+  addSettings(
+    command(
+      'exclude',
+      'exclude a second writer from restores',
+      'Makes restores omit what a clone or replaced machine has written to the backup. Nothing is deleted: to reverse it, exclude the other writer.',
+    ),
+    ['cluster'],
+  )
+    .argument('<WRITER...>', 'a name such as us-1@k3v9x2ab, from "meridian status" in production')
+    .option('--json', 'print data as JSON')
+    .action(async (target: string, writers: string[], flags) =>
+      (await import('./backup.ts')).exclude(target, writers, flags, dependencies),
+    );
 
   group
     .command('key')

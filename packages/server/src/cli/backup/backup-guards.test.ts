@@ -72,6 +72,20 @@ describe('meridian backup prune', () => {
   });
 });
 
+it('meridian backup exclude takes only writers that are in a conflict', async () => {
+  for (const entry of ['1-one-0-0', '2-two-0-0', '3-report-one-two'])
+    await target.write(`writers/us.abc/${entry}-0-0-0`, Buffer.from(''));
+  expect(await backup('exclude us@two us@report')).toMatchObject(
+    said(2, 'The conflicting writers are us@one, us@two.'),
+  );
+  expect(target.objects.size).toBe(3);
+  expect(await backup('exclude us@two')).toMatchObject({
+    code: 0,
+    out: 'Restores from file:///backups now omit us@two.\n',
+  });
+  expect([...target.objects.keys()].slice(3)).toEqual(['writers/us.abc/excluded-1-two-report']);
+});
+
 describe('meridian backup restore', () => {
   beforeEach(async () => {
     await writeSegment(target, { atMs: AT_MS }, { a: textRecord('old') });

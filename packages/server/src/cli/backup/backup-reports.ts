@@ -62,6 +62,10 @@ export function warningText(warning: Warning): string {
       return `The cluster lost writes with ${warning.stores.join(', ')}. They are taken from the last copy of each such disk, unless the key was written since. --without-store with its id leaves a disk out.`;
     case 'disk-locked':
       return `The last copy of the replaced disk ${warning.store} needs another --key-file. Any writes that only this disk had are left out.`;
+    case 'writers-denied':
+      return 'These credentials may not list writers/ in the backup, so second writers, such as clones, are not detected.';
+    case 'writers-excluded':
+      return `The data of ${warning.writers.join(', ')} is omitted, because of an earlier "meridian backup exclude".`;
     case 'went-on':
       return `The cluster once lost disks of ${warning.namespace}, and this is restored from what was left. A transaction that the loss has cut is there in part, as the cluster had it.`;
     case 'left-out': {
@@ -256,9 +260,14 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
       );
       return new CommandFailure(
         EXIT.conflict,
-        `Two machines, such as a node and its clone, have written to ${given} as the same store: ${pairs.join('; ')}. Leave out the clone with --without-store and its name. "meridian status" and the log of the original node show that flag.`,
+        `Two machines, such as a node and its clone, have written to ${given} as the same store: ${pairs.join('; ')}. Omit the wrong one with --without-store NAME, or permanently with "meridian backup exclude ${given} NAME". "meridian status" and the log of the production node show its name.`,
       );
     }
+    case 'no-such-writer':
+      return new CommandFailure(
+        EXIT.usage,
+        `The backup has no second writer "${refusal.writer}". Nothing was changed.${refusal.found.length > 0 ? ` The conflicting writers are ${refusal.found.join(', ')}.` : ''}`,
+      );
     case 'no-such-cluster':
       return new CommandFailure(
         EXIT.usage,

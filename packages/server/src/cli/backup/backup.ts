@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { bytesText, countText, durationText, plural } from '@meridian/client/reports/figures';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { SettingError } from '../../config/setting-error.ts';
+import { excludeWriters } from '../../restore/manage/exclude-writers.ts';
 import { listStores } from '../../restore/manage/list-stores.ts';
 import { type Pruned, pruneBackup } from '../../restore/manage/prune-backup.ts';
 import { type TakenBackup, takeBackup } from '../../restore/manage/take-backup.ts';
@@ -146,6 +147,22 @@ export async function prune(
     printingObserver(flags, dependencies),
   ).catch(asFailure);
   await printOutcome(`Removed ${textOf(pruned)}.`, pruned, flags, dependencies);
+}
+
+export async function exclude(
+  given: string,
+  writers: readonly string[],
+  flags: ReadingFlags,
+  dependencies: Dependencies,
+): Promise<void> {
+  const backup = await openForReading(given, flags, dependencies);
+  await excludeWriters(backup, writers).catch(explained(given, flags));
+  await printOutcome(
+    `Restores from ${given} now omit ${writers.join(', ')}.`,
+    { excluded: writers },
+    flags,
+    dependencies,
+  );
 }
 
 export async function makeKey(

@@ -1,3 +1,4 @@
+import { PROBLEM_LENGTH_MAX } from '@meridian/core/protocol/extra-fields';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -54,14 +55,23 @@ export class BackupChecks {
 
   /** Describes for operators what keeps the scheduled backups from having all data, and which backups have a second writer. */
   problems(): readonly string[] {
+    if (!this.#checked.isDoneHere()) return [];
     return [
       ...[...this.#checked.copies.values()].flatMap(({ writers }) => writers.problem ?? []),
       ...this.#problemsOfSchedules(),
     ];
   }
 
+  /** Risks of the backups that work. They fail no health check. */
+  warnings(): readonly string[] {
+    if (!this.#checked.isDoneHere()) return [];
+    return [...this.#checked.copies.values()].flatMap(
+      ({ problem, writers }) => (!problem && writers.warning?.slice(0, PROBLEM_LENGTH_MAX)) || [],
+    );
+  }
+
   #problemsOfSchedules(): readonly string[] {
-    if (this.#checked.schedules.length === 0 || !this.#checked.isDoneHere()) return [];
+    if (this.#checked.schedules.length === 0) return [];
     const ofTargets = this.#checked.schedules.flatMap((schedule) => {
       const { name } = schedule;
       const problem = this.#checked.copies.get(name)?.problem;

@@ -59,9 +59,9 @@ export async function copyStore(
   const { last, ahead, throttle, hurryAfterMs, isTargetFailing, limits: { page } = SEGMENT_LIMITS } = options;
   await prepareToRead(context);
   const start = await startOf(context, backup.target, options);
+  await options.writers?.enter(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
   if (last && start.before === last && !ahead.isWaiting && isUpToDate(last, context))
     return { end: last, completeAtMs: context.clusterClock.wallMs() };
-  await options.writers?.enter(backup.target, start.before ?? { ...start, upTo: NO_SEQUENCE, atMs: 0 });
   const pace = new CopyPace(context, throttle, { page, hurryAfterMs, isTargetFailing, isUrgent: false });
   const end = await addSegments(context, backup, start, pace, options).finally(() => pace.end());
   if (end) return { end, completeAtMs: end.atMs };

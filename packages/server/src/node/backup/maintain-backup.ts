@@ -6,7 +6,7 @@ import { namesToPrune } from './copy-notes.ts';
 import { listBackup, type Segment } from './listing.ts';
 import { needlessOriginals, type PackPeriods, runsToPack, writePack } from './pack-segments.ts';
 import { removeAll } from './side-by-side.ts';
-import { WriterLog } from './writer-log.ts';
+import { unlessDenied, WriterLog } from './writer-log.ts';
 
 type Dependencies = Pick<NodeContext, 'clusterClock' | 'peers' | 'self' | 'store'>;
 
@@ -41,10 +41,12 @@ export async function maintainBackup(
     });
   };
   await remove([...pruned]);
-  if (pruned.size > 0) {
-    const writers = await WriterLog.read(target, context.self.store);
-    await remove(writers.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs));
-  }
+  if (pruned.size > 0 && !refusal)
+    await WriterLog.read(target, context.self.store)
+      .then((log) =>
+        removeAll(target, log.namesToPrune(listing.segments.filter(isKept), nowMs - keepMs), ensureGoingOn),
+      )
+      .catch(unlessDenied);
   for (const pack of listing.segments)
     if (pack.originals && !refusal && isKept(pack)) await remove(namesOf(await needlessOriginals(target, pack)));
   for (const run of runsToPack(listing.segments.filter(isKept), nowMs, periods).toReversed()) {

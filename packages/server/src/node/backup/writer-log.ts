@@ -1,16 +1,18 @@
 import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
-import type { BackupTarget } from '../../ports/backup-target.ts';
+import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 
 /*
  * A clone has every id and note of its original, so only their behaviour tells them apart. Each process adds an entry to the target before
  * it first writes to a copy, and names the last entry that its disk remembers. The entries form a tree, like PostgreSQL's timelines. A
- * rollback makes a branch too. It is a *conflict* only if a running process has seen an entry of another disk appear.
+ * rollback makes a branch too. It is a *conflict* only if a running process has seen an entry of another disk appear. An operator
+ * resolves a conflict with an *exclusion*, an object that names one entry of each branch. Release 0.9.0 ignores those.
  */
 
 const WRITERS = 'writers/';
 const NONE = '0';
 const NAME = /^writers\/([^/]+)\/(\d+)-(\w+)-(\w+)-(\w+)-(\d+)-(\d+)-(\d+)$/;
+const EXCLUSION = /^writers\/[^/]+\/excluded-(\d+)-(\w+)-(\w+)$/;
 
 /** The last segment of a copy. `upTo` and `atMs` are 0 if it has none. */
 export type CopyEnd = Pick<SegmentName, 'store' | 'copy' | 'upTo' | 'atMs'>;
@@ -29,11 +31,30 @@ export interface WriterEntry {
 /** The first entries of two branches that were written at the same time. */
 export type Conflict = readonly [WriterEntry, WriterEntry];
 
+interface Exclusion {
+  readonly name: string;
+  /** The highest number wins, so a mistake can be corrected without permission to delete objects. */
+  readonly number: number;
+  readonly ids: readonly [excluded: string, kept: string];
+}
+
+const conflictKey = (conflict: Conflict): string =>
+  conflict
+    .map(({ id }) => id)
+    .sort()
+    .join();
+
+/** A `catch` handler. Credentials that were made for releases up to 0.8.0 may not cover the log. */
+export function unlessDenied(error: unknown): undefined {
+  if (error instanceof BackupTargetError && error.problem === 'DENIED') return undefined;
+  throw error;
+}
+
 export function entryName({ id, parent = NONE, rival = NONE, atMs, after }: WriterEntry): string {
   return `${WRITERS}${after.store}/${[atMs, id, parent, rival, after.copy, after.upTo, after.atMs].join('-')}`;
 }
 
-export const isWriterEntry = (name: string): boolean => NAME.test(name);
+export const isWriterEntry = (name: string): boolean => NAME.test(name) || EXCLUSION.test(name);
 
 function parseEntry(name: string): WriterEntry | undefined {
   const [, store, atMs, id, parent, rival, copy, upTo, afterMs] = NAME.exec(name) ?? [];
@@ -60,8 +81,11 @@ export class WriterLog {
   /** The oldest comes first. */
   readonly entries: readonly WriterEntry[];
   readonly #byId: ReadonlyMap<string | undefined, WriterEntry>;
+  /** In the order of their numbers. */
+  readonly #exclusions: readonly Exclusion[];
 
-  private constructor(entries: readonly WriterEntry[]) {
+  private constructor(entries: readonly WriterEntry[], exclusions: readonly Exclusion[]) {
+    this.#exclusions = exclusions;
     this.entries = entries;
     this.#byId = new Map(entries.map((entry) => [entry.id, entry]));
   }
@@ -69,11 +93,17 @@ export class WriterLog {
   /** Reads the entries of one store, or of all. @throws BackupTargetError */
   static async read(target: BackupTarget, store?: StoreName): Promise<WriterLog> {
     const entries: WriterEntry[] = [];
+    const exclusions: Exclusion[] = [];
     for await (const { name } of target.list(store ? `${WRITERS}${store}.` : WRITERS)) {
       const entry = parseEntry(name);
       if (entry) entries.push(entry);
+      const [, number, excluded, kept] = EXCLUSION.exec(name) ?? [];
+      if (excluded && kept) exclusions.push({ name, number: Number(number), ids: [excluded, kept] });
     }
-    return new WriterLog(entries.sort((a, b) => a.atMs - b.atMs));
+    return new WriterLog(
+      entries.sort((a, b) => a.atMs - b.atMs),
+      exclusions.sort((a, b) => a.number - b.number),
+    );
   }
 
   /** The entry with this id, and then its ancestors. */
@@ -93,15 +123,35 @@ export class WriterLog {
   conflicts(): readonly Conflict[] {
     const conflicts = new Map<string, Conflict>();
     for (const { id, rival } of this.entries) {
-      if (rival === undefined) continue;
-      const [own, other] = [this.lineOf(id), this.lineOf(rival)];
-      const [one, two] = [
-        [...own].findLast((entry) => !other.has(entry)),
-        [...other].findLast((entry) => !own.has(entry)),
-      ];
-      if (one && two) conflicts.set([one.id, two.id].sort().join(), [one, two]);
+      const conflict = rival && this.#forkOf(id, rival);
+      if (conflict) conflicts.set(conflictKey(conflict), conflict);
     }
     return [...conflicts.values()];
+  }
+
+  /** The first entries of the branches that lead to these two. */
+  #forkOf(id: string, otherId: string): Conflict | undefined {
+    const [own, other] = [this.lineOf(id), this.lineOf(otherId)];
+    const one = [...own].findLast((entry) => !other.has(entry));
+    const two = [...other].findLast((entry) => !own.has(entry));
+    return one && two && [one, two];
+  }
+
+  /** The conflict with its excluded branch first, if an operator has resolved it. */
+  resolutionOf(conflict: Conflict): Conflict | undefined {
+    return this.#exclusions
+      .map(({ ids }) => this.#forkOf(...ids))
+      .findLast((fork) => fork && conflictKey(fork) === conflictKey(conflict));
+  }
+
+  /** The objects that exclude this writer. Each report of a conflict gets one, because older reports are pruned first. */
+  namesToExclude(writer: string): readonly string[] {
+    const number = 1 + (this.#exclusions.at(-1)?.number ?? 0);
+    return this.entries.flatMap(({ id, rival, after }) => {
+      const side = rival && this.#forkOf(id, rival)?.map(writerName).indexOf(writer);
+      if (side !== 0 && side !== 1) return [];
+      return `${WRITERS}${after.store}/excluded-${number}-${(side === 0 ? [id, rival] : [rival, id]).join('-')}`;
+    });
   }
 
   /** The places from which a rival has continued the copy of a running writer. With `isMixed`, both have added segments there. */
@@ -116,6 +166,8 @@ export class WriterLog {
   namesToPrune(kept: readonly SegmentName[], fromMs: number): readonly string[] {
     const copies = new Set(kept.map(copyKey));
     const firstNeeded = this.entries.findIndex(({ atMs, after }) => atMs >= fromMs || copies.has(copyKey(after)));
-    return this.entries.slice(0, Math.max(0, firstNeeded)).map(entryName);
+    const pruned = this.entries.slice(0, Math.max(0, firstNeeded));
+    const exclusions = this.#exclusions.filter(({ ids }) => pruned.some(({ id }) => ids.includes(id)));
+    return [...pruned.map(entryName), ...exclusions.map(({ name }) => name)];
   }
 }

@@ -1,9 +1,18 @@
 import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
-import type { BackupTarget } from '../../ports/backup-target.ts';
+import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.ts';
 import type { Random } from '../../ports/random.ts';
 import { StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
-import { type CopyEnd, copyKey, entryName, type WriterEntry, WriterLog, writerName } from './writer-log.ts';
+import {
+  type Conflict,
+  type CopyEnd,
+  copyKey,
+  entryName,
+  unlessDenied,
+  type WriterEntry,
+  WriterLog,
+  writerName,
+} from './writer-log.ts';
 
 type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
 
@@ -32,7 +41,9 @@ export class WriterWatch {
   /** The copies for which this process has added an entry, the last used one last. */
   #ends: readonly CopyEnd[] = [];
   #avoided: ReadonlySet<string> = new Set();
+  /** The writers that conflict with this one, and are not excluded. */
   #rivals: readonly string[] = [];
+  #denied: 'list' | 'write' | undefined;
   /** A retry uses the same id, so that failures do not push the useful ids out of the note. */
   #pendingId: string | undefined;
   #lastStep: Promise<unknown> = Promise.resolve();
@@ -44,11 +55,17 @@ export class WriterWatch {
     this.#targetName = targetName;
   }
 
-  /** It lasts until the node restarts, because a stopped clone looks like an idle one. */
+  /** It lasts until the other writer is excluded or pruned, because restores are rejected until then. */
   get problem(): string | undefined {
     if (this.#rivals.length === 0) return undefined;
-    const flags = this.#rivals.map((name) => `--without-store ${name}`).join(' ');
-    return `a second machine, such as a clone, has written to the backup ${this.#targetName} as ${this.#context.self.store}: stop the clone, and restore this node's data with "${flags}"`;
+    return `a second machine, such as a clone, has written to its backup as ${this.#context.self.store}; stop that machine, and if this node is production, run: meridian backup exclude ${this.#targetName} ${this.#rivals.join(' ')}`;
+  }
+
+  get warning(): string | undefined {
+    return (
+      this.#denied &&
+      `second writers, such as clones, are not detected until its credentials may ${this.#denied} writers/ in the backup ${this.#targetName}`
+    );
   }
 
   /** Whether a second writer has used this copy. */
@@ -64,7 +81,9 @@ export class WriterWatch {
 
   /** Checks the target that was last used. Its errors are left to the next copy. */
   recheck(): Promise<void> | undefined {
-    const onEnd = (): void => {
+    const onEnd = (error: unknown): void => {
+      // Nobody can exclude a writer from a location that has been deleted.
+      if (error instanceof BackupTargetError && error.problem !== 'UNREACHABLE') this.#rivals = [];
       this.#recheck = undefined;
     };
     this.#recheck ??= this.#target && this.check(this.#target).then(onEnd, onEnd);
@@ -73,7 +92,8 @@ export class WriterWatch {
 
   /** Call it before segments are added to a copy. @throws BackupTargetError */
   async enter(target: BackupTarget, after: CopyEnd): Promise<void> {
-    if (this.#endOf(after)) return;
+    // Without the log, an entry could not name its parent.
+    if (this.#endOf(after) || this.#denied === 'list') return;
     await this.#inTurn(async () => {
       if (await this.#add(target, after)) this.#ends = [...this.#ends, after].slice(-COPIES_MAX);
     });
@@ -98,7 +118,12 @@ export class WriterWatch {
   async #check(target: BackupTarget): Promise<void> {
     const { store, self, clock } = this.#context;
     const startedMs = clock.monotonicMs();
-    const log = await WriterLog.read(target, self.store);
+    const log = await WriterLog.read(target, self.store).catch(unlessDenied);
+    if (!log) {
+      [this.#denied, this.#rivals] = ['list', []];
+      return;
+    }
+    if (this.#denied === 'list') this.#denied = undefined;
     // Another node of the store notes its entry before it writes it.
     if (log.entries.some(({ id }) => !this.#seen.has(id))) await store.shared?.refresh();
     // A database that has lost commits takes a new id, and may have forgotten such a note.
@@ -106,8 +131,7 @@ export class WriterWatch {
       this.#since = { ms: startedMs, store: store.id };
       this.#seen = new Set(log.entries.map(({ id }) => id));
     }
-    const foreign = this.#foreignIn(log, this.#since.ms);
-    const rivals = foreign.filter(({ rival }) => rival === undefined);
+    const rivals = this.#foreignIn(log, this.#since.ms);
     this.#avoided = new Set([...this.#avoided, ...rivals.map(({ after }) => copyKey(after))]);
     const noCopy = { store: store.id, copy: 0, upTo: NO_SEQUENCE, atMs: 0 };
     for (const { id, after } of rivals)
@@ -116,30 +140,34 @@ export class WriterWatch {
     // An entry that only the second listing has is judged by the next check.
     const own = this.#ownIds.filter((id) => reported.entries.some((entry) => entry.id === id));
     this.#seen = new Set([...log.entries.map(({ id }) => id), ...own]);
-    this.#learnFrom(reported, foreign.length > 0);
+    this.#learnFrom(reported);
   }
 
   /**
-   * The entries of other disks that have appeared since the last check. One that is dated before the first check is a late upload of a
-   * former process. If that process still runs, it reports the conflict itself.
+   * The entries of other disks that have appeared since the last check, except their reports. One that is dated before the first
+   * check is a late upload of a former process. If that process still runs, it reports the conflict itself.
    */
   #foreignIn(log: WriterLog, sinceMs: number): readonly WriterEntry[] {
     const { clock, clusterClock } = this.#context;
     const fromMs = Math.floor(clusterClock.wallMs() - (clock.monotonicMs() - sinceMs));
-    const added = log.entries.filter(({ id, rival, atMs }) => !this.#seen.has(id) && (rival || atMs >= fromMs));
+    const added = log.entries.filter(({ id, rival, atMs }) => !rival && !this.#seen.has(id) && atMs >= fromMs);
     if (added.length === 0) return [];
     const own = new Set(this.#ownIds.flatMap((id) => [...log.lineOf(id)].map((entry) => entry.id)));
     return added.filter(({ id }) => !own.has(id));
   }
 
-  #learnFrom(log: WriterLog, isNews: boolean): void {
+  #learnFrom(log: WriterLog): void {
     const line = log.lineOf(this.#lastId());
-    const others = log.conflicts().flatMap(([one, other]) => (line.has(one) ? other : line.has(other) ? one : []));
-    const theirs = others.flatMap((first) => log.branchOf(first)).map(({ after }) => after);
+    const conflicts = log.conflicts().filter((conflict) => conflict.some((first) => line.has(first)));
+    const otherIn = ([one, other]: Conflict): WriterEntry => (line.has(one) ? other : one);
+    const theirs = conflicts
+      .map(otherIn)
+      .flatMap((first) => log.branchOf(first))
+      .map(({ after }) => after);
     this.#avoided = new Set([...theirs, ...log.contested()].map(copyKey));
-    if (!isNews) return;
     const before = this.problem;
-    this.#rivals = [...new Set(others.map(writerName))];
+    const open = conflicts.filter((conflict) => log.resolutionOf(conflict)?.[0] !== otherIn(conflict));
+    this.#rivals = [...new Set(open.map(otherIn).map(writerName))];
     if (this.problem && this.problem !== before)
       this.#context.log.error({ reason: this.problem }, 'the backup has a second writer');
   }
@@ -153,7 +181,7 @@ export class WriterWatch {
     return this.#ownIds.findLast((id) => this.#seen.has(id));
   }
 
-  /** Returns false if the store takes no writes. It then needs its backup most, so the copy continues without an entry. */
+  /** Returns false if the store takes no writes, or the target denies the entry. The backup matters more, so it continues without one. */
   async #add(target: BackupTarget, after: CopyEnd, rival?: string): Promise<boolean> {
     const { store, clusterClock } = this.#context;
     if (this.#pendingId === undefined || this.#seen.has(this.#pendingId)) this.#pendingId = this.#random.id(ID_LENGTH);
@@ -170,7 +198,9 @@ export class WriterWatch {
       throw error;
     }
     const entry = { id, parent: this.#lastId(), rival, atMs: Math.floor(clusterClock.wallMs()), after };
-    await target.write(entryName(entry), Buffer.from('\n'));
+    const isWritten = await target.write(entryName(entry), Buffer.from('\n')).then(() => true, unlessDenied);
+    this.#denied = isWritten ? undefined : 'write';
+    if (!isWritten) return false;
     this.#seen = new Set([...this.#seen, id]);
     this.#pendingId = undefined;
     return true;

@@ -30,6 +30,8 @@ export type RestoreRefusal =
   | { readonly kind: 'two-clusters'; readonly numbers: readonly [number, number] }
   /** Each pair has written as the same store at the same time. The one that began first comes first. */
   | { readonly kind: 'two-writers'; readonly pairs: readonly (readonly RivalWriter[])[] }
+  /** This writer is in no conflict. Those that are `found` are. */
+  | { readonly kind: 'no-such-writer'; readonly writer: string; readonly found: readonly string[] }
   | { readonly kind: 'no-such-cluster'; readonly number: number; readonly found: readonly number[] }
   /** Roles and tokens cannot be added to a cluster without access control. */
   | { readonly kind: 'cluster-open' }

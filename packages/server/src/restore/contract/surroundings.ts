@@ -118,6 +118,10 @@ export type Warning =
   | { readonly kind: 'disks-lost'; readonly stores: readonly StoreId[] }
   /** The last copy of this replaced disk needs another key, so it was not searched for unreplicated writes. */
   | { readonly kind: 'disk-locked'; readonly store: StoreId }
+  /** The credentials may not list the log of writers. */
+  | { readonly kind: 'writers-denied' }
+  /** An operator has excluded these second writers, so their copies are left out. */
+  | { readonly kind: 'writers-excluded'; readonly writers: readonly string[] }
   /** Only some keys are restored of a namespace that has had transactions. */
   /** With `isOnlyLater`, the namespace had had no transaction at the restored moment. */
   | { readonly kind: 'may-split'; readonly namespace: string; readonly isOnlyLater?: boolean }

@@ -1,25 +1,40 @@
 import { storeNameOf } from '@meridian/core/base/ids';
 import { firstMsOf } from '@meridian/core/protocol/backup-names';
 import type { Segment } from '../../node/backup/listing.ts';
-import { copyKey, isAfter, type WriterEntry, WriterLog, writerName } from '../../node/backup/writer-log.ts';
+import {
+  type Conflict,
+  copyKey,
+  isAfter,
+  unlessDenied,
+  type WriterEntry,
+  WriterLog,
+  writerName,
+} from '../../node/backup/writer-log.ts';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import { RestoreRefused, type RivalWriter } from '../contract/restore-errors.ts';
+import type { Observer } from '../contract/surroundings.ts';
 import { openedAt } from './restore-point.ts';
 
 /** Whether a value of `withoutStores` names one writer of a store. */
 export const isWriterName = (name: string): boolean => name.includes('@');
 
 /**
- * Returns the segments without those of the writers in `without`.
+ * Returns the segments without those of the writers in `without`, or of those that an operator has excluded in the backup itself.
  * @throws RestoreRefused if two writers of one store are left that had both begun by `timeMs`, BackupTargetError
  */
 export async function ofOneWriter(
   target: BackupTarget,
   listed: readonly Segment[],
   timeMs: number,
+  observer: Observer,
   without: readonly string[] = [],
 ): Promise<readonly Segment[]> {
-  const log = await WriterLog.read(target);
+  const reading = WriterLog.read(target);
+  const log = await (without.some(isWriterName) ? reading : reading.catch(unlessDenied));
+  if (!log) {
+    await observer.warn({ kind: 'writers-denied' });
+    return listed;
+  }
   const conflicts = log.conflicts();
   const excluded = new Set(
     without.filter(isWriterName).flatMap((name) => {
@@ -30,9 +45,20 @@ export async function ofOneWriter(
     }),
   );
   if (conflicts.length + excluded.size === 0) return listed;
+  // The flags override an exclusion.
+  const resolved = conflicts.flatMap((conflict) => {
+    const resolution = log.resolutionOf(conflict);
+    if (!resolution || conflict.some((first) => excluded.has(first))) return [];
+    return {
+      writer: writerName(resolution[0]),
+      branch: log.branchOf(resolution[0]),
+      afterMs: replacedAtMs(resolution),
+    };
+  });
   // A pack may have segments from both sides of the place where a branch begins.
   let segments = listed;
   for (const { after } of conflicts.flat()) segments = await openedAt(target, segments, after.atMs);
+  for (const { afterMs } of resolved) segments = await openedAt(target, segments, afterMs);
   const mixed = log.contested().filter(({ isMixed }) => isMixed);
   const byWriter = Map.groupBy(segments, writerFinder(log));
   const segmentsOf = (entries: Iterable<WriterEntry>) => [...entries].flatMap((entry) => byWriter.get(entry) ?? []);
@@ -40,6 +66,7 @@ export async function ofOneWriter(
   const describe = (first: WriterEntry): RivalWriter | undefined => {
     const { store } = first.after;
     if (excluded.has(first) || without.includes(storeNameOf(store))) return undefined;
+    if (resolved.some(({ branch }) => branch.includes(first))) return undefined;
     // A branch that begins with the report of a conflict is that of the writer that was there first. It may have been idle since.
     const branch = [...log.branchOf(first), ...(first.rival ? log.lineOf(first.parent) : [])];
     // Segments that two writers have mixed count for both.
@@ -55,7 +82,19 @@ export async function ofOneWriter(
   if (pairs.length > 0) throw new RestoreRefused({ kind: 'two-writers', pairs });
 
   const leftOut = new Set(segmentsOf(excluded));
+  const writers = new Set<string>();
+  for (const { writer, branch, afterMs } of resolved)
+    for (const segment of segmentsOf(branch).filter(({ atMs }) => atMs > afterMs)) {
+      leftOut.add(segment);
+      if (firstMsOf(segment) <= timeMs) writers.add(writer);
+    }
+  if (writers.size > 0) await observer.warn({ kind: 'writers-excluded', writers: [...writers] });
   return segments.filter((segment) => !leftOut.has(segment) && !mixed.some((place) => isAfter(segment, place)));
+}
+
+/** If the kept writer began on a new disk, the excluded one was the real store until then. Returns 0 for a clone. */
+function replacedAtMs([excluded, kept]: Conflict): number {
+  return kept.parent === undefined && kept.after.store !== excluded.after.store ? kept.atMs : 0;
 }
 
 /** A segment belongs to the last entry before it in its copy. A writer that reports a rival in its own copy has left that copy. */

@@ -91,7 +91,7 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
   const source = { ...place, backup };
   const listing = {
     ...ofAll,
-    segments: await ofOneWriter(backup.target, ofAll.segments, momentOf(place), place.withoutStores),
+    segments: await ofOneWriter(backup.target, ofAll.segments, momentOf(place), observer, place.withoutStores),
   };
   let segments = await chosenSegments(source, listing, observer);
   const leftOut = new Set<StoreName>();

@@ -1,0 +1,45 @@
+import type { BackupTarget } from '../../ports/backup-target.ts';
+import { GREETINGS_OF_COPY_MS } from '../runtime/limits.ts';
+import { isDoneWithin } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+import { listBackup } from './listing.ts';
+import { isAheadOfDisk } from './own-segments.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'self' | 'status' | 'store'>;
+
+/** A rolled-back disk that reaches its peers takes writes within this time, so it raises no alarm. */
+const VERIFIED_MS_MAX = 2 * GREETINGS_OF_COPY_MS;
+
+/** Whether another disk has backed up this store since this disk last did. @throws BackupTargetError */
+export async function isSuperseded(
+  { self, store }: Dependencies,
+  target: BackupTarget,
+  targetName: string,
+): Promise<boolean> {
+  const { segments } = await listBackup(target, `stores/${self.store}.`);
+  if (segments.length === 0) return false;
+  await store.shared?.refresh();
+  return isAheadOfDisk(
+    store,
+    targetName,
+    segments.reduce((newest, one) => (one.atMs >= newest.atMs ? one : newest)),
+  );
+}
+
+/**
+ * Keeps a replaced machine that boots again out of the backup. Its peers may be unreachable, so only the backup tells it from a store that
+ * restarts during a network partition. Once a disk takes writes, they need a backup, and it becomes a second writer.
+ * @throws if the disk must not write to the target, BackupTargetError
+ */
+export async function ensureNotReplaced(
+  context: Dependencies,
+  target: BackupTarget,
+  targetName: string,
+): Promise<void> {
+  const { clock, status } = context;
+  if (status.mayWrite || !(await isSuperseded(context, target, targetName))) return;
+  if (await isDoneWithin(clock, VERIFIED_MS_MAX, () => status.mayWrite)) return;
+  throw new Error(
+    'another disk has backed up this store since this one did; stop this machine if it was replaced, or else connect it to its peers',
+  );
+}
