@@ -108,6 +108,8 @@ function onOriginalDatabase(goBack: (cluster: TestCluster, original: SimulatedSe
     await acceptLoss(cluster, 'us-1');
     ok((await nextVersion(cluster)) > discarded, 'a fencing token has come twice');
     if (!cluster.member('us-2').process) await restart(cluster, ['us-2'], other);
+    // The other node reports its new state with its next ping.
+    await cluster.time.sleep(1_500);
     deepStrictEqual(await checkAlarmsClear(cluster.simulated), []);
     for (const node of SHARING) {
       deepStrictEqual(await cluster.get(node, 'order', LOCKS), ['paid']);
