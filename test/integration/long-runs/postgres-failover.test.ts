@@ -75,6 +75,12 @@ describe('a URL with several hosts', () => {
     expect(await read(database, 'key')).toBe('new');
   });
 
+  it('skips a primary that lacks the store', async () => {
+    await promote();
+    await put(await open([first]), 'key', 'real');
+    expect(await read(await open([second, first]), 'key')).toBe('real');
+  });
+
   it('says why each host is unusable', async () => {
     await first.query('ALTER ROLE app SET default_transaction_read_only = on');
     await expect(open([first, second], '?target_session_attrs=read-write', { openMs: 0 })).rejects.toThrow(

@@ -545,7 +545,7 @@ describe('pipelined statements', () => {
   beforeEach(async () => {
     session = await Session.open(connectionsTo(server.settings(name)));
   });
-  afterEach(() => session.end(systemClock));
+  afterEach(() => session.end());
 
   it('are answered in order until the first one fails', async () => {
     const table = { name: 'table', text: 'CREATE TABLE made (one int)' };

@@ -19,7 +19,10 @@ export interface NodeFacts {
   readonly isFileDisputed: boolean;
   /** Its peers do not know it, or it is new and reaches none of the older stores. */
   readonly isStranger: boolean;
-  /** Its store has never had the data, no connected peer has them, and a peer refuses its connections. */
+  /**
+   * Its store has never had the data, no connected peer has them, and a peer refuses its connections. Or it started on an empty database,
+   * and another node of its store uses a different one.
+   */
   readonly isRefusedWhileEmpty: boolean;
   /** Its store is empty, and its cluster file makes it wait for a peer with data, or for a majority. */
   readonly isEmptyAndAlone: boolean;

@@ -17,6 +17,7 @@ import type { RequestLimits } from './service/request-limits.ts';
 import type { Service, ServiceAccess } from './service/service.ts';
 import { stalenessMs } from './store/freshness/staleness.ts';
 import { slowParts } from './store/health/slow-parts.ts';
+import { rejectEmptyDatabase } from './store/identity/empty-database.ts';
 import { shareCommits } from './store/shared-store-nodes.ts';
 import { backgroundTasks } from './wiring/background-tasks.ts';
 import { connectParts, type NodeParts } from './wiring/connect-parts.ts';
@@ -71,6 +72,7 @@ export class MeridianNode {
     store.onCommit(this.#onCommit);
     await catalog.load(store);
     membership.start(() => this.#resume());
+    if (store.shared) await rejectEmptyDatabase(context, this.#gate);
     // The store may be another cluster's. Until a peer confirms it, nothing may write to it, back it up or clean it.
     if (membership.isUnconfirmed) await this.#gate.listen();
     else await this.#useStore();

@@ -204,6 +204,8 @@ export interface Shared {
   refresh(): Promise<void>;
   /** Whether the database answers this process. `false` after a query has waited for a second, until one is answered. */
   readonly isAnswering: boolean;
+  /** Set if a database responds, but must not be used. A phrase for operators, with the remedy. */
+  readonly rejection?: string | undefined;
   /**
    * The monotonic time before which `onCommit` has been called for every commit. It advances only when the database, or all other nodes of
    * the store, report the store's current sequence.

@@ -5,10 +5,10 @@ import type { Timeline, TransactionRef } from '../../ports/store.ts';
 import { clientClass } from './channel-binding.ts';
 import { clientConfig } from './client-config.ts';
 import { failureOf, PostgresFailure } from './failures.ts';
-import { findPrimary } from './find-primary.ts';
+import { findPrimary, type Primary } from './find-primary.ts';
 import type { PostgresCounters } from './metrics.ts';
 import type { BoundStatement } from './pipeline.ts';
-import { identityOf, isNewer, type ServerIdentity } from './server-identity.ts';
+import { identityOf, isNewer, isSameTimeline, type ServerIdentity } from './server-identity.ts';
 import { ensurePrimary, refuseReadOnly, setUpSession } from './session-settings.ts';
 import {
   type Address,
@@ -19,6 +19,7 @@ import {
   POOL_IDLE_MS,
   type PostgresSettings,
 } from './settings.ts';
+import { CONTENT, contentOf } from './store-content.ts';
 
 /** One loss makes at most one transaction per node of the store go missing. */
 const MISSING_KEPT = 256;
@@ -90,7 +91,7 @@ export class Connections {
     this.#lookedAtMs = nowMs;
     for (const address of this.#addresses.filter((one) => one !== this.#address))
       this.#probe(address).then(
-        (server) => server && this.followTimeline(server),
+        ({ identity, content }) => identity && content !== CONTENT.none && this.followTimeline(identity),
         () => undefined,
       );
   }
@@ -116,7 +117,7 @@ export class Connections {
       await client.connect();
       return await this.#admit(client, settings);
     } catch (error) {
-      drop(client);
+      this.end(client);
       throw this.#failedToConnect(error);
     }
   }
@@ -149,6 +150,12 @@ export class Connections {
   drop(client: Client): void {
     this.#open.delete(client);
     drop(client);
+  }
+
+  /** Closes one connection in the background. Over TLS, the server would log two errors if it were just dropped. */
+  end(client: Client): void {
+    const cancel = this.#clock.timer(GOODBYE_MS, () => drop(client));
+    client.end().then(cancel, cancel);
   }
 
   /** Closes all connections properly, or drops them if the server does not respond in time. */
@@ -217,7 +224,7 @@ export class Connections {
     if (!this.#open.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
       throw new PostgresFailure('lost', 'the primary has changed');
     if (server) {
-      if (isNewer(server, this.#server) || isNewer(this.#server, server)) {
+      if (this.#server && !isSameTimeline(server, this.#server)) {
         this.#log?.warn(
           { server: addressText(this.#address), timeline: server.number },
           'the database has a new primary',
@@ -226,7 +233,7 @@ export class Connections {
       }
       this.#server = server;
       // The first sighting stays, because it is nearest to the promotion.
-      if (server.system !== this.#timeline?.system || server.number !== this.#timeline.number) this.#timeline = server;
+      if (!isSameTimeline(server, this.#timeline)) this.#timeline = server;
     }
     return { client, local };
   }
@@ -235,6 +242,12 @@ export class Connections {
   async #identify(client: Client): Promise<ServerIdentity | undefined> {
     if (this.settings.needsWritable) await refuseReadOnly(client);
     const server = await identityOf(client);
+    const isUnrelated = server && this.#server && server.system !== this.#server.system;
+    if (isUnrelated && (await contentOf(client, this.settings.schema)) !== CONTENT.data)
+      throw new PostgresFailure(
+        'lost',
+        'the server is another installation of PostgreSQL, and has no data of this store',
+      );
     if (!this.#isReplaced(server, this.#timeline)) return server;
     const timelines = `it is on timeline ${server?.number}, and a standby was promoted to ${this.#timeline?.number}`;
     throw new PostgresFailure('lost', `the server is a former primary: ${timelines}`);
@@ -260,22 +273,22 @@ export class Connections {
   }
 
   async #searchHosts(): Promise<void> {
-    const address = await findPrimary(this.#addresses, (one) => this.#probe(one), this.#clock);
+    const address = await findPrimary(this.#addresses, (one) => this.#probe(one), this.#clock, this.#server?.system);
     if (address !== this.#address) this.#dropAll();
     this.#address = address;
     this.#addressState = 'found';
   }
 
-  async #probe(address: Address): Promise<ServerIdentity | undefined> {
+  async #probe(address: Address): Promise<Primary> {
     const settings = { ...this.settings, ...address };
     const config = { ...clientConfig(settings), query_timeout: settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS };
     const client = trackIn(this.#probes, new (clientClass(settings))(config));
     try {
       await client.connect();
       await ensurePrimary(client);
-      return await this.#identify(client);
+      return { address, identity: await this.#identify(client), content: await contentOf(client, settings.schema) };
     } finally {
-      drop(client);
+      this.end(client);
     }
   }
 

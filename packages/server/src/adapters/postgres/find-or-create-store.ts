@@ -91,7 +91,7 @@ async function findOrCreate(
     const { state } = row.parse(answer, row.known, { id, version: 0, transaction: '' });
     return { state, isNew: state.id === id };
   } finally {
-    session.drop();
+    session.end();
   }
 }
 

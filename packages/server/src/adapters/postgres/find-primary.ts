@@ -1,37 +1,51 @@
-import type { Clock } from '../../ports/clock.ts';
+import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
 import { isNewer, type ServerIdentity } from './server-identity.ts';
 import { type Address, addressText } from './settings.ts';
+import { CONTENT, type Content } from './store-content.ts';
 
-/** How long the other hosts have to respond once a primary is found. A dead machine would otherwise cost the whole timeout. */
+/** How long the other hosts have to respond once a primary with data is found. A dead machine would otherwise cost the whole timeout. */
 const OTHERS_MS = 1_000;
 
-/** Resolves if the host is a usable primary. */
-type Probe = (address: Address) => Promise<ServerIdentity | undefined>;
-
-interface Primary {
+export interface Primary {
   readonly address: Address;
   readonly identity: ServerIdentity | undefined;
+  readonly content: Content;
 }
 
 /**
- * Probes all hosts at once, and returns the first in the list of those on the newest timeline. libpq takes the first host that says it is
- * a primary, but after a failover a former primary may still say so.
+ * Probes all hosts at once. Among the primaries that hold the store, it returns the first on the newest timeline. libpq takes the first
+ * host that says it is a primary, but so may a former primary or a reinstalled server.
+ * @param probe resolves if the host is a usable primary
+ * @param system the database cluster in use so far, which is preferred to others
  * @throws PostgresFailure with the reason for each host
  */
-export async function findPrimary(addresses: readonly Address[], probe: Probe, clock: Clock): Promise<Address> {
+export async function findPrimary(
+  addresses: readonly Address[],
+  probe: (address: Address) => Promise<Primary>,
+  clock: Clock,
+  system: string | undefined,
+): Promise<Address> {
   const found: Primary[] = [];
+  const waited = Promise.withResolvers<void>();
+  let cancel: CancelTimer | undefined;
   const probes = addresses.map(async (address, at) => {
-    found[at] = { address, identity: await probe(address) };
+    found[at] = await probe(address);
+    if (found[at].content === CONTENT.data) cancel ??= clock.timer(OTHERS_MS, waited.resolve);
   });
   await Promise.any(probes).catch(({ errors }: AggregateError) => {
     throw noPrimary(addresses, errors.map(failureOf));
   });
-  await new Promise<void>((resolve) => {
-    const cancel = clock.timer(OTHERS_MS, resolve);
-    void Promise.allSettled(probes).then(cancel).then(resolve);
-  });
-  return found.reduce((best, one) => (isNewer(one.identity, best.identity) ? one : best)).address;
+  await Promise.race([waited.promise, Promise.allSettled(probes)]);
+  cancel?.();
+  return found.reduce((best, one) => (isBetter(one, best, system) ? one : best)).address;
+}
+
+function isBetter(one: Primary, other: Primary, system: string | undefined): boolean {
+  if ((one.content === CONTENT.none) !== (other.content === CONTENT.none)) return other.content === CONTENT.none;
+  if (one.identity && one.identity.system === other.identity?.system) return isNewer(one.identity, other.identity);
+  if (one.content !== other.content) return one.content > other.content;
+  return system !== undefined && one.identity?.system === system;
 }
 
 function noPrimary(addresses: readonly Address[], failures: readonly PostgresFailure[]): PostgresFailure {

@@ -20,6 +20,8 @@ export class ScriptedServer {
   /** `name` is empty unless the statement was prepared. Binary values are read as Latin-1. */
   readonly heard: { readonly name: string; readonly text: string; readonly values: readonly string[] }[] = [];
   readonly sockets = new Set<Socket>();
+  /** Sessions that have not ended with a `Terminate` message. */
+  unterminated = 0;
   readonly #rules: { readonly pattern: Pattern; readonly replies: Replier[] }[] = [];
 
   /** Listens until the running test ends, and returns the port. */
@@ -78,9 +80,11 @@ export class ScriptedServer {
     return (type, body) => {
       const [first = '', second = ''] = body.toString('latin1').split('\0', 2);
       if (type === '^') {
+        this.unterminated += 1;
         send('R', int32(0));
         send('K', int32(PROCESS_ID) + int32(0));
       }
+      if (type === 'X') this.unterminated -= 1;
       if (type === 'P') prepared.set(first, second);
       if (type === 'B') run(second, prepared.get(second) ?? '', valuesIn(body.subarray(second.length + 2)));
       if (type === 'Q') for (const text of first.split('; ')) run('', text, []);
@@ -107,7 +111,8 @@ function* messagesOf(text: string, reply: Exclude<Reply, 'cut'>): Generator<[typ
   if ('length' in reply) {
     // The adapter reads a column by its name only if there is no other.
     const column = (/ AS (\w+)$/.exec(text) ?? /^SELECT (\w+)/.exec(text))?.[1];
-    yield ['T', `${int16(1)}${column}${'\0'.repeat(19)}`];
+    const count = reply[0]?.length ?? 1;
+    yield ['T', int16(count) + `${column}${'\0'.repeat(19)}`.repeat(count)];
     for (const cells of reply) yield ['D', int16(cells.length) + cells.map(cellOf).join('')];
   }
   yield ['C', `${'tag' in reply ? reply.tag : text.split(' ')[0]}\0`];

@@ -40,3 +40,7 @@ function msOf(seconds: string): number {
 export function isNewer(one: Timeline | undefined, other: Timeline | undefined): boolean {
   return one !== undefined && one.system === other?.system && one.number > other.number;
 }
+
+export function isSameTimeline(one: Timeline, other: Timeline | undefined): boolean {
+  return one.system === other?.system && one.number === other.number;
+}

@@ -1,11 +1,9 @@
 import type { Client } from 'pg';
-import type { Clock } from '../../ports/clock.ts';
 import type { Connections } from './connections.ts';
 import { ensureReadCommitted } from './engines.ts';
 import { failureOf } from './failures.ts';
 import { type BoundStatement, bind, type StatementAnswer, StatementPipeline } from './pipeline.ts';
 import { unlessUnknown } from './session-settings.ts';
-import { GOODBYE_MS } from './settings.ts';
 import type { Statement } from './statement.ts';
 import { BEGIN, COMMIT, SAFEGUARDS, STORES_ELSEWHERE } from './statements.ts';
 
@@ -131,10 +129,8 @@ export class Session {
   }
 
   /** Closes the connection properly, or drops it if the server does not answer in time. */
-  async end(clock: Clock): Promise<void> {
-    if (this.#isLost) return;
-    const cancel = clock.timer(GOODBYE_MS, () => this.drop());
-    await this.#client.end();
-    cancel();
+  end(): void {
+    if (!this.#isLost) this.#connections.end(this.#client);
+    this.#isLost = true;
   }
 }

@@ -102,17 +102,16 @@ export class PostgresTransactions {
     });
   }
 
-  async #endSession(): Promise<void> {
-    const session = this.#session;
+  #endSession(): void {
+    this.#session?.end();
     this.#session = undefined;
-    await session?.end(this.#options.clock).catch(() => undefined);
   }
 
   /** Waits for the transactions that were already started. */
   async close(): Promise<void> {
     this.#cancelIdle?.();
     await this.#previous;
-    await this.#endSession();
+    this.#endSession();
   }
 
   async #runNow(

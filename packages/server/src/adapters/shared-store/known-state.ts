@@ -1,6 +1,6 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
 import { CLUSTER_ID_NOTE, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
-import type { FoundState, SharedRows, SharedState } from './shared-database.ts';
+import { EMPTY_DATABASE, type FoundState, type SharedRows, type SharedState } from './shared-database.ts';
 
 export interface KnownStateOptions {
   readonly state: SharedState;
@@ -17,6 +17,8 @@ export interface KnownStateOptions {
  * not have that transaction, it has lost commits: somebody restored a backup, or it failed over to a standby that lagged.
  */
 export class KnownState {
+  /** Why the last state was rejected, if it was. */
+  rejection: string | undefined;
   readonly #options: KnownStateOptions;
   readonly #listeners: ((seen: Sequence) => void)[] = [];
   #state: SharedState;
@@ -75,10 +77,11 @@ export class KnownState {
 
   /**
    * Compares a state that was requested in `epoch` with what is known. Returns false if it shows that commits were lost.
-   * @throws StoreFailedError if the database's address now leads to a store of another cluster
+   * @throws StoreFailedError if the database's address now leads to an empty store, or to one of another cluster
    */
   check(found: FoundState, epoch: number): boolean {
-    if (found.id !== this.#state.id) ensureSameCluster(found, this.#state);
+    this.rejection = found.id === this.#state.id ? undefined : rejectionOf(found, this.#state);
+    if (this.rejection) throw new StoreFailedError(this.rejection);
     const hasLost = epoch === this.#epoch && isOlder(found, this.#state);
     if (hasLost) this.#regress(found);
     else this.update(found);
@@ -147,10 +150,11 @@ function refOf({ id, version, transaction }: TransactionRef): TransactionRef {
   return { id, version, transaction };
 }
 
-function ensureSameCluster(found: SharedState, known: SharedState): void {
+/** Why a state with another id is not that of the known store. */
+function rejectionOf(found: SharedState, known: SharedState): string | undefined {
   const [theirs, ours] = [found, known].map(({ notes }) => notes.get(CLUSTER_ID_NOTE));
   if (theirs && ours && theirs !== ours)
-    throw new StoreFailedError(
-      `the database belongs to the cluster with the id ${theirs}, not ${ours}: point its address back to this cluster's database`,
-    );
+    return `the database belongs to the cluster with the id ${theirs}, not ${ours}: point its address back to this cluster's database`;
+  const isEmpty = found.sequence === NO_SEQUENCE && found.positions.size === 0;
+  return isEmpty && known.sequence !== NO_SEQUENCE && !known.positions.has(found.id) ? EMPTY_DATABASE : undefined;
 }

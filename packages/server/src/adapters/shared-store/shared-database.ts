@@ -2,6 +2,9 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import type { Shared, Store, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges, RowSource, StoreState } from '../commit-batch.ts';
 
+export const EMPTY_DATABASE =
+  'its database URL now leads to an empty database: point it back, or if the database is lost, stop all nodes of this store and start them again';
+
 /** A store's state in the database. */
 export interface SharedState extends StoreState, TransactionRef {}
 

@@ -118,6 +118,10 @@ export class SharedView implements Shared {
     return this.#database.warnings;
   }
 
+  get rejection(): string | undefined {
+    return this.known.rejection;
+  }
+
   get isAnswering(): boolean {
     return this.#silentPolls < SILENT_POLLS;
   }

@@ -1,4 +1,4 @@
-import type { NodeName } from '@meridian/core/base/ids';
+import type { NodeName, StoreId } from '@meridian/core/base/ids';
 import type { StoreOrigin } from '@meridian/core/cluster/cluster-identity';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { GREETING, type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
@@ -17,12 +17,20 @@ interface Unadmitted {
   isUp: boolean;
 }
 
+/** What a peer has reported before this node's start. */
+interface EarlyReport {
+  readonly storeId: StoreId | undefined;
+  readonly reachesStore: boolean;
+}
+
 /**
  * A transport that passes on no message of a peer whose store belongs to another cluster. Each connection begins with an ORIGIN message in
  * both directions, which `Membership` judges. A node may send before that verdict, because the gate at the other end holds its messages.
  * So the check adds no round trip.
  */
 export class ClusterGate extends WrappedTransport {
+  /** Kept when a connection ends, because peers replace connections on which this node is silent. */
+  readonly earlyReports = new Map<NodeName, EarlyReport>();
   #membership!: Membership;
   #handler: TransportHandler | undefined;
   #listening: Promise<void> | undefined;
@@ -61,6 +69,7 @@ export class ClusterGate extends WrappedTransport {
 
   start(handler: TransportHandler): Promise<void> {
     this.#handler = handler;
+    this.earlyReports.clear();
     this.#review();
     return this.listen();
   }
@@ -96,6 +105,8 @@ export class ClusterGate extends WrappedTransport {
   #onMessage(from: NodeName, message: Message): void {
     if (message[KIND] === ORIGIN) {
       const [, id, name, formerNames, isBlank, storeIds, wantsReply] = message;
+      if (!this.#handler && !this.earlyReports.has(from))
+        this.earlyReports.set(from, { storeId: storeIds[0], reachesStore: true });
       if (wantsReply) this.#tell(from, false);
       this.#onOrigin(from, { id, name, formerNames, isBlank, storeIds });
       return;
@@ -106,6 +117,11 @@ export class ClusterGate extends WrappedTransport {
       return;
     }
     if (unadmitted.held.length < HELD_MAX) unadmitted.held.push(message);
+    if (!this.#handler && message[KIND] === PING)
+      this.earlyReports.set(from, {
+        storeId: message[PING_FIELD.storeId],
+        reachesStore: message[PING_FIELD.isServing],
+      });
     if (this.#tellsOrigin(from) || (message[KIND] !== GREETING && message[KIND] !== PING)) return;
     // A greeting has these fields in the same places.
     const [storeId, claims] = [message[PING_FIELD.storeId], message[PING_FIELD.claims]];

@@ -118,6 +118,10 @@ export class Membership {
   }
 
   meet(node: NodeName, origin: StoreOrigin): void {
+    const { store, peers } = this.#parts;
+    // That node waits to hear whether this one still reaches its database, which an idle node would not check.
+    if (origin.storeIds[0] !== store.id && peers.sharingStore().some((peer) => peer.node === node))
+      store.shared?.refresh().catch(() => undefined);
     this.#origins.set(node, origin);
     this.#judge(node, origin);
   }

@@ -28,6 +28,7 @@ import type { NamespaceQuotas } from './chunks/namespace-quotas.ts';
 import type { StoreChunks } from './chunks/store-chunks.ts';
 import type { AppliedSequences } from './freshness/applied-sequences.ts';
 import type { CatchUp } from './freshness/catch-up.ts';
+import type { SplitStore } from './identity/split-store.ts';
 import type { LocalStore } from './local-store.ts';
 import type { IncompleteStores } from './losses/incomplete-stores.ts';
 import type { Losses } from './losses/losses.ts';
@@ -100,6 +101,7 @@ export interface NodeContext {
   readonly appliedSequences: AppliedSequences;
   readonly bootstrap: Bootstrap;
   readonly emptyStart: EmptyStart;
+  readonly splitStore: SplitStore;
   readonly catchUp: CatchUp;
   readonly peers: Peers;
   readonly membership: Membership;

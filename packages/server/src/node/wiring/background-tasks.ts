@@ -66,6 +66,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
     parts.writeProbe.job, // Makes test writes to a store that fails or is slow.
     repair.tasks.damagedFiles, // Recovers from damaged files.
     warningLog(context), // Reports a risky setup of the database.
+    context.splitStore, // Notices that the nodes of this store use different databases.
     parts.clockMonitor, // Reports a wrong clock.
     { onTick: () => upgrade.onTick() }, // Follows a rolling upgrade.
     ...(requestLimits ? [requestLimits] : []), // Keeps the books of the rate limits.

@@ -28,6 +28,7 @@ import { CatchUp } from '../store/freshness/catch-up.ts';
 import { hasOutsideWitness } from '../store/freshness/outside-witness.ts';
 import { LiveFacts } from '../store/health/live-facts.ts';
 import { untilWritable } from '../store/health/readiness.ts';
+import { SplitStore } from '../store/identity/split-store.ts';
 import type { WriteGate } from '../store/identity/write-gate.ts';
 import { LocalStore, type LocalStoreHooks } from '../store/local-store.ts';
 import { IncompleteStores } from '../store/losses/incomplete-stores.ts';
@@ -141,6 +142,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       bootstrap,
       clock.wallMs() >= (options.emptyNodesWaitFromMs ?? Number.POSITIVE_INFINITY),
     ),
+    splitStore: new SplitStore({ clock, log, peers, store }),
     catchUp: new CatchUp({ bootstrap, clock, deferredClaims, isRetired, peers, region }),
     refusals,
     membership: new Membership({

@@ -18,6 +18,7 @@ type Sources = Pick<
   | 'placement'
   | 'refusals'
   | 'self'
+  | 'splitStore'
   | 'store'
 > & {
   readonly gate: Pick<WriteGate, 'isHeld' | 'isReady'>;
@@ -75,6 +76,7 @@ export class LiveFacts implements NodeFacts {
   }
 
   get isRefusedWhileEmpty(): boolean {
+    if (this.#from.splitStore.isOnEmptySide) return true;
     return this.#from.bootstrap.isNeverBootstrapped && this.#from.refusals.ofEmptyStore !== undefined;
   }
 

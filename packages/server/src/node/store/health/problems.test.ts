@@ -40,6 +40,7 @@ it.each([
   const sources = stub<ProblemSources>({
     incompleteStores: { ids: () => [] },
     membership: { problems: () => [] },
+    splitStore: {},
     adapterProblems: () => [],
     clusterClock: { ownAheadMs: () => facts.aheadMs },
     links: { troubleOf: () => facts },

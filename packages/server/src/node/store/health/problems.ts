@@ -17,6 +17,7 @@ export type ProblemSources = Pick<
   | 'membership'
   | 'metrics'
   | 'peers'
+  | 'splitStore'
   | 'status'
   | 'store'
 >;
@@ -33,6 +34,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   return [
     ...status.troubles.map((state) => reasonOf(state, context)),
     ...incompletePeers(context),
+    ...(context.splitStore.problem ? [context.splitStore.problem] : []),
     ...context.membership.problems(),
     ...slowProblems(context),
     ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
@@ -50,7 +52,8 @@ export function problemsOf(context: ProblemSources): readonly string[] {
 
 function reasonOf(state: Trouble, context: ProblemSources): string {
   if (state === 'incomplete') return reasonFor(state).replace('STORE', storeNameOf(context.store.id));
-  return reasonFor(state, named(namesIn(state, context)));
+  const rejection = state === 'no-database' ? context.store.shared?.rejection : undefined;
+  return rejection ?? reasonFor(state, named(namesIn(state, context)));
 }
 
 /** An incomplete store reports that itself, unless it has not heard of it yet, or runs 0.9.0 or earlier. */

@@ -1,0 +1,24 @@
+// What a server holds of the store, checked before a connection to it is used.
+
+import type { ClientBase } from 'pg';
+
+/** In order of preference. A node whose start was rejected leaves an `empty` store behind. */
+export const CONTENT = { none: 0, empty: 1, data: 2 } as const;
+export type Content = (typeof CONTENT)[keyof typeof CONTENT];
+
+export async function contentOf(client: ClientBase, schema: string): Promise<Content> {
+  if (!(await hasTables(client, schema))) return CONTENT.none;
+  const { rows } = await client.query<{ sequence: string }>(
+    `SELECT sequence FROM "${schema}".turns ORDER BY version DESC LIMIT 1`,
+  );
+  if (!rows[0]) return CONTENT.none;
+  return Number(rows[0].sequence) > 0 ? CONTENT.data : CONTENT.empty;
+}
+
+/** Asked first, because the server would log each query of a missing table as an error. */
+async function hasTables(client: ClientBase, schema: string): Promise<boolean> {
+  const { rows } = await client.query(
+    `SELECT 1 FROM information_schema.tables WHERE table_schema = '${schema}' AND table_name = 'turns'`,
+  );
+  return rows.length > 0;
+}

@@ -1,0 +1,42 @@
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import { StoreOpenError } from '../../../ports/store.ts';
+import type { ClusterGate } from '../../cluster/cluster-gate.ts';
+import { sleep } from '../../runtime/timing.ts';
+import type { NodeContext } from '../context.ts';
+
+type Dependencies = Pick<NodeContext, 'bootstrap' | 'clock' | 'lifecycle' | 'peers' | 'store'>;
+
+const LOOK_MS = 50;
+/** How long to wait for a node that does not connect. It delays the first node of each new store. */
+const CONNECT_MS = 2_000;
+/** Enough for a running node to notice that its database is gone, and to say so in a ping. */
+const NOTICE_MS = 6_000;
+
+/**
+ * Fails the start on an empty database while another node of the store reaches a different one. Call it before the first greeting, from
+ * which other stores would conclude that this store's data is lost.
+ * @throws StoreOpenError
+ */
+export async function rejectEmptyDatabase(
+  { bootstrap, clock, lifecycle, peers, store }: Dependencies,
+  gate: Pick<ClusterGate, 'earlyReports' | 'listen'>,
+): Promise<void> {
+  const nodes = peers.sharingStore().map(({ node }) => node);
+  const isUnused = (): boolean => store.sequence === NO_SEQUENCE && bootstrap.isNeverBootstrapped;
+  if (nodes.length === 0 || !isUnused()) return;
+  await gate.listen();
+  // Counts looks instead of time, because reports wait unread while this process is paused.
+  for (let waitedMs = 0; isUnused() && !lifecycle.isStopping; waitedMs += LOOK_MS) {
+    const elsewhere = nodes.find((node) => {
+      const report = gate.earlyReports.get(node);
+      return report?.reachesStore && report.storeId !== store.id;
+    });
+    if (!elsewhere && (waitedMs >= CONNECT_MS || nodes.every((node) => gate.earlyReports.has(node)))) return;
+    if (waitedMs >= NOTICE_MS)
+      throw new StoreOpenError(
+        'OTHER_STORE',
+        `this node's database is empty, but ${elsewhere} reaches another database for the same store: make the URL lead to that one. To replace the database instead, stop all its nodes first`,
+      );
+    await sleep(clock, LOOK_MS);
+  }
+}

@@ -1,0 +1,58 @@
+import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Log } from '../../../ports/log.ts';
+import type { Store } from '../../../ports/store.ts';
+import type { Peer } from '../../cluster/peer.ts';
+import type { Peers } from '../../cluster/peers.ts';
+
+interface Dependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly peers: Peers;
+  readonly store: Store;
+}
+
+/** After a store has taken a new id, each of its nodes learns that id within this time, or reports that its database is unreachable. */
+const AGREE_MS = 4_000;
+
+/** Detects that running nodes of one store use different databases, which `rejectEmptyDatabase` misses if they start apart. */
+export class SplitStore {
+  /** Whether this node is the one that must stop serving, because it started on an empty database that the other node never used. */
+  isOnEmptySide = false;
+  /** A phrase for operators. */
+  problem: string | undefined;
+  readonly #context: Dependencies;
+  readonly #beganEmpty: boolean;
+  readonly #agreed = new WeakSet<Peer>();
+  readonly #differing = new WeakMap<Peer, { readonly ids: string; readonly sinceMs: number }>();
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+    this.#beganEmpty = context.store.sequence === NO_SEQUENCE;
+  }
+
+  onTick(): void {
+    const { peers, log } = this.#context;
+    const others = peers.sharingStore().filter((peer) => this.#usesOtherDatabase(peer));
+    this.isOnEmptySide = this.#beganEmpty && others.some((peer) => !this.#agreed.has(peer));
+    const problem =
+      others[0] &&
+      `it uses a different database than ${others[0].node}, although they share a store: make the URL lead only to the right database, and restart the nodes that use the other`;
+    if (problem && !this.problem) log.error({ reason: problem }, 'the nodes of this store use different databases');
+    this.problem = problem;
+  }
+
+  #usesOtherDatabase(peer: Peer): boolean {
+    const { clock, peers, store } = this.#context;
+    if (peer.storeId === store.id) this.#agreed.add(peer);
+    if (peer.storeId === store.id || !peer.isServing || !peers.isLive(peer) || !store.shared?.isAnswering) {
+      this.#differing.delete(peer);
+      return false;
+    }
+    const ids = `${store.id} ${peer.storeId}`;
+    const known = this.#differing.get(peer);
+    if (known?.ids === ids) return Math.min(peer.reportedAtMs, store.shared.notesAsOfMs) - known.sinceMs >= AGREE_MS;
+    this.#differing.set(peer, { ids, sinceMs: clock.monotonicMs() });
+    return false;
+  }
+}
