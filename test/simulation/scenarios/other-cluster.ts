@@ -185,12 +185,16 @@ export function storeOfStagingInNewCluster(): Promise<void> {
 /** The only node of staging takes the database for a copy, and records its own cluster name there. */
 export function databaseIsOpenedByStaging(): Promise<void> {
   return withData(WITH_DATABASE, async (cluster) => {
-    await cluster.member('eu-2').process?.store.setNote('cluster', 'staging');
+    const notes = new Map([
+      ['cluster', 'staging'],
+      ['former-cluster-names', 'test'],
+    ]);
+    await cluster.member('eu-2').process?.store.update([], () => ({ writes: [], notes, result: undefined }));
     cluster.crash('eu-2');
     await cluster.settle();
     match((await healthOf(cluster, 'eu-1')).problems.join(), /cluster staging has used this database of test/);
-    await restartOn(cluster, 'eu-1', cluster.member('eu-1').disk);
-    await cluster.settle();
+    await cluster.time.sleep(300_000);
+    await cluster.start('eu-2');
     deepStrictEqual((await healthOf(cluster, 'eu-1')).problems, []);
   });
 }

@@ -32,6 +32,7 @@ import type { Log } from '../ports/log.ts';
 import type { ProcessLoad } from '../ports/machine.ts';
 import type { SpanSink } from '../ports/spans.ts';
 import { adapterProblems } from './adapter-problems.ts';
+import { databaseUser } from './database-user.ts';
 import { endsWithin } from './ends-within.ts';
 import { inOwnFamily } from './listening-family.ts';
 import { openAlerts } from './open-alerts.ts';
@@ -146,7 +147,11 @@ export async function assembleNode(options: NodeStart) {
   if (nodes.length > 0)
     log.warn({ nodes }, 'other nodes of this store use another cache or none, so they do not share cached reads');
   const system = { clock: systemClock, random: systemRandom, log };
-  const forStore = { ...system, onReplaced: options.onReplaced };
+  const forStore = {
+    ...system,
+    onReplaced: options.onReplaced,
+    databaseUser: databaseUser(clusterFile, place, secrets),
+  };
   const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
   const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
   const tcp = openTcp({ ...place, peer: settings.peerListen ?? place.peer }, placement, clusterFile, secrets, tls, log);

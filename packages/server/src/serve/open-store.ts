@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import type { StoreName } from '@meridian/core/base/ids';
+import type { DatabaseUser } from '../adapters/postgres/presence.ts';
 import type { ClusterNode } from '../config/cluster-file.ts';
 import type { RedisSettings } from '../config/redis-url.ts';
 import { SettingError } from '../config/setting-error.ts';
@@ -16,6 +17,8 @@ interface System {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  /** How the node identifies itself in a database. */
+  readonly databaseUser?: DatabaseUser;
   /** Called if the directory of an embedded store is replaced or deleted. */
   readonly onReplaced?: ((reason: string) => void) | undefined;
 }

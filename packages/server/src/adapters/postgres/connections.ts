@@ -78,6 +78,11 @@ export class Connections {
     return this.#timeline?.number === 1 ? undefined : this.#timeline;
   }
 
+  /** The system identifier of the server in use. */
+  get system(): string | undefined {
+    return this.#server?.system;
+  }
+
   followTimeline(timeline: Timeline): void {
     if (!this.#isReplaced(this.#server, timeline) || !isNewer(timeline, this.#timeline)) return;
     this.#timeline = timeline;
@@ -273,7 +278,7 @@ export class Connections {
   }
 
   async #searchHosts(): Promise<void> {
-    const address = await findPrimary(this.#addresses, (one) => this.#probe(one), this.#clock, this.#server?.system);
+    const address = await findPrimary(this.#addresses, (one) => this.#probe(one), this.#clock, this.system);
     if (address !== this.#address) this.#dropAll();
     this.#address = address;
     this.#addressState = 'found';

@@ -10,6 +10,7 @@ import { findOrCreateStore, type OpeningOptions } from './find-or-create-store.t
 import { Inspection } from './inspection.ts';
 import { newCounters, type PostgresCounters } from './metrics.ts';
 import { migrate } from './migrations.ts';
+import { type DatabaseUser, Presence } from './presence.ts';
 import { PostgresReads } from './reads.ts';
 import { Retries } from './retries.ts';
 import { POSTGRES_KEY_BYTES_MAX } from './rows.ts';
@@ -21,6 +22,8 @@ import { PostgresTransactions } from './transactions.ts';
 export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety' | 'connections'> {
   readonly settings: PostgresSettings;
   readonly clock: Clock;
+  /** The node that opens the database. It keeps nodes of other clusters out. */
+  readonly databaseUser?: DatabaseUser;
   /** Gets a warning if the primary changes, or the server's settings let a crash destroy committed data. */
   readonly log?: Pick<Log, 'warn'>;
   /** How long a transaction or a read is retried after a temporary failure. */
@@ -43,7 +46,7 @@ const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
  * @throws StoreOpenError with one line that says what is wrong, and names host, port and database
  */
 export async function openPostgresDatabase(options: PostgresDatabaseOptions): Promise<PostgresDatabase> {
-  const { settings, clock, random, log } = options;
+  const { settings, clock, random, log, databaseUser: user } = options;
   const { openMs = OPEN_MS, retryMs = RETRY_MS, transactionsKept = TRANSACTIONS_KEPT } = options;
   if (!SCHEMA.test(settings.schema)) throw new RangeError('the schema is not a plain lower-case name');
   const statements = statementsFor(settings.schema);
@@ -51,11 +54,12 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const whileOpening = new Retries({ clock, random, withinMs: openMs });
   const counters = newCounters();
   const connections = new Connections({ settings, clock, counters, log });
+  const abort = async (error: unknown): Promise<never> => {
+    await connections.close();
+    throw error;
+  };
   const opening = await findOrCreateStore({ ...options, connections, crashSafety }, statements, whileOpening).catch(
-    async (error: unknown) => {
-      await connections.close();
-      throw error;
-    },
+    abort,
   );
   const retries = new Retries({ clock, random, withinMs: retryMs });
   const parts = { connections, statements, random, clock, retries, counters, transactionsKept, crashSafety };
@@ -63,6 +67,9 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const reads = new PostgresReads(parts);
   const deadRows = new DeadRows(reads, statements.dead);
   const inspection = new Inspection(reads, settings.schema, clock);
+  const presence = user && new Presence({ connections, reads, clock }, user);
+  if (!user?.owns(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
+  await presence?.renewIfDue();
   await inspection.runIfDue();
   let closing: Promise<void> | undefined;
 
@@ -77,7 +84,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const closeAll = async (): Promise<void> => {
     retries.stop();
     await deadRows.stop();
-    await transactions.close();
+    await Promise.all([transactions.close(), presence?.leave()]);
     await connections.close();
   };
   return {
@@ -100,6 +107,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
       whileOpen(() => {
         // The store polls its state while it is in use, so these need no timer that would keep an idle database awake.
         void inspection.runIfDue();
+        void presence?.renewIfDue();
         connections.lookForPromotionIfDue();
         return reads.readState(seen);
       }),

@@ -127,10 +127,14 @@ export class PostgresReads {
   }
 }
 
-async function rowsOf({ client, local }: Connection, statement: BoundStatement): Promise<readonly Cells[]> {
+/** Returns the rows of the last statement. */
+export async function rowsOf(
+  { client, local }: Connection,
+  ...statements: readonly BoundStatement[]
+): Promise<readonly Cells[]> {
   const answers = await new Promise<readonly StatementAnswer[]>((resolve, reject) => {
     // The statements of a pipeline are one transaction, so the settings hold for the read.
-    const pipeline = local ? new StatementPipeline(local, statement) : new StatementPipeline(statement);
+    const pipeline = local ? new StatementPipeline(local, ...statements) : new StatementPipeline(...statements);
     pipeline.callback = (error, all) => (error ? reject(error as Error) : resolve(all ?? []));
     client.query(pipeline);
   });

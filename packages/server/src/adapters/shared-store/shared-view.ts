@@ -26,7 +26,7 @@ const POLL_MS = 500;
  */
 const REST_AFTER_MS = 60_000;
 /** A resting store asks again for a while after this time, also to remove what has expired. */
-const REST_MS_MAX = 3_600_000;
+export const REST_MS_MAX = 3_600_000;
 /** The other nodes of the store report how far it is with each ping. Without that, it does not rest. */
 const REPORTED_MS = 5_000;
 /**

@@ -9,6 +9,7 @@ import {
 } from '@meridian/core/cluster/cluster-identity';
 import type { KnownLayout } from '@meridian/core/cluster/definitions/known-layout';
 import { ORIGIN_IDS_MAX } from '@meridian/core/protocol/messages';
+import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { CLUSTER_ID_NOTE, type Store } from '../../ports/store.ts';
 import type { ConnectionRefusal } from '../../ports/transport.ts';
@@ -16,6 +17,8 @@ import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 import type { Refusals } from './refusals.ts';
 
+/** How long the report of another cluster's use outlasts the last sign of it, so that monitoring sees it. */
+const FOREIGN_USE_MS = 300_000;
 /** The note with the name of the store's cluster. Stores of release 0.2.0 lack it, and releases before 0.9.0 overwrite it at each start. */
 export const CLUSTER_NOTE = 'cluster';
 const FORMER_NAMES_NOTE = 'former-cluster-names';
@@ -29,6 +32,7 @@ interface Parts {
   readonly isNeverBootstrapped: () => boolean;
   /** Whether a store takes the file's cluster name if all others are blank, as it does in releases before 0.9.0. */
   readonly blanksConfirmRename: boolean;
+  readonly clock: Clock;
   readonly log: Log;
 }
 
@@ -47,8 +51,9 @@ export class Membership {
   #hasMetWitness = false;
   #isSaving = false;
   #wasNameStored = false;
-  /** The report that another cluster has used this node's database. It stays until the node restarts. */
+  /** The report that another cluster has used this node's database. */
   #foreignUse: string | undefined;
+  #foreignUseAtMs = 0;
   #announced = '';
   #onConfirmed: () => Promise<void> = () => Promise.resolve();
 
@@ -179,15 +184,21 @@ export class Membership {
     return this.#foreignUse ? [...rejections, this.#foreignUse] : rejections;
   }
 
-  /** A node of another cluster cannot connect to this one. If it shares the database, only the name that it stores there reveals it. */
+  /**
+   * If a node of another cluster has got past the database's check, only the name that it stores there reveals it. `#save` restores the
+   * name, and that node replaces it again for as long as it runs.
+   */
   #checkStoredName(): void {
-    const { store, nameInFile, log } = this.#parts;
-    if (!store.shared || this.#foreignUse || this.#isBlank || this.hasOtherName) return;
+    const { store, nameInFile, clock, log } = this.#parts;
+    if (!store.shared || this.#isBlank || this.hasOtherName) return;
+    if (clock.monotonicMs() - this.#foreignUseAtMs >= FOREIGN_USE_MS) this.#foreignUse = undefined;
     const stored = store.note(CLUSTER_NOTE) ?? nameInFile;
     this.#wasNameStored ||= stored === nameInFile;
     // A database that was rolled back may have a former name.
     if (!this.#wasNameStored || stored === nameInFile || this.#identity.formerNames.includes(stored)) return;
-    this.#foreignUse = `a node of the cluster ${stored} has used this database of ${nameInFile}; give each cluster its own database, check the data, and restart this node`;
+    this.#foreignUseAtMs = clock.monotonicMs();
+    if (this.#foreignUse) return;
+    this.#foreignUse = `a node of the cluster ${stored} has used this database of ${nameInFile} in the last five minutes; give each cluster its own database, and check the data`;
     log.error({ cluster: stored }, this.#foreignUse);
   }
 
@@ -247,7 +258,7 @@ export class Membership {
     if (id !== null && store.note(CLUSTER_ID_NOTE) === undefined) notes.set(CLUSTER_ID_NOTE, id);
     if (formerNames.some((former) => !stored.includes(former))) notes.set(FORMER_NAMES_NOTE, formerNames.join(' '));
     // Another node of a shared store may have renamed it, which this one must not undo.
-    const isOutdated = stored.includes(name) && !notes.has(FORMER_NAMES_NOTE);
+    const isOutdated = this.hasOtherName && stored.includes(name) && !notes.has(FORMER_NAMES_NOTE);
     if (store.note(CLUSTER_NOTE) !== name && !isOutdated) notes.set(CLUSTER_NOTE, name);
     if (notes.size === 0 || this.#isSaving) return;
     this.#isSaving = true;

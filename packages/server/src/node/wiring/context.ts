@@ -153,6 +153,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       layout: catalog.layout,
       isNeverBootstrapped: () => bootstrap.isNeverBootstrapped,
       blanksConfirmRename: options.emptyNodesWaitFromMs === undefined,
+      clock,
       log,
     }),
     links,

@@ -1,0 +1,162 @@
+// Nodes of different clusters cannot connect to each other, so each running node keeps a row in its database. An advisory lock would not
+// work behind a pooler, and would end when an idle node disconnects. The rows are in `notes`, where earlier releases ignore them.
+
+import type { Clock } from '../../ports/clock.ts';
+import { StoreOpenError } from '../../ports/store.ts';
+import { REST_MS_MAX } from '../shared-store/shared-view.ts';
+import type { Connections } from './connections.ts';
+import { bind } from './pipeline.ts';
+import { type PostgresReads, rowsOf } from './reads.ts';
+import { GOODBYE_MS, placeOf } from './settings.ts';
+import { named, type Statement } from './statement.ts';
+
+/** How often a node that is not idle checks that its row exists. */
+const CHECK_MS = 1_000;
+/** How long running nodes get to restore their deleted rows. */
+const RESTORE_MS = 4 * CHECK_MS;
+const AFTER_FAILURE_MS = 10_000;
+const RENEW_MS = 600_000;
+/** An idle node renews its row only when it wakes. The rest allows for clock skew. */
+const VALID_MS = REST_MS_MAX + 3 * RENEW_MS;
+const ALL_ROWS = "tag LIKE 'node:%'";
+/** A lost row is restored anyway, and waiting for a stopped standby would block a read connection. */
+const WITHOUT_WAIT = named('without_wait', "SELECT set_config('synchronous_commit', 'off', true)");
+
+export interface DatabaseUser {
+  readonly cluster: string;
+  readonly node: string;
+  /** Identifies the node's configuration, apart from the cluster name. */
+  readonly fingerprint: string;
+  /** Those of all nodes of this store in its cluster file. */
+  readonly clusterFingerprints: readonly string[];
+  /** Whether a store with these notes has recorded the node's cluster name. No other cluster can then keep it out. */
+  owns(notes: ReadonlyMap<string, string>): boolean;
+}
+
+interface Entry extends Pick<DatabaseUser, 'cluster' | 'node' | 'fingerprint'> {
+  /** Differs in a copy of the database. */
+  readonly database: string;
+  readonly atMs: number;
+}
+
+interface Parts {
+  readonly connections: Connections;
+  readonly reads: PostgresReads;
+  readonly clock: Clock;
+}
+
+function statementsFor(schema: string) {
+  const table = `"${schema}".notes`;
+  return {
+    all: named('all_nodes', `SELECT notes FROM ${table} WHERE ${ALL_ROWS}`),
+    find: named('find_node', `SELECT 1 FROM ${table} WHERE tag = $1 AND notes = $2`),
+    save: named(
+      'save_node',
+      `INSERT INTO ${table} (tag, notes) VALUES ($1, $2) ON CONFLICT (tag) DO UPDATE SET notes = excluded.notes`,
+    ),
+    remove: named('remove_node', `DELETE FROM ${table} WHERE tag = $1`),
+  };
+}
+
+export class Presence {
+  readonly #parts: Parts;
+  readonly #user: DatabaseUser;
+  readonly #sql: ReturnType<typeof statementsFor>;
+  #dueAtMs = Number.NEGATIVE_INFINITY;
+  #running: Promise<void> | undefined;
+
+  constructor(parts: Parts, user: DatabaseUser) {
+    this.#parts = parts;
+    this.#user = user;
+    this.#sql = statementsFor(parts.connections.settings.schema);
+  }
+
+  /**
+   * Rows also remain after a crash, and in copies of the database. Those that may be such leftovers are deleted, to see if they return.
+   * @throws StoreOpenError IN_USE if a node of another cluster runs on this database
+   */
+  async rejectOtherClusters(): Promise<void> {
+    const entries = await this.#ofOtherClusters();
+    if (entries.length === 0) return;
+    const { clock, connections } = this.#parts;
+    const idle = entries.find((entry) => this.#mayBeIdle(entry));
+    if (idle) {
+      const sql = `DELETE FROM ${connections.settings.schema}.notes WHERE ${ALL_ROWS}`;
+      throw this.#inUse(idle, `If that node has crashed, or this database is a copy, run: ${sql}`);
+    }
+    for (const entry of entries) await this.#write(this.#sql.remove, tagOf(entry));
+    await new Promise<void>((resolve) => clock.timer(RESTORE_MS, resolve));
+    const [running] = await this.#ofOtherClusters();
+    if (running) throw this.#inUse(running, 'To rename a cluster, stop all its nodes first');
+  }
+
+  /** Never rejects. */
+  renewIfDue(): Promise<void> | undefined {
+    const { clock } = this.#parts;
+    if (clock.monotonicMs() < this.#dueAtMs) return undefined;
+    this.#running ??= this.#renew()
+      .then(
+        () => CHECK_MS,
+        () => AFTER_FAILURE_MS,
+      )
+      .then((pauseMs) => {
+        this.#dueAtMs = clock.monotonicMs() + pauseMs;
+        this.#running = undefined;
+      });
+    return this.#running;
+  }
+
+  /** If the database does not respond in time, the row remains, as after a crash. */
+  leave(): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#parts.clock.timer(GOODBYE_MS / 2, resolve);
+      void Promise.resolve(this.#running)
+        .then(() => this.#write(this.#sql.remove, tagOf(this.#user)))
+        .then(cancel, cancel)
+        .then(resolve);
+    });
+  }
+
+  async #renew(): Promise<void> {
+    const { cluster, node, fingerprint } = this.#user;
+    const atMs = RENEW_MS * Math.floor(this.#parts.clock.wallMs() / RENEW_MS);
+    const entry: Entry = { cluster, node, fingerprint, database: this.#database, atMs };
+    const values = [tagOf(entry), JSON.stringify(entry)];
+    const found = await this.#parts.reads.run(this.#sql.find, ...values);
+    if (found.length === 0) await this.#write(this.#sql.save, ...values);
+  }
+
+  get #database(): string {
+    const { settings, system = '' } = this.#parts.connections;
+    return `${system} ${placeOf(settings)} ${settings.schema}`;
+  }
+
+  /** An idle node would not restore its row. The nodes of this cluster file are exempt, so that a rename works after a crash. */
+  #mayBeIdle({ fingerprint, database, atMs }: Entry): boolean {
+    if (database !== this.#database || this.#user.clusterFingerprints.includes(fingerprint)) return false;
+    return this.#parts.clock.wallMs() - atMs < VALID_MS;
+  }
+
+  async #ofOtherClusters(): Promise<readonly Entry[]> {
+    const rows = await this.#parts.reads.run(this.#sql.all);
+    return rows
+      .map(([text]) => JSON.parse(String(text)) as Entry)
+      .filter(({ cluster }) => cluster !== this.#user.cluster);
+  }
+
+  #write(statement: Statement, ...values: readonly string[]): Promise<unknown> {
+    return this.#parts.connections.borrow((one) => rowsOf(one, bind(WITHOUT_WAIT), bind(statement, ...values)));
+  }
+
+  #inUse({ cluster, node }: Entry, otherwise: string): StoreOpenError {
+    const place = placeOf(this.#parts.connections.settings);
+    return new StoreOpenError(
+      'IN_USE',
+      `the database ${place} is in use by node ${node} of the cluster ${cluster}: give ${this.#user.cluster} its own database or schema. ${otherwise}`,
+    );
+  }
+}
+
+function tagOf({ cluster, node }: Pick<Entry, 'cluster' | 'node'>): string {
+  return `node:${cluster}:${node}`;
+}

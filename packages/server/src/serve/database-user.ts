@@ -1,0 +1,26 @@
+import type { DatabaseUser } from '../adapters/postgres/presence.ts';
+import { deriveKey } from '../adapters/system/derive-key.ts';
+import type { ClusterFile, ClusterNode } from '../config/cluster-file.ts';
+import { CLUSTER_NOTE } from '../node/cluster/membership.ts';
+
+const FINGERPRINT_BYTES = 8;
+
+/** A renamed cluster keeps its secret and its peer addresses, while another cluster has its own. */
+export function databaseUser(
+  file: ClusterFile,
+  node: ClusterNode,
+  secrets: readonly [Uint8Array, ...Uint8Array[]],
+): DatabaseUser {
+  const sharing = file.regions.flatMap(({ nodes }) => nodes).filter(({ storeName }) => storeName === node.storeName);
+  return {
+    cluster: file.cluster,
+    node: node.name,
+    fingerprint: fingerprintOf(node, secrets[0]),
+    clusterFingerprints: sharing.flatMap((one) => secrets.map((secret) => fingerprintOf(one, secret))),
+    owns: (notes) => notes.get(CLUSTER_NOTE) === file.cluster,
+  };
+}
+
+function fingerprintOf({ peer }: ClusterNode, secret: Uint8Array): string {
+  return Buffer.from(deriveKey(secret, `database user ${peer}`)).toString('hex', 0, FINGERPRINT_BYTES);
+}
