@@ -8,7 +8,7 @@ import {
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { ensureWhole, onBothEngines, rename, restartOn, stopAll, withData } from './mistakes.testing.ts';
+import { ensureWhole, healthOf, onBothEngines, rename, restartOn, stopAll, withData } from './mistakes.testing.ts';
 import { LOCKS } from './staging.testing.ts';
 
 const idAt = (cluster: TestCluster, node: string) => cluster.member(node).disk.durableNote('cluster-id');
@@ -151,5 +151,14 @@ export function newNodesStartApart(): Promise<void> {
       ok(idAt(cluster, node) && idAt(cluster, node) === idAt(cluster, 'us-1'));
       for (const key of nodes) deepStrictEqual(await cluster.get(node, key), ['early']);
     }
+  });
+}
+
+/** No client writes, and no other store could verify the database. */
+export function nodesOfOnlyDatabaseRestartTogether(): Promise<void> {
+  return withData({ us: { sharing: 2 } }, async (cluster) => {
+    stopAll(cluster);
+    await cluster.startAll();
+    for (const node of ['us-1', 'us-2']) equal((await healthOf(cluster, node)).state, 'serving');
   });
 }

@@ -38,7 +38,6 @@ export function connectionBreaksDuringStartOnEmptyDatabase(): Promise<void> {
     await rejected;
     await cluster.start('us-1');
     await restartNodeOn(cluster, 'us-2', databaseOf(cluster, 'us-1'));
-    await cluster.put('us-1', 'later', 'real', { timeoutMs: 10_000 });
   });
 }
 

@@ -16,6 +16,7 @@ type Dependencies = Pick<
   NodeContext,
   | 'appliedSequences'
   | 'bootstrap'
+  | 'catalog'
   | 'clock'
   | 'incompleteStores'
   | 'localStore'
@@ -114,6 +115,15 @@ export class StoreIdentity {
     this.#tickCount += 1;
     this.#noteHeld();
     if (this.#tickCount % TICKS_PER_FILE_NOTE === 1) this.#noteFile();
+    if (this.#gate.isHeld && this.#gate.isReady && this.#waitsInVain) this.#renewUnasked();
+  }
+
+  /** Nodes of one database greet each other only once they are verified. If they start together, only another store can do that. */
+  get #waitsInVain(): boolean {
+    const { peers, catalog, clock } = this.#context;
+    const isSilent = ({ isUp, upAtMs }: Peer): boolean => isUp && clock.monotonicMs() - upAtMs >= FIRST_GREETING_MS;
+    if (this.#mustRenew || this.#isStopped || peers.isAnyGreeted || !peers.sharingStore().some(isSilent)) return false;
+    return peers.otherStores().every(([name]) => catalog.layout.isWithout(name));
   }
 
   /** Whether this node has exchanged handshakes with all peers, or has waited for them long enough. */
