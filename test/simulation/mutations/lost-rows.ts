@@ -98,6 +98,11 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/repair/compare-stores.ts`, find: 'unchecked.length > 0', replacement: 'false' }],
     foundBy: scenario('lost-rows', 'bootstrapEndsWithoutWitness'),
   },
+  'expired-value-taken-for-lost': {
+    rule: 'a value that expired while a retired store extended it is no lost row',
+    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: 'retired.length === 0', replacement: 'true' }],
+    foundBy: scenario('lost-rows', 'retiredStoreExtendsRemovedValue'),
+  },
   'outdated-store-reports-peer': {
     rule: 'a store reports a peer only once it has caught up with it',
     edits: [

@@ -275,6 +275,38 @@ export function bootstrapEndsWithoutWitness(): Promise<void> {
   );
 }
 
+/** A retired store extends a TTL. One peer has removed the value by the time it returns, and the other has not. */
+export function retiredStoreExtendsRemovedValue(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      cluster.simulated.removeEveryMs = 600_000;
+      await loseRows(cluster, 'us-1', () => false);
+      const { keyValues } = cluster.node('ap-1').service;
+      await keyValues.put(
+        'default',
+        'k',
+        { body: Buffer.from('one'), contentType: 'text/plain', ttlSeconds: 3 },
+        undefined,
+        optionsOf(),
+      );
+      await cluster.time.sleep(1_000);
+      for (const node of ['us-1', 'eu-1']) cluster.split('ap-1', node);
+      await keyValues.edit('default', 'k', { kind: 'touch', ttlMs: 600_000 }, optionsOf());
+      await cluster.settle();
+      await cluster.node('us-1').service.layout.retire('ap-1', optionsOf());
+      await cluster.settle();
+      cluster.passes = (from, _to, message) => from === 'ap-1' || !carries(message, DIGESTS);
+      cluster.heal();
+      await cluster.time.sleep(COMPARED_MS);
+      cluster.passes = () => true;
+      await compareAt(cluster, 'us-1', 'ap-1');
+      expectIncomplete(cluster, []);
+    },
+    withQuickRemoval,
+  );
+}
+
 /** A store was retired, and has not heard of that. Its old value says nothing against its peers. */
 export function retiredStoreReportsNobody(): Promise<void> {
   return onCluster(

@@ -124,8 +124,8 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     share: 0,
     faultsMs: 16_000,
     restMs: 3_000,
-    // The other stores must stay current, and keep their keys.
-    excludes: ['lost-disks', 'retirements', 'layout-changes', 'namespace-moves'],
+    // The other stores must stay current, and keep their keys. A watcher of the incomplete store misses the lost ones.
+    excludes: ['lost-disks', 'retirements', 'layout-changes', 'namespace-moves', 'watch-all'],
   },
   'watch-all': {
     about: 'two watchers of the namespaces of the other workloads',

@@ -3,7 +3,7 @@ import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { descends, meet } from '@meridian/core/record/causality/version-vector';
-import { decodeVector } from '@meridian/core/record/codec/record-codec';
+import { decodeRecord, decodeVector } from '@meridian/core/record/codec/record-codec';
 import { deadFromMs, isReadable } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
 import type { Absence, AbsentRecords } from '../eventual/absent-records.ts';
@@ -75,15 +75,32 @@ export class MissingRows {
   }
 
   async #removeDeleted({ storeName }: Peer, { keys, claims }: Absence): Promise<ReadonlySet<RecordKey>> {
-    const { bootstrap, catalog, missedDeletes } = this.#context;
+    const { bootstrap, catalog, localStore, missedDeletes } = this.#context;
     if (!bootstrap.isBootstrapped()) return this.#absentRecords.remove(keys, claims);
+    const found = await localStore.readAllBytes(keys);
     // No tombstone reaches a row that an earlier layout has left here.
-    const leftovers = await this.#absentRecords.remove(
-      keys.filter((key) => !catalog.isHeldHere(key)),
-      claims,
-    );
+    const isExempt = (key: RecordKey, at: number): boolean =>
+      !catalog.isHeldHere(key) || this.#mayHaveExpired(found[at]);
+    const exempt = await this.#absentRecords.remove(keys.filter(isExempt), claims);
     const outdated = await this.#absentRecords.remove(keys, meet(claims, missedDeletes.upTo(storeName)));
-    return new Set([...leftovers, ...outdated]);
+    return new Set([...exempt, ...outdated]);
+  }
+
+  /**
+   * Whether a retired store may have extended this value's TTL. Nobody waited for that store, so the peer may have removed the value as
+   * expired just before the extension arrived here. That concerns only values from before the retirement.
+   */
+  #mayHaveExpired(bytes: Uint8Array | undefined): boolean {
+    const retired = this.#context.catalog.layout.latest?.retired ?? [];
+    if (retired.length === 0 || !bytes || isRegisterBytes(bytes) || !isReadable(bytes)) return false;
+    const { vector, siblings, changes: table } = decodeRecord(bytes);
+    const changes = table?.ofKey ?? [];
+    const writers = new Set([...vector.keys()].map(storeNameOf));
+    const hasEntryBefore = (ms: number): boolean => [...siblings, ...changes].some(({ timeMs }) => timeMs <= ms);
+    return (
+      changes.some((change) => change.kind === 'ttl' && !change.isImplied) &&
+      retired.some(({ store, retiredAtMs }) => writers.has(store) && hasEntryBefore(retiredAtMs))
+    );
   }
 
   /** The local records that the peer lacks although it has merged all their writes. */
