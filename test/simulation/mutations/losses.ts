@@ -67,6 +67,11 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: 'peers.returning(name)', replacement: 'undefined' }],
     foundBy: scenario('retirement', 'retiredStoreHasLastCopyOfChosenValue'),
   },
+  'restart-doubles-bootstrap': {
+    rule: 'a new disk that has read all stores claims all surviving writes of its lost disk',
+    edits: [{ file: `${NODE}/store/bootstrap/bootstrap.ts`, find: '(hasReadAll ?', replacement: '(false ?' }],
+    foundBy: scenario('lost-disk', 'newDiskRestartsInBootstrap'),
+  },
   'record-of-retired-kept': {
     rule: 'a new disk keeps no deleted record that it has copied from a retired store',
     edits: [{ file: `${NODE}/gc/gc.ts`, find: ' || mayHaveCopiedDeleted', replacement: '' }],

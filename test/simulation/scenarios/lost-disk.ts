@@ -4,6 +4,7 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+import { withoutStream } from './staging.testing.ts';
 
 const [LOST, WITNESS, RIVAL] = ['us-1', 'eu-1', 'ap-1'];
 const LOCKS = { in: 'locks', level: 'strong' } as const;
@@ -41,5 +42,26 @@ function fillFromRivalFirst(laterMs: number): Promise<void> {
     cluster.passes = () => true;
     await cluster.settle();
     deepStrictEqual(await cluster.get(RIVAL, 'key', LOCKS), ['chosen']);
+  });
+}
+
+/** A new disk restarts after it has read the only peer with the last write of the lost disk. One bootstrap must be enough. */
+export function newDiskRestartsInBootstrap(): Promise<void> {
+  return onCluster(THREE_REGIONS, async (cluster) => {
+    cluster.passes = withoutStream(LOST, RIVAL);
+    await cluster.put(LOST, 'last', 'one', { level: 'quorum' });
+    cluster.wipe(LOST);
+    cluster.passes = withoutStream(RIVAL, LOST);
+    await cluster.start(LOST);
+    await cluster.time.sleep(2_000);
+    cluster.crash(LOST);
+    cluster.passes = () => true;
+    await cluster.start(LOST);
+    await cluster.settle();
+    deepStrictEqual(await cluster.get(LOST, 'last'), ['one']);
+    deepStrictEqual(
+      cluster.simulated.log.filter((line) => line.includes('is filled again')),
+      [],
+    );
   });
 }

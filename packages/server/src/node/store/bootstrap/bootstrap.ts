@@ -3,7 +3,7 @@ import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
 import { memberSince } from '@meridian/core/cluster/placement/layout';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 import type { ToldRollback } from '@meridian/core/protocol/extra-fields';
-import type { VersionVector } from '@meridian/core/record/causality/version-vector';
+import { join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Random } from '../../../ports/random.ts';
@@ -211,10 +211,17 @@ export class Bootstrap {
   /**
    * Takes over the peers' claims about stores that no longer exist. Such stores send no stream that would raise this store's claims, but
    * the bootstrap has copied their writes from the peers.
+   *
+   * A restart forgets the claims of the peers that were read before it. If all stores were read, every surviving write of this store's former
+   * ids is here, so their present claims about those count too. Otherwise a second bootstrap would follow immediately.
    */
-  async #inheritClaims(count: number): Promise<void> {
+  async #inheritClaims(count: number, hasReadAll: boolean): Promise<void> {
+    const own = storeNameOf(this.#parts.store.id);
+    const ownWrites = [...(hasReadAll ? this.#parts.peers.all() : [])]
+      .filter((peer) => this.#parts.peers.isLive(peer) && peer.isBootstrapped)
+      .map(({ applied }): VersionVector => new Map([...applied].filter(([id]) => storeNameOf(id) === own)));
     const living = new Set([this.#parts.store.id, ...[...this.#parts.peers.all()].map(({ storeId }) => storeId)]);
-    const gone = [...this.#parts.inheritedClaims()].filter(([store]) => !living.has(store));
+    const gone = [...ownWrites.reduce(join, this.#parts.inheritedClaims())].filter(([store]) => !living.has(store));
     if (gone.length === 0) return;
     await changePositions(this.#parts.store, (view) =>
       (count === this.count ? gone : []).map(([store, sequence]) => {
@@ -298,7 +305,7 @@ export class Bootstrap {
     this.skipped.reset(unread.length > 0 && this.#replacesLostDisk ? unread : []);
     this.isEnding = true;
     try {
-      await this.#end(this.count, note, sources.size);
+      await this.#end(this.count, note, sources.size, unread.length === 0 && incompleteSources.length === 0);
     } finally {
       this.isEnding = false;
     }
@@ -342,9 +349,9 @@ export class Bootstrap {
   }
 
   /** Runs the last steps of a bootstrap, and then records on disk that the store is bootstrapped, unless a newer bootstrap has begun meanwhile. */
-  async #end(count: number, note: string | undefined, sources: number): Promise<void> {
+  async #end(count: number, note: string | undefined, sources: number, hasReadAll: boolean): Promise<void> {
     await this.#parts.noteLosses();
-    await this.#inheritClaims(count);
+    await this.#inheritClaims(count, hasReadAll);
     await this.#parts.removeAbsent(note !== undefined, (stores) => this.mayLack(stores));
     if (count !== this.count) return;
     const layout = this.#followsRunning ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
