@@ -22,6 +22,7 @@ import { isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
+import { inParallel } from '../runtime/timing.ts';
 import type { ComparisonService, SyncAnswer } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
@@ -307,6 +308,8 @@ export class StoreComparison implements ComparisonService {
 
 /** The timeout of each call that `compareInBootstrap` makes. */
 const BEFORE_BOOTSTRAP_END_MS = 10_000;
+/** These comparisons mostly wait for round trips, and the store cannot vote until all have ended. */
+const PEERS_AT_ONCE = 8;
 
 /**
  * Keeps deleted keys from coming back when a store that already had data is bootstrapped again. Its old data may include records that the
@@ -320,12 +323,12 @@ export async function compareInBootstrap(
   const { appliedSequences, missedDeletes, peers } = context;
   const unchecked: StoreName[] = [];
   const options = { requestId: 'fill', level: 'eventual', timeoutMs: BEFORE_BOOTSTRAP_END_MS } as const;
-  for (const [store] of peers.otherStores()) {
+  await inParallel(peers.otherStores(), PEERS_AT_ONCE, async ([store]) => {
     const peer = peers.ofStore(store);
     const isChecked =
       peer?.isBootstrapped && peers.isLive(peer) && (await comparison.compareEventualWith(store, options));
     if (!isChecked) unchecked.push(store);
-  }
+  });
   if (unchecked.length > 0) await missedDeletes.add(unchecked, appliedSequences.allClaims());
 }
 
