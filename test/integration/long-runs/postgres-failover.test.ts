@@ -2,6 +2,7 @@
 
 import type { StoreName } from '@meridian/core/base/ids';
 import { openPostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
+import { GONE_MS } from '@meridian/server/adapters/postgres/timelines';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import type { Timeline } from '@meridian/server/ports/store';
@@ -73,6 +74,38 @@ describe('a URL with several hosts', () => {
     await expect(read(database, 'key')).rejects.toThrow('former primary');
     await second.startAgain();
     expect(await read(database, 'key')).toBe('new');
+  });
+
+  it.each([true, false])(
+    'can return from a stopped promoted server unless it has written there (%s)',
+    async (writes) => {
+      let skippedMs = 0;
+      const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
+      const database = await open([first, second], '', { retryMs: 500, clock });
+      await put(database, 'key', 'old');
+      await expect.poll(() => second.query('SELECT FROM meridian.records')).toHaveLength(1);
+      await promote();
+      database.followTimeline((await open([second])).timeline as Timeline);
+      if (writes) await put(database, 'key', 'new');
+      await second.stop();
+      for (skippedMs of [0, GONE_MS])
+        await expect.poll(() => read(database, 'key').catch(String)).toMatch('former primary');
+      database.unusedTimeline?.abandon();
+      expect(await read(database, 'key').catch(() => database.rejection)).toMatch(writes ? 'was promoted' : /^old$/);
+    },
+  );
+
+  it('skips a promoted server that lacks a write and cannot commit', async () => {
+    const database = await open([first, second], '', { retryMs: 500 });
+    await expect.poll(() => second.query('SELECT version FROM meridian.turns')).toHaveLength(1);
+    await second.query("ALTER SYSTEM SET synchronous_standby_names = '*'");
+    await second.query('SELECT pg_reload_conf()');
+    await promote();
+    await put(database, 'key', 'real');
+    await first.stop();
+    await expect.poll(() => read(database, 'key').catch(String)).toMatch('lacks writes');
+    await first.startAgain();
+    expect(await read(database, 'key')).toBe('real');
   });
 
   it('skips a primary that lacks the store', async () => {

@@ -7,7 +7,11 @@ export const PROMOTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'timeline-not-told-before-write': {
     rule: 'the other nodes of a store leave the former primary before a node writes to the new one',
     edits: [
-      { file: `${NODE}/store/shared-store-nodes.ts`, find: 'followTimelineIn(context, request);', replacement: '' },
+      {
+        file: `${NODE}/store/shared-store-nodes.ts`,
+        find: 'followTimelineIn(context, from, request);',
+        replacement: '',
+      },
     ],
     foundBy: scenario('promotions', 'readerLeavesFormerPrimary'),
   },

@@ -241,6 +241,8 @@ export interface Shared {
   readonly timeline: Timeline | undefined;
   /** Another node of the store has seen this timeline. No later read or write uses a server that it has replaced. */
   followTimeline(timeline: Timeline): void;
+  /** Set while this process could return from a timeline to the previous primary, and after it has returned. */
+  readonly unusedTimeline?: UnusedTimeline | undefined;
   /** The weaknesses that the last inspection of the database has found. */
   readonly warnings: readonly DatabaseWarning[];
 }
@@ -252,6 +254,16 @@ export interface Timeline {
   readonly number: number;
   /** When its primary was first seen, by that server's clock. */
   readonly seenAtMs: number;
+}
+
+/** A timeline whose primary is gone, while the previous primary responds and has every transaction that this process knows of. */
+export interface UnusedTimeline {
+  readonly timeline: Timeline;
+  /** The monotonic times of this process's first connection to the database, and of its first knowledge of the timeline. */
+  readonly connectedAtMs: number;
+  readonly learnedAtMs: number;
+  /** Returns to the previous primary, unless that is done. Call it only if no node of the store has used the timeline. */
+  abandon(): void;
 }
 
 export interface DatabaseWarning {

@@ -1,9 +1,11 @@
+import type { StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parsePostgresUrl } from '../../config/postgres-url.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { Connections } from './connections.ts';
 import { newCounters } from './metrics.ts';
 import { ScriptedServer } from './scripted-server.testing.ts';
+import { GONE_MS } from './timelines.ts';
 
 /** Without a sequence, the host lacks the store. */
 type Host = readonly [system: string, timeline: number, sequence?: number];
@@ -58,4 +60,63 @@ it('follows its address to another installation only if that has data', async ()
   await expect(chosen()).rejects.toThrow('has no data of this store');
   primary(['b', 1, 9], server);
   expect(await chosen()).toBe(0);
+});
+
+const ref = (version: number) => ({ id: 'us.a' as StoreId, version, transaction: 'known' });
+
+it.each([
+  ['is followed if it can commit', [], 1],
+  ['is skipped while it waits for a synchronous standby', [[1]], 0],
+])('a promoted server that lacks a write %s', async (_what, cannotCommit, host) => {
+  const promoted = primary(['a', 2, 9])
+    .on('pg_is_in_recovery', [['t']], [])
+    .on('pg_stat_replication', cannotCommit);
+  promoted.on('version, writer', ([version]) => (version === '5' ? [[5, 'known']] : []));
+  const { connections, chosen } = await connectTo([primary(['a', 1, 9]), promoted]);
+  await chosen();
+  connections.timelines.see(ref(5));
+  connections.confirmsLossOf(ref(6));
+  expect(await chosen()).toBe(host);
+});
+
+describe('a promoted server that is gone', () => {
+  /** `writer` names the transaction that the previous primary has in place of the latest. */
+  async function afterPromotion(writer: string) {
+    const promoted = primary(['a', 2, 9]).on('pg_is_in_recovery', [['t']]);
+    const node = await connectTo([primary(['a', 1, 9]).on('version, writer', [[5, writer]]), promoted]);
+    const { timelines } = node.connections;
+    await node.chosen();
+    timelines.see(ref(5));
+    node.connections.followTimeline({ system: 'a', number: 2, seenAtMs: 0 });
+    for (const nowMs of [0, GONE_MS]) {
+      expect(timelines.unused).toBeUndefined();
+      node.clock.nowMs = nowMs;
+      await expect(node.chosen()).rejects.toThrow('former primary');
+    }
+    return { ...node, timelines, promoted };
+  }
+
+  it('is awaited if the previous primary lacks a transaction', async () => {
+    const { timelines, connections } = await afterPromotion('other');
+    expect(timelines.unused).toBeUndefined();
+    expect(connections.rejection).toMatch(/a standby was promoted.*stop all nodes/);
+  });
+
+  it('cannot be abandoned once it is back', async () => {
+    const { timelines, promoted, chosen } = await afterPromotion('known');
+    promoted.on('pg_is_in_recovery', []);
+    expect(await chosen()).toBe(1);
+    expect(timelines.unused).toBeUndefined();
+  });
+
+  it.each([
+    ['other', 0],
+    ['known', 1],
+  ])('is followed again after a return only if it has the next write (%s)', async (writer, host) => {
+    const { timelines, promoted, chosen } = await afterPromotion('known');
+    timelines.unused?.abandon();
+    timelines.see(ref(6));
+    promoted.on('pg_is_in_recovery', []).on('version, writer', [[6, writer]]);
+    expect(await chosen()).toBe(host);
+  });
 });

@@ -2,12 +2,14 @@ import { type Client, type ClientConfig, Pool, type PoolClient } from 'pg';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Timeline, TransactionRef } from '../../ports/store.ts';
+import { EMPTY_DATABASE } from '../shared-store/shared-database.ts';
 import { clientClass } from './channel-binding.ts';
 import { clientConfig } from './client-config.ts';
 import { failureOf, PostgresFailure } from './failures.ts';
 import { findPrimary, type Primary } from './find-primary.ts';
 import type { PostgresCounters } from './metrics.ts';
 import type { BoundStatement } from './pipeline.ts';
+import { formerPrimary, mistakenPromotion, type Rejection } from './rejections.ts';
 import { identityOf, isNewer, isSameTimeline, type ServerIdentity } from './server-identity.ts';
 import { ensurePrimary, refuseReadOnly, setUpSession } from './session-settings.ts';
 import {
@@ -19,12 +21,15 @@ import {
   POOL_IDLE_MS,
   type PostgresSettings,
 } from './settings.ts';
-import { CONTENT, contentOf } from './store-content.ts';
+import { CONTENT, contentOf, hasTransaction } from './store-content.ts';
+import { Timelines } from './timelines.ts';
 
 /** One loss makes at most one transaction per node of the store go missing. */
 const MISSING_KEPT = 256;
 /** Each look opens a connection to every other host. */
 const LOOK_EVERY_MS = 5_000;
+/** Longer than a search of the hosts takes. */
+const REJECTION_MS = 10_000;
 
 export interface Connection {
   readonly client: Client;
@@ -45,6 +50,7 @@ export interface ConnectionsOptions {
  */
 export class Connections {
   readonly settings: PostgresSettings;
+  readonly timelines: Timelines;
   readonly #clock: Clock;
   readonly #counters: PostgresCounters;
   readonly #log: ConnectionsOptions['log'];
@@ -60,7 +66,7 @@ export class Connections {
   #search: Promise<void> | undefined;
   /** The server of the latest connection. */
   #server: ServerIdentity | undefined;
-  #timeline: Timeline | undefined;
+  #rejection: { readonly text: string; readonly untilMs: number } | undefined;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
@@ -71,11 +77,25 @@ export class Connections {
     this.#log = log;
     this.#addresses = addressesOf(settings);
     this.#address = this.#addresses[0] as Address;
+    this.timelines = new Timelines(clock, (server) => {
+      log?.warn(
+        { timeline: server.number },
+        'the promoted database server is gone and took no writes: returning to the previous primary',
+      );
+      this.#server = server;
+      this.#reconnect();
+    });
   }
 
   /** The newest known timeline. The first one has replaced no server, so it is not reported. */
   get timeline(): Timeline | undefined {
-    return this.#timeline?.number === 1 ? undefined : this.#timeline;
+    const { newest } = this.timelines;
+    return newest?.number === 1 ? undefined : newest;
+  }
+
+  /** Why a responding server was recently rejected, for operators. */
+  get rejection(): string | undefined {
+    return this.#rejection && this.#clock.monotonicMs() < this.#rejection.untilMs ? this.#rejection.text : undefined;
   }
 
   /** The system identifier of the server in use. */
@@ -84,8 +104,8 @@ export class Connections {
   }
 
   followTimeline(timeline: Timeline): void {
-    if (!this.#isReplaced(this.#server, timeline) || !isNewer(timeline, this.#timeline)) return;
-    this.#timeline = timeline;
+    if (!this.#isReplaced(this.#server, timeline) || !isNewer(timeline, this.timelines.newest)) return;
+    this.timelines.follow(timeline);
     this.#reconnect();
   }
 
@@ -95,7 +115,7 @@ export class Connections {
     if (!this.#server || nowMs - this.#lookedAtMs < LOOK_EVERY_MS) return;
     this.#lookedAtMs = nowMs;
     for (const address of this.#addresses.filter((one) => one !== this.#address))
-      this.#probe(address).then(
+      this.#probe(address, false).then(
         ({ identity, content }) => identity && content !== CONTENT.none && this.followTimeline(identity),
         () => undefined,
       );
@@ -105,10 +125,12 @@ export class Connections {
    * Call this if the server lacks a transaction. Returns true if all connections were opened after that was first noticed. Otherwise they
    * are dropped, because they may lead to a former primary, and the caller must look again.
    */
-  confirmsLossOf({ transaction }: TransactionRef): boolean {
+  confirmsLossOf(ref: TransactionRef): boolean {
+    const { transaction } = ref;
     if (this.#missing.has(transaction)) return true;
     if (this.#missing.size >= MISSING_KEPT) this.#missing.clear();
     this.#missing.add(transaction);
+    this.timelines.missed = ref;
     this.#reconnect();
     return false;
   }
@@ -133,6 +155,7 @@ export class Connections {
     try {
       const result = await use(this.#pooled.get(client) as Connection);
       client.release();
+      this.timelines.onReached();
       return result;
     } catch (error) {
       const failure = this.onFailure(client, error);
@@ -224,7 +247,7 @@ export class Connections {
 
   async #admit(client: Client, settings: PostgresSettings): Promise<Connection> {
     const local = await setUpSession(client, settings);
-    const server = await this.#identify(client);
+    const server = await this.#identify(client, true);
     // The pool opens connections for queued reads by itself, without a search.
     if (!this.#open.has(client) || (this.#needsSearch && this.#addressState === 'unknown'))
       throw new PostgresFailure('lost', 'the primary has changed');
@@ -237,25 +260,43 @@ export class Connections {
         this.#dropAll(client);
       }
       this.#server = server;
-      // The first sighting stays, because it is nearest to the promotion.
-      if (!isSameTimeline(server, this.#timeline)) this.#timeline = server;
+      this.timelines.follow(server);
+      this.timelines.onReached();
     }
     return { client, local };
   }
 
   /** @throws PostgresFailure if this primary must not be used */
-  async #identify(client: Client): Promise<ServerIdentity | undefined> {
+  async #identify(client: Client, isNeeded: boolean): Promise<ServerIdentity | undefined> {
     if (this.settings.needsWritable) await refuseReadOnly(client);
     const server = await identityOf(client);
-    const isUnrelated = server && this.#server && server.system !== this.#server.system;
-    if (isUnrelated && (await contentOf(client, this.settings.schema)) !== CONTENT.data)
-      throw new PostgresFailure(
-        'lost',
-        'the server is another installation of PostgreSQL, and has no data of this store',
-      );
-    if (!this.#isReplaced(server, this.#timeline)) return server;
-    const timelines = `it is on timeline ${server?.number}, and a standby was promoted to ${this.#timeline?.number}`;
-    throw new PostgresFailure('lost', `the server is a former primary: ${timelines}`);
+    if (!server) return undefined;
+    const rejection = (await this.#lackingData(client, server)) ?? (await this.#replaced(client, server, isNeeded));
+    if (!rejection) return server;
+    if (rejection.problem)
+      this.#rejection = { text: rejection.problem, untilMs: this.#clock.monotonicMs() + REJECTION_MS };
+    throw new PostgresFailure('lost', rejection.reason);
+  }
+
+  async #lackingData(client: Client, server: ServerIdentity): Promise<Rejection | undefined> {
+    const { schema } = this.settings;
+    if (!this.#server || this.#isReplaced(server, this.timelines.newest)) return undefined;
+    if (server.system === this.system) return mistakenPromotion(client, schema, server, this.timelines);
+    if ((await contentOf(client, schema)) === CONTENT.data) return undefined;
+    return {
+      reason: 'the server is another PostgreSQL installation, and has no data of this store',
+      // In a list of hosts, the real primary is probably just down.
+      problem: this.#addresses.length === 1 ? EMPTY_DATABASE : undefined,
+    };
+  }
+
+  /** Must be the last check, because a promotion may become known during the others. */
+  async #replaced(client: Client, server: ServerIdentity, isNeeded: boolean): Promise<Rejection | undefined> {
+    const { newest, latest } = this.timelines;
+    if (!this.#isReplaced(server, newest)) return undefined;
+    if (isNeeded && latest)
+      this.timelines.onFormerPrimary(server, await hasTransaction(client, this.settings.schema, latest));
+    return formerPrimary(server, newest);
   }
 
   /**
@@ -278,20 +319,25 @@ export class Connections {
   }
 
   async #searchHosts(): Promise<void> {
-    const address = await findPrimary(this.#addresses, (one) => this.#probe(one), this.#clock, this.system);
+    const address = await findPrimary(this.#addresses, (one) => this.#probe(one, true), this.#clock, this.system);
     if (address !== this.#address) this.#dropAll();
     this.#address = address;
     this.#addressState = 'found';
   }
 
-  async #probe(address: Address): Promise<Primary> {
+  /** `isNeeded` is false for the routine check of the other hosts. */
+  async #probe(address: Address, isNeeded: boolean): Promise<Primary> {
     const settings = { ...this.settings, ...address };
     const config = { ...clientConfig(settings), query_timeout: settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS };
     const client = trackIn(this.#probes, new (clientClass(settings))(config));
     try {
       await client.connect();
       await ensurePrimary(client);
-      return { address, identity: await this.#identify(client), content: await contentOf(client, settings.schema) };
+      return {
+        address,
+        identity: await this.#identify(client, isNeeded),
+        content: await contentOf(client, settings.schema),
+      };
     } finally {
       this.end(client);
     }

@@ -94,6 +94,12 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
       return connections.timeline;
     },
     followTimeline: (timeline) => connections.followTimeline(timeline),
+    get unusedTimeline() {
+      return connections.timelines.unused;
+    },
+    get rejection() {
+      return connections.rejection;
+    },
     get warnings() {
       return inspection.warnings;
     },
@@ -105,6 +111,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     deadRows: (atMs, after, limits) => whileOpen(() => deadRows.page(atMs, after, limits)),
     readState: (seen) =>
       whileOpen(() => {
+        connections.timelines.see(seen);
         // The store polls its state while it is in use, so these need no timer that would keep an idle database awake.
         void inspection.runIfDue();
         void presence?.renewIfDue();

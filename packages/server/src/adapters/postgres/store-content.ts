@@ -1,6 +1,7 @@
 // What a server holds of the store, checked before a connection to it is used.
 
 import type { ClientBase } from 'pg';
+import type { TransactionRef } from '../../ports/store.ts';
 
 /** In order of preference. A node whose start was rejected leaves an `empty` store behind. */
 export const CONTENT = { none: 0, empty: 1, data: 2 } as const;
@@ -13,6 +14,17 @@ export async function contentOf(client: ClientBase, schema: string): Promise<Con
   );
   if (!rows[0]) return CONTENT.none;
   return Number(rows[0].sequence) > 0 ? CONTENT.data : CONTENT.empty;
+}
+
+/** A transaction that is too old to be remembered counts as present. */
+export async function hasTransaction(client: ClientBase, schema: string, ref: TransactionRef): Promise<boolean> {
+  if (!(await hasTables(client, schema))) return false;
+  const { rows } = await client.query<[string, string]>({
+    text: `SELECT version, writer FROM "${schema}".turns WHERE version >= $1 ORDER BY version LIMIT 1`,
+    values: [ref.version],
+    rowMode: 'array',
+  });
+  return rows.some(([version, writer]) => Number(version) > ref.version || writer === ref.transaction);
 }
 
 /** Asked first, because the server would log each query of a missing table as an error. */

@@ -119,14 +119,16 @@ export class PostgresTransactions {
     decide: TransactionDecision,
     latest: LatestTransaction,
   ): Promise<SharedState> {
-    const { retries, counters } = this.#options;
+    const { retries, counters, connections } = this.#options;
     counters.transactions++;
     const bytes = keys.map(keyBytes);
     try {
-      return await retries.run(
+      const after = await retries.run(
         () => this.#attempt(bytes, decide, latest),
         () => counters.retries++,
       );
+      connections.timelines.see(after);
+      return after;
     } catch (error) {
       if (error instanceof DecisionFailure) throw error.cause;
       throw storeError(error);

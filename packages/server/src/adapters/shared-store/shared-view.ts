@@ -10,6 +10,7 @@ import {
   StoreFailedError,
   type Timeline,
   type TransactionRef,
+  type UnusedTimeline,
 } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
 import { CaughtUpTime } from './caught-up-time.ts';
@@ -114,12 +115,16 @@ export class SharedView implements Shared {
     this.#database.followTimeline(timeline);
   }
 
+  get unusedTimeline(): UnusedTimeline | undefined {
+    return this.#database.unusedTimeline;
+  }
+
   get warnings(): readonly DatabaseWarning[] {
     return this.#database.warnings;
   }
 
   get rejection(): string | undefined {
-    return this.known.rejection;
+    return this.#database.rejection ?? this.known.rejection;
   }
 
   get isAnswering(): boolean {

@@ -11,6 +11,7 @@ import { NOTHING, type Size } from '@meridian/core/cluster/placement/plan/placem
 import type { AnnouncedLinks, ToldRollback } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ClaimReport } from '@meridian/core/replication/gc';
+import type { Timeline, UnusedTimeline } from '../../ports/store.ts';
 import type { ConnectionRefusal } from '../../ports/transport.ts';
 import { type Grade, WELL } from './grade.ts';
 import { LinkMonitor } from './link-monitor.ts';
@@ -64,6 +65,8 @@ export class Peer {
   isLeaving = false;
   /** Whether the peer's store is a database, which may have a cache. */
   isStoreShared = false;
+  /** What a node of this store last confirmed, with the times on this node's clock. */
+  unusedTimeline: (Omit<UnusedTimeline, 'abandon' | 'timeline'> & Pick<Timeline, 'number' | 'system'>) | undefined;
   /** See `StreamSender.deliveredTo`. It refers to `storeId`. */
   deliveredTo = NO_SEQUENCE;
   applied: VersionVector = EMPTY_VECTOR;

@@ -13,7 +13,8 @@ import type { CatalogMonitor } from '../namespaces/catalog-monitor.ts';
 import type { Replication } from '../replication/replication.ts';
 import type { NodeContext } from '../store/context.ts';
 import { gradesFor } from '../store/health/slow-parts.ts';
-import { followTimelineIn, reportOthersProgress } from '../store/shared-store-nodes.ts';
+import { reportOthersProgress } from '../store/shared-store-nodes.ts';
+import { abandonUnusedTimeline, followTimelineIn } from '../store/shared-timelines.ts';
 import { ClaimExchange } from './claim-exchange.ts';
 import { type GreetingParts, Greetings } from './greetings.ts';
 import { ownState, type StateSources } from './own-state.ts';
@@ -123,6 +124,7 @@ export class Heartbeat {
   onTick(): void {
     const { peers, calls, self } = this.#context;
     reportOthersProgress(this.#context);
+    abandonUnusedTimeline(this.#context);
     const { toAll, toRegion } = collectReports(this.#context, this.#parts.throttle);
     const state = this.#state(this.#context.losses.news());
     for (const peer of peers.all()) {
@@ -203,7 +205,7 @@ export class Heartbeat {
     peer.placesOtherwise = this.#placesOtherwise(peer);
     if (this.#greetings.shutOutIfLost(peer)) return;
     this.#context.upgrade.onPing(peer);
-    if (peers.sharesStore(peer)) followTimelineIn(this.#context, ping);
+    if (peers.sharesStore(peer)) followTimelineIn(this.#context, peer.node, ping);
     identity.compareWith(peer);
     if (peers.sharesStore(peer)) reportOthersProgress(this.#context);
     peers.refresh(peer, appliedSequences.appliedOf);

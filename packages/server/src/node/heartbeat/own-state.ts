@@ -14,7 +14,7 @@ import { lacksFormerData } from '../store/health/readiness.ts';
 import { warningsOf } from '../store/health/warnings.ts';
 import { layoutProgress } from '../store/notes/layout-notes.ts';
 import { notedPromise } from '../store/notes/promise-note.ts';
-import { timelineFields } from '../store/shared-store-nodes.ts';
+import { timelineFields } from '../store/shared-timelines.ts';
 import { incompleteFields, lossFields } from './told-losses.ts';
 
 export type StateSources = ProblemSources &

@@ -34,7 +34,7 @@ export function rowCalls(
       extraOf(request, EXTRA.isDeciding, flag)
         ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
         : read(context, sender, from, request, keys),
-    [LATEST]: (_call, _from, request) => answerLatest(context, request),
+    [LATEST]: (_call, from, request) => answerLatest(context, from, request),
   };
 }
 

@@ -1,11 +1,11 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { NO_SEQUENCE } from '@meridian/core/base/ids';
+import { NO_SEQUENCE, type NodeName } from '@meridian/core/base/ids';
 import { LATEST, type LatestResult, latestResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, extraOf, toldTimeline } from '@meridian/core/protocol/extra-fields';
-import { COMMITTED, type Committed, type Message, type Request } from '@meridian/core/protocol/messages';
+import { COMMITTED, type Committed, type Request } from '@meridian/core/protocol/messages';
 import type { CommitNotice, StoredRow, TransactionRef } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
+import { followTimelineIn, timelineFields } from './shared-timelines.ts';
 
 type Dependencies = Pick<NodeContext, 'appliedSequences' | 'calls' | 'clock' | 'links' | 'peers' | 'store'>;
 
@@ -59,28 +59,11 @@ async function latestOf(context: Dependencies, { node, isUp }: Peer): Promise<Tr
  * Tells another node of this shared store the latest database transaction that this node knows.
  * @throws REPLICA_UNAVAILABLE if this node shares its store with no other
  */
-export async function answerLatest(context: Dependencies, request: Request): Promise<LatestResult> {
-  followTimelineIn(context, request);
+export async function answerLatest(context: Dependencies, from: NodeName, request: Request): Promise<LatestResult> {
+  followTimelineIn(context, from, request);
   const latest = context.store.shared?.latest;
   if (!latest) throw new MeridianError('REPLICA_UNAVAILABLE', 'This node shares its store with no other node.');
   return [latest.id, latest.version, latest.transaction];
-}
-
-/**
- * A former primary may go on serving reads after a failover, and a node that only reads would not notice. So each node names its
- * timeline to the others before its first write on a connection, and in every ping.
- */
-export function timelineFields({ store }: Pick<Dependencies, 'store'>): Extras {
-  const timeline = store.shared?.timeline;
-  return timeline ? [[EXTRA.timeline, [timeline.system, timeline.number, timeline.seenAtMs]]] : [];
-}
-
-/** `message` must come from another node of this store. */
-export function followTimelineIn({ store }: Pick<Dependencies, 'store'>, message: Message): void {
-  const told = extraOf(message, EXTRA.timeline, toldTimeline);
-  if (!told) return;
-  const [system, number, seenAtMs] = told;
-  store.shared?.followTimeline({ system, number, seenAtMs });
 }
 
 function sendCommit(context: Dependencies, { store, from, upTo, rows, changesState, transaction }: CommitNotice): void {

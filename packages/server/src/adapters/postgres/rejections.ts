@@ -1,0 +1,52 @@
+// Why a server that responds as a primary must not be used.
+
+import type { ClientBase } from 'pg';
+import type { Timeline } from '../../ports/store.ts';
+import type { ServerIdentity } from './server-identity.ts';
+import { unlessUnknown } from './session-settings.ts';
+import { hasTransaction } from './store-content.ts';
+import type { Timelines } from './timelines.ts';
+
+export interface Rejection {
+  /** For errors, after the server's address. */
+  readonly reason: string;
+  /** For `meridian status`, with the remedy. */
+  readonly problem?: string | undefined;
+}
+
+const RESTART = 'keep it stopped, stop all nodes of this store, and start them again';
+const CANNOT_COMMIT = `SELECT 1 WHERE current_setting('synchronous_standby_names') <> ''
+  AND current_setting('synchronous_commit') <> 'local' AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication)`;
+
+export function formerPrimary(server: ServerIdentity, newest: Timeline | undefined): Rejection {
+  return {
+    reason: `the server is a former primary: it is on timeline ${server.number}, and a standby was promoted to ${newest?.number}`,
+    problem: `it rejects a former primary of its database, because a standby was promoted and may have newer writes: make that server reachable, or to discard its writes, ${RESTART}`,
+  };
+}
+
+/**
+ * A promoted server that lacks writes is normally followed, as after a failover to a lagging standby. But if it cannot commit, that would
+ * only cause stale reads. And if the nodes have abandoned it, the writes since then are the valid ones.
+ */
+export async function mistakenPromotion(
+  client: ClientBase,
+  schema: string,
+  server: ServerIdentity,
+  timelines: Timelines,
+): Promise<Rejection | undefined> {
+  const required = timelines.requiredOf(server);
+  if (required && !(await hasTransaction(client, schema, required))) return lacksWrites(RESTART);
+  if (server.number === 1 || !(await client.query(CANNOT_COMMIT).catch(unlessUnknown))?.rows.length) return undefined;
+  for (const transaction of timelines.expected)
+    if (!(await hasTransaction(client, schema, transaction)))
+      return lacksWrites('connect a synchronous standby to the promoted server');
+  return undefined;
+}
+
+function lacksWrites(toDiscard: string): Rejection {
+  return {
+    reason: 'the server was promoted, but lacks writes of the previous primary',
+    problem: `it rejects a promoted database server that lacks writes: make the previous primary reachable, or to discard those writes, ${toDiscard}`,
+  };
+}

@@ -1,0 +1,63 @@
+// How the nodes of a shared store agree on the primary of their database.
+
+import type { NodeName } from '@meridian/core/base/ids';
+import { EXTRA, type Extras, extraOf, toldTimeline, toldUnusedTimeline } from '@meridian/core/protocol/extra-fields';
+import type { Message } from '@meridian/core/protocol/messages';
+import type { Peer } from '../cluster/peer.ts';
+import type { NodeContext } from './context.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'store'>;
+
+/**
+ * A former primary may go on serving reads after a failover, and a node that only reads would not notice. So each node names its
+ * timeline to the others before its first write on a connection, and in every ping.
+ */
+export function timelineFields({ clock, store }: Dependencies): Extras {
+  const { timeline, unusedTimeline: unused } = store.shared ?? {};
+  const fields: Extras = timeline ? [[EXTRA.timeline, [timeline.system, timeline.number, timeline.seenAtMs]]] : [];
+  if (!unused) return fields;
+  const nowMs = clock.monotonicMs();
+  const agesMs = [unused.connectedAtMs, unused.learnedAtMs].map((atMs) => Math.floor(nowMs - atMs));
+  return [...fields, [EXTRA.unusedTimeline, [unused.timeline.system, unused.timeline.number, ...agesMs]]];
+}
+
+/** `from` must be another node of this store. */
+export function followTimelineIn(context: Dependencies, from: NodeName, message: Message): void {
+  const peer = context.peers.get(from);
+  if (peer) peer.unusedTimeline = unusedIn(message, context.clock.monotonicMs());
+  const told = extraOf(message, EXTRA.timeline, toldTimeline);
+  // A node that is about to return must not lead back one that already has.
+  if (!told || (peer && confirmationOf(context, peer))) return;
+  const [system, number, seenAtMs] = told;
+  context.store.shared?.followTimeline({ system, number, seenAtMs });
+}
+
+/**
+ * Returns to the previous primary if every node of the store confirms that it has not used the newer one. A process that started after
+ * the promotion cannot speak for its predecessor.
+ */
+export function abandonUnusedTimeline(context: Dependencies): void {
+  const { peers, store } = context;
+  const own = store.shared?.unusedTimeline;
+  if (!own) return;
+  const all = [
+    own,
+    ...peers.sharingStore().map((peer) => (peers.isLive(peer) ? confirmationOf(context, peer) : undefined)),
+  ];
+  if (!all.every((one) => one !== undefined)) return;
+  const promotedAtMs = Math.min(...all.map(({ learnedAtMs }) => learnedAtMs));
+  if (all.every(({ connectedAtMs }) => connectedAtMs < promotedAtMs)) own.abandon();
+}
+
+function unusedIn(message: Message, nowMs: number): Peer['unusedTimeline'] {
+  const told = extraOf(message, EXTRA.unusedTimeline, toldUnusedTimeline);
+  if (!told) return undefined;
+  const [system, number, connectedMs, knownMs] = told;
+  return { system, number, connectedAtMs: nowMs - connectedMs, learnedAtMs: nowMs - knownMs };
+}
+
+/** The peer's report, if it is about the timeline that this node has not used either. */
+function confirmationOf({ store }: Dependencies, { unusedTimeline: theirs }: Peer): Peer['unusedTimeline'] {
+  const own = store.shared?.unusedTimeline?.timeline;
+  return theirs?.system === own?.system && theirs?.number === own?.number ? theirs : undefined;
+}
