@@ -63,7 +63,7 @@ export class Machines {
     return inVirtualTime(this.cluster, this.cluster.time.sleep(ms));
   }
 
-  get #service() {
+  get service() {
     return this.cluster.alive[0]!.process!.node.service;
   }
 
@@ -71,9 +71,9 @@ export class Machines {
   async save(key: string, text: string, level: 'quorum' | 'eventual' = 'quorum'): Promise<void> {
     const value = { body: Buffer.from(text), contentType: 'text/plain', ttlSeconds: null };
     const options = () => this.#requests.options(level);
-    await inVirtualTime(this.cluster, this.#service.keyValues.put('default', key, value, undefined, options()));
+    await inVirtualTime(this.cluster, this.service.keyValues.put('default', key, value, undefined, options()));
     if (!this.#setup.isContinuous)
-      await inVirtualTime(this.cluster, this.#service.backups.start({ target: TARGET }, options()));
+      await inVirtualTime(this.cluster, this.service.backups.start({ target: TARGET }, options()));
     await this.wait();
   }
 

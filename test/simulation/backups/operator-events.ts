@@ -1,5 +1,8 @@
 import { type NodeName, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { continuedLayout } from '@meridian/core/cluster/placement/plan/continued-layout';
+import { segmentsOf } from '@meridian/core/protocol/backup-names';
+import { damageName } from '@meridian/server/node/backup/copy-notes';
+import { listBackup } from '@meridian/server/node/backup/listing';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { type Member, ownDisk } from '../cluster/member.ts';
@@ -153,6 +156,38 @@ export async function olderDisks(operator: Operator): Promise<void> {
   // The sequences of the stores pass those that the backup has.
   for (let rounds = random.below(4); rounds > 0; rounds--) await operator.run(application.work(0.4));
   await (random.chance(0.3) ? absentNodes(operator) : operator.backUpAndCheck());
+}
+
+/**
+ * A store silently loses the rows of the replicated namespace `default`, and writes a full copy.
+ * Restores are judged before the loss is detected, after that, and after the refill.
+ */
+export async function lostRows(operator: Operator): Promise<void> {
+  const { cluster, random, requests } = operator;
+  const member = random.pick(cluster.members);
+  await operator.settle();
+  await operator.backUp(0);
+  await operator.wait(5_000);
+  const { id } = member.process!.store;
+  operator.stop([member]);
+  cluster.withLostRows.add(member.storeName);
+  member.disk.loseRows((key) => key.startsWith('default.') && random.chance(0.8));
+  for (const segment of (await listBackup(cluster.backups, segmentsOf(id))).segments)
+    cluster.backups.objects.set(damageName(segment), Buffer.from(''));
+  await operator.settle();
+  await operator.backUpAndCheck(0);
+  const undetectedAtMs = operator.nowMs;
+  await operator.must(({ service }) =>
+    service.storeComparison.compareRegions(undefined, undefined, requests.options('quorum')),
+  );
+  await operator.backUpAndCheck(0);
+  await operator.must(({ service }) => service.refills.start(member.storeName, requests.options('quorum')));
+  await operator.backUp(0);
+  await operator.check();
+  await operator.settle();
+  await operator.work();
+  await operator.backUpAndCheck();
+  await operator.check(true, undetectedAtMs);
 }
 
 /** A store joins a region, and another one may leave it. */

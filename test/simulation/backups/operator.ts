@@ -146,8 +146,8 @@ export class Operator {
   }
 
   /** Makes a backup, and judges restores of the latest moment. */
-  async backUpAndCheck(): Promise<void> {
-    await this.check((await this.backUp()) <= 1 && this.isRoutine);
+  async backUpAndCheck(share?: number): Promise<void> {
+    await this.check((await this.backUp(share)) <= 1 && this.isRoutine);
   }
 
   /** Judges a restore of everything, or of each namespace if that is refused, and now and then one of a prefix. */

@@ -3,7 +3,7 @@ import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';
 import { playSilentChanges } from './nothing-in-silence.ts';
 import { Operator } from './operator.ts';
-import { ALL_EVENTS, EVERYDAY_EVENTS, olderDisks } from './operator-events.ts';
+import { ALL_EVENTS, EVERYDAY_EVENTS, lostRows, olderDisks } from './operator-events.ts';
 import { isExcused } from './restore-judge.ts';
 import { restoreAt } from './simulated-restore.ts';
 import { slowBucket } from './slow-bucket.ts';
@@ -15,7 +15,7 @@ const EARLIER_MOMENTS = 3;
 /**
  * Plays a random history of an operator, and judges restores by one law: a restore that succeeds gives each key the newest state that any
  * replica had copied by the requested time. Even seeds have a continuous backup, and every fifth has the segments of release 0.6.0.
- * Every seventh then plays `nothing-in-silence.ts` on a cluster of its own.
+ * Every seventh then plays `nothing-in-silence.ts` on a cluster of its own, and in another seventh a store loses rows.
  */
 export async function runSeed(seed: number): Promise<Outcome> {
   const outcome = await outcomeOf(play, seed);
@@ -56,6 +56,7 @@ async function play(operator: Operator, seed: number): Promise<void> {
     await event(operator);
     if (random.chance(0.3)) await operator.backUpAndCheck();
   }
+  if (seed % 7 === 2 && !isEarlierRelease) await lostRows(operator);
   await operator.settle();
   if ((await operator.backUp(0)) > 0) throw new InvariantBroken(11, 'a healthy cluster cannot be backed up');
   await operator.check(true);

@@ -106,6 +106,10 @@ export class RestoreJudge {
 
   async #checkAndClose({ plan, warnings }: Planned, atMs = wallMsOf(this.#cluster)): Promise<void> {
     try {
+      const accused = plan.rows.copies.find(
+        ({ lacksValues, point }) => lacksValues && !this.#cluster.withLostRows.has(point.store),
+      );
+      if (accused) throw new InvariantBroken(26, `a restore wrongly says that ${accused.point.id} has lost rows`);
       await this.#checkKeys(plan, atMs, warnings);
     } finally {
       await plan.rows.close();

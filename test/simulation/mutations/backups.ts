@@ -486,4 +486,67 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('cloned-machines', 'movedOrRolledBackDiskIsNoClone'),
   },
+  'replaced-machine-backs-up': {
+    rule: 'a disk that takes no writes stays out of a backup that another disk has continued',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/superseded-disk.ts',
+        find: 'segments.length === 0',
+        replacement: 'segments.length >= 0',
+      },
+    ],
+    foundBy: scenario('cloned-machines', 'replacedMachineStaysOutOfBackup'),
+  },
+  'isolated-store-stops-backup': {
+    rule: 'a store that restarts without its peers is still backed up',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/superseded-disk.ts',
+        find: ' || !(await isSuperseded(context, target, targetName))',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('cloned-machines', 'storeRestartedAloneIsBackedUp'),
+  },
+  'first-exclusion-wins': {
+    rule: 'excluding the other writer reverses an exclusion',
+    edits: [
+      { file: 'packages/server/src/node/backup/writer-log.ts', find: '.findLast((fork)', replacement: '.find((fork)' },
+    ],
+    foundBy: scenario('cloned-machines', 'exclusionEndsConflict'),
+  },
+  'exclusion-hides-replaced-disk': {
+    rule: 'an excluded disk still counts for the time before its replacement',
+    edits: [
+      { file: 'packages/server/src/restore/points/chosen-writers.ts', find: '? kept.atMs : 0', replacement: '? 0 : 0' },
+    ],
+    foundBy: scenario('cloned-machines', 'excludedMachineKeepsItsEarlierBackups'),
+  },
+  'backup-needs-writer-log': {
+    rule: 'a backup continues if its credentials do not cover the log of writers',
+    edits: [{ file: 'packages/server/src/node/backup/writer-log.ts', find: "=== 'DENIED'", replacement: "=== 'FULL'" }],
+    foundBy: scenario('cloned-machines', 'backupWorksWithoutLogOfWriters'),
+  },
+  'lost-rows-hide-backup': {
+    rule: 'a copy that lacks a key hides no value of a store that had merged all its deletes',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/summarize-store.ts',
+        find: 'descends(claims, seen)',
+        replacement: '!descends(claims, seen)',
+      },
+    ],
+    foundBy: scenario('incomplete-backups', 'lostRowsAreRestoredFromOtherStores'),
+  },
+  'backup-omits-incomplete-store': {
+    rule: 'a backup records which stores have lost rows',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/backups.ts',
+        find: 'incompleteStores.ids()',
+        replacement: 'incompleteStores.ids().slice(0, 0)',
+      },
+    ],
+    foundBy: scenario('incomplete-backups', 'restoreWarnsOfRowsWithoutReplica'),
+  },
 };

@@ -54,6 +54,10 @@ export function warningText(warning: Warning): string {
       return `The namespace ${warning.namespace} is restored as it was at ${new Date(warning.atMs).toISOString()}, so that each transaction is whole. Its stores were not copied together after that, and later writes are left out.`;
     case 'store-broken':
       return `A part of the store ${warning.store} is missing or damaged, and the rest of it is used. Writes that no other store had yet may be missing. --without-store ${warning.store} leaves it out.`;
+    case 'store-incomplete':
+      return `The store ${warning.store} has lost rows at some point. Keys missing from its copy do not count as deleted, and are restored from the other stores.`;
+    case 'rows-lost':
+      return `Keys of ${warning.namespace} may be missing: ${warning.stores.join(', ')} lost rows at some point, and too few other replicas are in the backup. Make sure that --at is a time before that loss.`;
     case 'store-retired':
       return `The store ${warning.store} had been retired, so it is left out: it could bring deleted keys back. --with-retired reads it.`;
     case 'store-undone':

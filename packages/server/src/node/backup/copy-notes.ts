@@ -39,6 +39,18 @@ export function forksOf(store: StoreId, { notes }: BackupListing): readonly numb
     .map((name) => Number.parseInt(name.slice(folder.length), 10));
 }
 
+/**
+ * Each store adds this note to its own copy for every store id that has lost rows. A summary would not do: a restore to a time before the
+ * loss was detected reads no later segment.
+ */
+export const incompleteName = (copy: Copy, id: StoreId): string => `${folderOf(copy)}incomplete.${id}`;
+
+const incompleteIdIn = (name: string) => /\/incomplete\.([^/]+)$/.exec(name)?.[1] as StoreId | undefined;
+
+export function incompleteIn({ notes }: BackupListing): ReadonlySet<StoreId> {
+  return new Set([...notes].flatMap((name) => incompleteIdIn(name) ?? []));
+}
+
 /** @throws BackupTargetError */
 export async function noteSettings(
   target: BackupTarget,
@@ -56,9 +68,15 @@ export async function settingsOf(target: BackupTarget, copy: Copy, { notes }: Ba
 }
 
 /** The names of the objects that are not needed to restore any moment since `fromMs`, in the order in which to remove them. */
-export function namesToPrune({ segments, packed, notes }: BackupListing, fromMs: number): readonly string[] {
+export function namesToPrune(listing: BackupListing, fromMs: number): readonly string[] {
+  const [{ segments, packed, notes }, incomplete] = [listing, [...incompleteIn(listing)]];
   const needless = needlessSince([...segments, ...packed], fromMs);
   const copies = new Map(needless.map((segment) => [folderOf(segment), segment]));
-  const theirNotes = [...copies.values()].flatMap((copy) => [settingsName(copy), damageName(copy), forkName(copy)]);
+  const theirNotes = [...copies.values()].flatMap((copy) => [
+    settingsName(copy),
+    damageName(copy),
+    forkName(copy),
+    ...incomplete.map((id) => incompleteName(copy, id)),
+  ]);
   return [...needless.map(({ object }) => object.name), ...theirNotes.filter((name) => notes.has(name))];
 }

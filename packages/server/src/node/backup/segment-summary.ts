@@ -11,6 +11,8 @@ import type { Hashes } from '../../ports/hash.ts';
 export interface Removals {
   /** The entries of a version vector that covers the removed records. The store had merged every write that it covers. */
   readonly seen: readonly (readonly [StoreId, Sequence])[];
+  /** Whether `seen` covers the deletes too. It may not if they arrived while the store was read. Releases up to 0.9.0 do not say that. */
+  readonly coversDeletes?: boolean;
   /** No removed register had a higher round. */
   readonly round: number;
   /** Whether this disk has removed any itself. A new one takes the figures over from its peers. */

@@ -40,5 +40,11 @@ it.each([
     appliedSequences: { allClaims: () => new Map() },
     losses: { known: [] },
   });
-  expect(summarizerOf(context)(isFirst)().removed[id]).toEqual({ seen: [], round: 9, isOwn: false, latest });
+  expect(summarizerOf(context)(isFirst)().removed[id]).toEqual({
+    seen: [],
+    coversDeletes: true,
+    round: 9,
+    isOwn: false,
+    latest,
+  });
 });

@@ -1,6 +1,6 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
 import { rollbackMarks } from '@meridian/core/cluster/definitions/loss';
-import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
+import { descends, EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
 import type { NodeContext } from '../store/context.ts';
 import { floorOfNamespace } from '../store/notes/register-floors.ts';
 import { type Removals, type StoreSummary, shortHashOf } from './segment-summary.ts';
@@ -30,7 +30,13 @@ export function summarizerOf(context: Dependencies): Summarize {
         const { round } = floorOfNamespace(store, namespace.id);
         if (seen.size === 0 && round === 0) continue;
         const latest = isFirst ? latestRemovals(context, namespace.id) : undefined;
-        removed[namespace.id] = { seen: [...meet(seen, claims)], round, isOwn: upTo > 0, latest };
+        removed[namespace.id] = {
+          seen: [...meet(seen, claims)],
+          coversDeletes: descends(claims, seen),
+          round,
+          isOwn: upTo > 0,
+          latest,
+        };
       }
       return {
         isBootstrapped: wasBootstrapped && bootstrap.isBootstrapped(),

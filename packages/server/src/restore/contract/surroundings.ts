@@ -110,6 +110,10 @@ export type Warning =
   | { readonly kind: 'records-damaged'; readonly records: number }
   /** An object of the store is missing or damaged. Its other objects were read. */
   | { readonly kind: 'store-broken'; readonly store: StoreName }
+  /** The store has silently lost rows, so a key that its copy lacks does not count as deleted. */
+  | { readonly kind: 'store-incomplete'; readonly store: StoreId }
+  /** These stores have lost rows, and the other copies do not have every key of the namespace. */
+  | { readonly kind: 'rows-lost'; readonly namespace: string; readonly stores: readonly StoreName[] }
   /** The cluster had retired the store, so it is left out. */
   | { readonly kind: 'store-retired'; readonly store: StoreName }
   /** The store was last copied before the cluster was put back to an earlier time, so it is left out. */

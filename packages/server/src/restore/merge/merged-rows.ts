@@ -4,6 +4,7 @@ import {
   plainKeyOf,
   type RecordKey,
   recordKey,
+  type StoreId,
   type StoreName,
 } from '@meridian/core/base/ids';
 import {
@@ -145,11 +146,12 @@ export class MergedRows {
     backup: Backup,
     point: readonly StorePoint[],
     onRead: (bytes: number, rows: number) => void = () => {},
+    incomplete?: ReadonlySet<StoreId>,
   ): Promise<void> {
     for (const one of point) {
       this.atMs = Math.max(this.atMs, one.atMs);
       this.earliestAtMs = Math.min(this.earliestAtMs, one.atMs);
-      await this.#read(backup, new StoreCopy(one), onRead);
+      await this.#read(backup, new StoreCopy(one, incomplete?.has(one.id)), onRead);
     }
   }
 

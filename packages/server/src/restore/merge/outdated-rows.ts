@@ -2,6 +2,7 @@ import type { NamespaceId, RecordKey } from '@meridian/core/base/ids';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { withoutRemoved } from '@meridian/core/replication/gc';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { type Removals, shortHashOf } from '../../node/backup/segment-summary.ts';
@@ -15,6 +16,8 @@ import type { StoreCopy } from './store-copy.ts';
  * Merging alone would bring deleted keys back: an older copy still has the value, and a full copy that was made after the tombstone was
  * removed has nothing. So absence counts as a deletion, as it does between stores (`replication/gc.ts`). It takes a *witness*: a complete
  * copy of a replica that lacks the key, although it has removed tombstones that may have been this key's.
+ *
+ * A store that has silently lost rows looks like a witness. It is none if the cluster has reported it, or if the backup rules a delete out.
  */
 
 interface Evidence {
@@ -24,12 +27,15 @@ interface Evidence {
   readonly holdings: ReadonlyMap<StoreCopy, CopyHolding | undefined>;
   /** The last time at which a replica is known to have had a row. No tombstone is removed before all replicas have it. */
   readonly heldAtMs: number;
+  readonly isLive: () => boolean;
 }
 
 interface Verdict {
   /** What is left of the row. */
   readonly left: Uint8Array | undefined;
   readonly isInDoubt: boolean;
+  /** The copy whose store must have lost the row. */
+  readonly lostBy?: StoreCopy | undefined;
 }
 
 /** Takes out of `rows` what had been deleted, and notes the keys of which the backup cannot tell. */
@@ -46,8 +52,18 @@ export async function dropOutdated(rows: MergedRows): Promise<void> {
       for (const [at, [key, row]] of page.entries()) {
         const holdings = new Map(copies.map((copy, number) => [copy, found[number]?.[at]]));
         const replicas = map.of(key);
-        const evidence = { id, key, replicas, holdings, heldAtMs: heldAtMsOf(replicas, holdings) };
-        const { left, isInDoubt } = isRegisterBytes(row) ? judgeRegister(row, evidence) : judgeRecord(row, evidence);
+        const evidence = {
+          id,
+          key,
+          replicas,
+          holdings,
+          heldAtMs: heldAtMsOf(replicas, holdings),
+          isLive: () => rows.hasValue(row),
+        };
+        const { left, isInDoubt, lostBy } = isRegisterBytes(row)
+          ? judgeRegister(row, evidence)
+          : judgeRecord(row, evidence);
+        if (lostBy) lostBy.lacksValues = true;
         if (left !== row) changed.set(key, left);
         if (left && isInDoubt)
           rows.doubt(
@@ -66,9 +82,9 @@ function heldAtMsOf(replicas: Replicas, holdings: Evidence['holdings']): number 
   let heldAtMs = 0;
   for (const copy of replicas.keys()) {
     const holding = holdings.get(copy);
-    // The missing part of a damaged copy may have the tombstone.
+    // The missing part of a damaged copy, or a lost row, may have the tombstone.
     if (holding && 'atMs' in holding && copy.isBootstrapped)
-      heldAtMs = Math.max(heldAtMs, copy.damagedUpTo > 0 ? holding.atMs : copy.point.atMs);
+      heldAtMs = Math.max(heldAtMs, copy.damagedUpTo > 0 || copy.mayLackRows ? holding.atMs : copy.point.atMs);
   }
   return heldAtMs;
 }
@@ -78,13 +94,13 @@ function lackingCopies({ replicas, holdings, heldAtMs }: Evidence, round = 0): r
   return [...replicas.keys()].filter((copy) => {
     const holding = holdings.get(copy);
     if (!copy.isComplete || (holding && !('promised' in holding && holding.promised > round))) return false;
-    return copy.summary ? copy.point.atMs > heldAtMs : beganAfter(copy, heldAtMs);
+    return copy.summary && !copy.mayLackRows ? copy.point.atMs > heldAtMs : beganAfter(copy, heldAtMs);
   });
 }
 
 /** Without a summary, a disk that is newer than the row may have been copied before it was bootstrapped. */
-const isTrusted = ({ summary, inferred }: StoreCopy, { heldAtMs }: Evidence): boolean =>
-  summary !== undefined || (inferred !== undefined && inferred.sinceMs <= heldAtMs);
+const isTrusted = ({ summary, inferred, mayLackRows }: StoreCopy, { heldAtMs }: Evidence): boolean =>
+  !mayLackRows && (summary !== undefined || (inferred !== undefined && inferred.sinceMs <= heldAtMs));
 
 /** A write that no witness had merged has never left its store, and is kept. */
 function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
@@ -92,16 +108,38 @@ function judgeRecord(row: Uint8Array, evidence: Evidence): Verdict {
   if (lacking.length === 0) return { left: row, isInDoubt: false };
   const seenBy = ({ summary, inferred }: StoreCopy): VersionVector =>
     inferred?.reached ?? new Map(summary?.removed[evidence.id]?.seen);
-  const seen = lacking
-    .filter((copy) => isTrusted(copy, evidence))
-    .map(seenBy)
-    .reduce(join, EMPTY_VECTOR);
+  const trusted = lacking.filter((copy) => isTrusted(copy, evidence));
   const record = decodeRecord(row);
-  const left = withoutRemoved(record, seen);
+  const left = withoutRemoved(record, trusted.map(seenBy).reduce(join, EMPTY_VECTOR));
+  // Two witnesses outweigh a holder, because a rolled-back store can claim deletes that it never saw.
+  const [only] = trusted.length === 1 && left !== record ? trusted : [];
+  if (
+    only?.summary?.removed[evidence.id]?.coversDeletes &&
+    hasCurrentHolder(seenBy(only), evidence) &&
+    evidence.isLive()
+  )
+    return { left: row, isInDoubt: false, lostBy: left ? undefined : only };
+  const mayHaveDeleted = (copy: StoreCopy): boolean =>
+    left !== undefined &&
+    sizeOf(withoutRemoved(left, seenBy(copy))) < sizeOf(left) &&
+    !hasCurrentHolder(seenBy(copy), evidence);
   return {
     left: left === record ? row : left && encodeRecord(left),
-    isInDoubt: lacking.some(({ summary }) => !summary),
+    isInDoubt: lacking.some((copy) => !copy.summary || (copy.mayLackRows && mayHaveDeleted(copy))),
   };
+}
+
+const sizeOf = (record: VersionedRecord | undefined): number => (record ? encodeRecord(record).length : 0);
+
+/** Whether a replica that has the row had merged all these deletes. If one of them was of this key, that replica's row shows it. */
+function hasCurrentHolder(deletes: VersionVector, { replicas, holdings }: Evidence): boolean {
+  return [...replicas.keys()].some(
+    (copy) =>
+      copy.isComplete &&
+      !copy.mayLackRows &&
+      'atMs' in (holdings.get(copy) ?? {}) &&
+      [...deletes].every(([origin, sequence]) => (copy.summary?.claims[origin] ?? 0) >= sequence),
+  );
 }
 
 /** A chosen value is on a majority. So fewer witnesses may only have missed it. */
@@ -112,13 +150,16 @@ function judgeRegister(row: Uint8Array, evidence: Evidence): Verdict {
     ({ summary }) => !summary || round <= (summary.removed[id]?.round ?? 0),
   );
   const trusted = witnesses.filter((copy) => isTrusted(copy, evidence));
-  if (meetEveryMajority(trusted, replicas)) {
+  const mayLackTombstone = ({ first }: StoreCopy): boolean =>
+    !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
+  // Of two replicas, one witness would be enough. A store that gains keys in a layout change never gets their earlier tombstones.
+  const isRefuted = (copy: StoreCopy): boolean =>
+    replicas.get(copy) === 2 && !mayLackTombstone(copy) && !copy.spansLayoutChange && evidence.isLive();
+  if (meetEveryMajority(trusted, replicas) && !(trusted.length === 1 && trusted.every(isRefuted))) {
     // A tombstone stays, so that the copy of a lost disk does not bring the key back.
     const value = decodeRegister(row).accepted?.value;
     return { left: value?.body === null && !value.markers?.intent ? row : undefined, isInDoubt: false };
   }
-  const mayLackTombstone = ({ first }: StoreCopy): boolean =>
-    !first || (first.atMs > heldAtMs && mayHaveRemoved(first.removed[id], key, round));
   return { left: row, isInDoubt: witnesses.some(mayLackTombstone) };
 }
 

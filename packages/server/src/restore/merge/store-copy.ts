@@ -8,6 +8,10 @@ import { lastGapOf, type StorePoint } from '../points/restore-point.ts';
 /** What was learnt about the copy of one store by reading it. */
 export class StoreCopy {
   readonly point: StorePoint;
+  /** Whether the cluster has found that this store id lost rows. Nobody knows since when, so the copy may be from before that. */
+  readonly mayLackRows: boolean;
+  /** Whether the other copies show that this one lacks live values which its store had merged. */
+  lacksValues = false;
   /** The sequence at which its last missing or damaged object ends, or 0. Its other objects were read. */
   damagedUpTo: number;
   /** The time of its last restore point before any missing or damaged object, or 0. */
@@ -23,7 +27,8 @@ export class StoreCopy {
   /** In the place of a summary: the last write of each origin that the store has had, and since when it has had its disk. */
   inferred: { readonly reached: VersionVector; readonly sinceMs: number } | undefined;
 
-  constructor(point: StorePoint) {
+  constructor(point: StorePoint, mayLackRows = false) {
+    this.mayLackRows = mayLackRows;
     this.point = point;
     this.damagedUpTo = lastGapOf(point);
   }
@@ -41,6 +46,11 @@ export class StoreCopy {
   /** Whether it has all keys of its store. */
   get isComplete(): boolean {
     return this.damagedUpTo === 0 && this.isBootstrapped;
+  }
+
+  get spansLayoutChange(): boolean {
+    const { epoch = 0, phase = 'stable' } = this.layout?.running ?? {};
+    return phase !== 'stable' || epoch !== this.point.segments[0]?.epoch;
   }
 
   get beganAtMs(): number {

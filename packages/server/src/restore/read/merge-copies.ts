@@ -1,3 +1,4 @@
+import type { StoreId } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Segment } from '../../node/backup/listing.ts';
 import { type Backup, BackupTargetError } from '../../ports/backup-target.ts';
@@ -23,6 +24,8 @@ export interface BackupReading {
   readonly backup: Backup;
   /** All that may be read: those of the chosen stores, up to the wanted time. */
   readonly segments: readonly Segment[];
+  /** The store ids that have lost rows, even if that was detected after the wanted time. */
+  readonly incomplete: ReadonlySet<StoreId>;
   readonly wants: Wants;
   readonly scratchFolder: string;
   readonly observer: Observer;
@@ -50,19 +53,20 @@ export async function withMerged<Result>(
 }
 
 export async function addCopies(
-  { backup, observer }: BackupReading,
+  { backup, observer, incomplete }: BackupReading,
   rows: MergedRows,
   point: readonly StorePoint[],
 ): Promise<void> {
   const totalBytes = point.flatMap(({ segments }) => segments).reduce((sum, { object }) => sum + object.bytes, 0);
   const progress = observer.progress('read', totalBytes);
   const done = { bytes: 0, rows: 0 };
+  const onRead = (bytes: number, count: number): void => {
+    done.bytes += bytes;
+    done.rows += count;
+    progress.update(Math.floor(done.bytes), done.rows);
+  };
   try {
-    await rows.add(backup, point, (bytes, count) => {
-      done.bytes += bytes;
-      done.rows += count;
-      progress.update(Math.floor(done.bytes), done.rows);
-    });
+    await rows.add(backup, point, onRead, incomplete);
   } finally {
     progress.stop();
   }
@@ -118,7 +122,7 @@ async function dropOutlived(
   loss: KnownLoss,
   copy: StoreCopy,
 ): Promise<void> {
-  const points = copy.isComplete ? copiesBetween(lost, loss, copy, reading.segments) : [];
+  const points = !copy.mayLackRows && copy.isComplete ? copiesBetween(lost, loss, copy, reading.segments) : [];
   if (points.length === 0 || (await onlyInLost(rows, lost, loss, copy).next()).done) return;
   await withMerged(reading, points, async (between) => {
     for await (const page of onlyInLost(rows, lost, loss, copy)) await keepDeleted(page, { rows, lost, between }, loss);

@@ -17,8 +17,15 @@ import { dot, record, sibling } from '@meridian/core/record/entries/record.testi
 import { describe, expect, it, vi } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
+import { incompleteName } from '../../node/backup/copy-notes.ts';
 import type { BackupRow } from '../../node/backup/segment.ts';
-import { encodeSummary, type StoreSummary, SUMMARY_KEY, shortHashOf } from '../../node/backup/segment-summary.ts';
+import {
+  encodeSummary,
+  type Removals,
+  type StoreSummary,
+  SUMMARY_KEY,
+  shortHashOf,
+} from '../../node/backup/segment-summary.ts';
 import { THREE_REGIONS } from '../../node/cluster.testing.ts';
 import { RestoreRefused } from '../contract/restore-errors.ts';
 import { layoutRow, namespaceRow, observerOf, range, writeSegment } from '../segments.testing.ts';
@@ -37,6 +44,7 @@ type Copy = readonly [
   rows: readonly BackupRow[],
   summary?: Partial<StoreSummary>,
   after?: number,
+  beganAtHour?: number,
 ];
 
 function written(key: string, store: string, sequence: number, hours = 0): BackupRow {
@@ -69,14 +77,29 @@ const lossOf = (...stores: string[]): Partial<StoreSummary> => ({
   losses: [{ stores: stores as StoreName[], namespaces: [SHOP], mark: versionByClock(hour(2)) }],
 });
 
-async function read(copies: readonly Copy[], settings: Partial<Definition> = {}, more: Partial<BackupSource> = {}) {
+async function read(
+  copies: readonly Copy[],
+  settings: Partial<Definition> = {},
+  more: Partial<BackupSource> = {},
+  incomplete?: string,
+) {
   const backup = new SimulatedTarget();
-  for (const [store, hours, rows, given, after = 0] of copies) {
+  if (incomplete)
+    await backup.write(
+      incompleteName({ store: EU as StoreId, copy: hour(98), epoch: 0 }, incomplete as StoreId),
+      Buffer.from(''),
+    );
+  for (const [store, hours, rows, given, after = 0, beganAtHour = hours] of copies) {
     const start = { id: store as StoreId, sequence: 0 as Sequence, atMs: 0 };
     const summary = encodeSummary({ isBootstrapped: true, start, claims: {}, removed: {}, losses: [], ...given });
     const all = [layoutRow(THREE_REGIONS), namespaceRow('shop', settings), ...rows];
     if (given) all.push({ key: SUMMARY_KEY, record: summary });
-    await writeSegment(backup, { store: start.id, atMs: hour(hours), ...range(after, 10) }, {}, all);
+    await writeSegment(
+      backup,
+      { store: start.id, copy: hour(beganAtHour), atMs: hour(hours), ...range(after, 10) },
+      {},
+      all,
+    );
   }
   return readBackup({ backup, nowMs: hour(99), scratchFolder: tmpdir(), ...more }, () => true, observerOf());
 }
@@ -130,6 +153,50 @@ it('leads from a moment amid the first backup to the end of that backup, not onl
   const { rows, named, check } = await read(copies, STRONG, { atMs: hour(1) });
   await expect(check(await named('shop')).finally(() => rows.close())).rejects.toMatchObject({
     leads: { laterMs: expect.arrayContaining([hour(2), hour(9)]) },
+  });
+});
+
+describe('a store that has lost rows', () => {
+  const TWO = { ...STRONG, placement: { us: 1, ap: 1 } };
+  const holder = (claim: number): Copy => [AP, 1, [written('key', AP, 1)], { claims: { [AP]: claim as Sequence } }];
+  const empty = (store: string, more: Partial<Removals> = { coversDeletes: true }): Copy => [
+    store,
+    2,
+    [],
+    { removed: { [SHOP]: { ...removed(2).removed![SHOP]!, ...more } } },
+  ];
+  const register: Copy = [AP, 1, [chosen('key', 1)], {}];
+  const latest = { aboveRound: 0, keys: [] };
+
+  it.each<[string, Copy[], string, Partial<Definition>?]>([
+    ['hides no value of a store that had merged its deletes', [holder(2), empty(US)], 'key1'],
+    ['is believed against a store that had not', [holder(1), empty(US)], ''],
+    ['is believed if its deletes are unknown', [holder(2), empty(US, {})], ''],
+    ['is believed together with a second store', [holder(2), empty(US), empty(EU)], ''],
+    ['hides no register that it cannot have removed', [register, empty(US, { latest })], 'key1', TWO],
+    ['is believed about one that it may have removed', [register, empty(US)], '', TWO],
+  ])('undetected, %s', async (_name, copies, expected, settings) => {
+    expect(await restored(copies, settings)).toBe(expected);
+  });
+
+  it.each<[string, Copy[], string, Partial<Definition>?]>([
+    ['hides no value', [holder(2), empty(US, {})], 'key1'],
+    ['leaves the value of an outdated copy in doubt', [holder(1), empty(US)], 'older-copy key'],
+    ['leaves a key deleted that another store lacks', [holder(1), empty(US), empty(EU)], ''],
+    [
+      'makes no majority with a store that has missed a register',
+      [register, empty(US, { latest }), empty(EU, { latest })],
+      'key1',
+      STRONG,
+    ],
+    ['leaves the register of an outdated copy in doubt', [register, empty(US)], 'older-copy key', TWO],
+  ])('detected later, %s', async (_name, copies, expected, settings) => {
+    expect(await restored(copies, settings, { atMs: hour(3) }, US)).toBe(expected);
+  });
+
+  it('brings back no key whose tombstone it may have lost', async () => {
+    const continued: Copy = [AP, 3, [], { claims: { [AP]: 2 as Sequence } }, 10, 1];
+    expect(await restored([holder(1), continued, empty(US)], {}, {}, AP)).toBe('');
   });
 });
 

@@ -2,7 +2,7 @@ import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/ba
 import { retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { quorumOf } from '@meridian/core/cluster/placement/by-distance';
-import { isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
+import { incompleteIn, isCovered, settingsOf } from '../../node/backup/copy-notes.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import type { Doubt, DoubtReason } from '../contract/doubt.ts';
@@ -24,6 +24,7 @@ import {
 } from './chosen-copies.ts';
 import { takeFromCuts } from './cut-points.ts';
 import { leadsFrom, timesAfter } from './leads.ts';
+import { incompleteWarnings, warnOfLostRows } from './lost-rows.ts';
 import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge-copies.ts';
 import { noteReplacedDisks } from './replaced-disks.ts';
 
@@ -88,7 +89,7 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
   const clusters = await listClusters(place.backup);
   const { backup, listing: ofAll, number } = clusterAt(clusters, momentOf(place), place.clusterNumber);
   if (clusters.length > 1 && place.clusterNumber === undefined) await observer.warn({ kind: 'one-of-several', number });
-  const source = { ...place, backup };
+  const source = { ...place, backup, incomplete: incompleteIn(ofAll) };
   const listing = {
     ...ofAll,
     segments: await ofOneWriter(backup.target, ofAll.segments, momentOf(place), observer, place.withoutStores),
@@ -111,7 +112,7 @@ export async function readBackup(place: BackupSource, wants: Wants, observer: Ob
         );
         for (const warning of [...warningsAbout(chosen, rows, neverCopied), ...(await finish(reading, rows, listing))])
           await observer.warn(warning);
-        return judged(source, listing, rows, observer);
+        return judged(reading, listing, rows, observer);
       }
       for (const { point } of retired) await observer.warn({ kind: 'store-retired', store: point.store });
       for (const { point } of undone) await observer.warn({ kind: 'store-undone', store: point.store });
@@ -161,7 +162,7 @@ async function finish(reading: BackupReading, rows: MergedRows, listing: BackupL
     for (const { id } of [...(await rows.namespaces()), { id: CATALOG_NAMESPACE }])
       rows.sourceOf(id).doubts.add(id, 'disks-put-back', putBack);
   const takesLost = (id: NamespaceId): boolean => !rows.sourceOf(id).doubts.leavesOut(id, 'no-cut-before-loss');
-  return [...([...rows.recovered].some(takesLost) ? ofLosses : []), ...ofCuts];
+  return [...([...rows.recovered].some(takesLost) ? ofLosses : []), ...ofCuts, ...incompleteWarnings(rows)];
 }
 
 const momentOf = ({ atMs, nowMs }: BackupSource): number => atMs ?? nowMs + AHEAD_MS_MAX;
@@ -213,7 +214,7 @@ function warningsAbout(
 }
 
 async function judged(
-  source: BackupSource,
+  source: BackupSource & BackupReading,
   listing: BackupListing,
   rows: MergedRows,
   observer: Observer,
@@ -244,6 +245,7 @@ async function judged(
         store ? { kind: 'keys-missing', store, namespace } : { kind: 'not-copied', stores: lacking, namespace },
       );
     }
+    if (hasEveryKey) await warnOfLostRows(source, rows, from);
     const all = rows.sourceOf(id).doubts.about(id);
     const doubts = all.filter(({ reason, isLeftOut }) => !isLeftOut && !(isOneKey && OF_TRANSACTIONS.has(reason)));
     const leftOut = all.filter(({ isLeftOut }) => isLeftOut);

@@ -1,0 +1,35 @@
+import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import type { Warning } from '../contract/surroundings.ts';
+import type { BackupNamespace, MergedRows } from '../merge/merged-rows.ts';
+import type { StoreCopy } from '../merge/store-copy.ts';
+import type { BackupReading } from './merge-copies.ts';
+
+/*
+ * What a restore says about stores that have silently lost rows. It rejects nothing because of them: the time of the loss is unknown, and
+ * a copy from before it may be the only one that has the keys.
+ */
+
+const isSuspect = ({ mayLackRows, lacksValues }: StoreCopy): boolean => mayLackRows || lacksValues;
+const idsOf = (copies: readonly StoreCopy[]): readonly StoreId[] => [...new Set(copies.map(({ point }) => point.id))];
+
+export function incompleteWarnings({ copies }: MergedRows): readonly Warning[] {
+  return idsOf(copies.filter(isSuspect)).map((store) => ({ kind: 'store-incomplete', store }));
+}
+
+/** Warns if the other copies cannot make up for the lost rows of a namespace. */
+export async function warnOfLostRows(
+  { incomplete, segments, observer }: BackupReading,
+  rows: MergedRows,
+  { id, name }: BackupNamespace,
+): Promise<void> {
+  const affected = new Set(segments.flatMap(({ store }) => (incomplete.has(store) ? storeNameOf(store) : [])));
+  if (affected.size === 0 && !rows.copies.some(isSuspect)) return;
+  const map = await rows.replicaMap(id);
+  // A refill gives the store a new id, but cannot bring back keys that have no other replica.
+  const lacking = rows.copies.filter(
+    (copy) => isSuspect(copy) || (affected.has(copy.point.store) && map.isAnyOnlyIn(copy)),
+  );
+  const others = [...rows.copies, ...rows.standIns].filter((copy) => !lacking.includes(copy));
+  if (await rows.hasEveryKey(id, others)) return;
+  await observer.warn({ kind: 'rows-lost', namespace: name, stores: [...new Set(idsOf(lacking).map(storeNameOf))] });
+}
