@@ -11,9 +11,13 @@ const QUIET_MS = 1_500;
 const NOT_FILLED = 'is not filled';
 const UNSETTLED = 'unsettled registers';
 
-/** On thin links, a store that was away or is new also needs the time to get the data, which may come from several others. */
-export function recoveryMsOf({ network }: SimulatedCluster): number {
-  return network.wires.mbit === undefined ? RECOVERY_MS : 3 * RECOVERY_MS;
+/**
+ * On thin links, a store that was away or is new also needs the time to get the data, which may come from several others. With pages of a
+ * few rows, so does a store that is refilled.
+ */
+export function recoveryMsOf({ network, pageBytesMax, withLostRows }: SimulatedCluster): number {
+  const isSlow = network.wires.mbit !== undefined || (pageBytesMax !== undefined && withLostRows.size > 0);
+  return isSlow ? 3 * RECOVERY_MS : RECOVERY_MS;
 }
 
 /** @throws InvariantBroken if it is not so within `limitMs` */
