@@ -2,6 +2,7 @@ import { plainKeyOf } from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { ballot, proposal, state } from '@meridian/core/consensus/paxos/register.testing';
 import { describe, expect, it } from 'vitest';
+import { CORRUPTION_REPORTED_MS } from '../../../../../test/simulation/cluster/simulated-cluster.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { putRow, SILENT_LOG, storedKey, stub } from '../store/context.testing.ts';
 import { newMetrics } from '../store/context.ts';
@@ -67,6 +68,20 @@ describe('a damaged record', () => {
       expect(cluster.simulated.log.filter((line) => line.includes('damaged')).join()).not.toContain('key');
     }));
 
+  it('without another replica is reported until some time after its namespace was purged', () =>
+    onCluster({ eu: 1 }, async (cluster) => {
+      const node = cluster.node('eu-1');
+      await node.service.namespaces.put('carts', {}, optionsOf());
+      await cluster.put('eu-1', 'key', 'value', { in: 'carts' });
+      await damage(cluster, 'key');
+      await cluster.time.sleep(3 * CORRUPTION_REPORTED_MS);
+      await node.service.drops.purge('carts', optionsOf());
+      await cluster.time.sleep(CORRUPTION_REPORTED_MS / 2);
+      expect(node.metrics().recordsDamagedRecently).toBe(1);
+      await cluster.time.sleep(CORRUPTION_REPORTED_MS);
+      expect(node.metrics()).toMatchObject({ recordsDamaged: 1, recordsDamagedRecently: 0 });
+    }));
+
   it('is removed if the other replicas have removed the key', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', 'value');
@@ -127,6 +142,7 @@ describe('a damaged register', () => {
         peers: { ofStore: () => ({ isBootstrapped }), isLive: () => true },
         calls: { call: async () => [[key, copies[calls++ % copies.length]]] },
       }),
+      CORRUPTION_REPORTED_MS,
     );
     await putRow(store, key, row);
     damaged.onDamaged(key);

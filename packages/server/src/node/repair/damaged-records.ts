@@ -27,13 +27,15 @@ export class DamagedRecords {
   readonly #context: Dependencies;
   /** When each key was found, in monotonic time. */
   readonly #foundAtMs = new Map<RecordKey, number>();
+  #unrepairedAtMs = 0;
 
-  constructor(context: Dependencies) {
+  constructor(context: Dependencies, reportedMs: number) {
     this.#context = context;
     this.job = new Job(context, {
       name: 'damaged-records',
       everyMs: () => REPLACE_EVERY_MS,
       retryMs: { min: REPLACE_EVERY_MS, max: 2 * REPLACE_EVERY_MS },
+      onTurn: () => this.#expireReport(reportedMs),
       isDue: () => this.#foundAtMs.size > 0,
       pass: () => this.#replaceEach(),
       backlog: () => this.#foundAtMs.size,
@@ -47,10 +49,17 @@ export class DamagedRecords {
     const { clock, log, metrics } = this.#context;
     this.#foundAtMs.set(key, clock.monotonicMs());
     metrics.recordsDamaged += 1;
+    metrics.recordsDamagedRecently += 1;
     log.error(
       { namespaceId: namespaceIdOf(key) },
       'the disk has damaged a record, which will be replaced from the other replicas',
     );
+  }
+
+  #expireReport(reportedMs: number): void {
+    const { clock, metrics } = this.#context;
+    if (this.#foundAtMs.size > 0) this.#unrepairedAtMs = clock.monotonicMs();
+    else if (clock.monotonicMs() - this.#unrepairedAtMs > reportedMs) metrics.recordsDamagedRecently = 0;
   }
 
   /** Tries each damaged record, even if some fail. What cannot be replaced yet stays for the next pass. */
@@ -67,7 +76,8 @@ export class DamagedRecords {
   async #replace(key: RecordKey): Promise<boolean> {
     const { store, clock, metrics, clusterClock } = this.#context;
     const rows = await this.#fetch(key);
-    if (!rows) return false;
+    // A record that cannot be replaced may be gone by now, for example with its namespace.
+    if (!rows) return !isDamaged(await store.get(key));
     const isRegister = rows.some(({ bytes }) => isRegisterBytes(bytes));
     const waitedMs = clock.monotonicMs() - (this.#foundAtMs.get(key) as number);
     if (isRegister && waitedMs < REGISTER_WAIT_MS) return false;
@@ -95,6 +105,10 @@ export class DamagedRecords {
   }
 }
 
+function isDamaged(record: Uint8Array | undefined): boolean {
+  return record !== undefined && !isReadable(record);
+}
+
 /** Replaces the damaged record with the merge of `rows`, unless it was overwritten meanwhile. If no replica has the key, it is deleted. */
 function decide(
   view: UpdateView,
@@ -102,8 +116,7 @@ function decide(
   rows: readonly RowToMerge[],
   wallMs: number,
 ): UpdateDecision<boolean> {
-  const before = view.record(0);
-  if (before === undefined || isReadable(before)) return { writes: [], result: false };
+  if (!isDamaged(view.record(0))) return { writes: [], result: false };
   if (rows.length === 0) return { writes: [{ key, record: null }], result: true };
   // Merge into an empty view without claims. With this store's real claims, the merge would drop every value as already seen.
   const empty: UpdateView = {

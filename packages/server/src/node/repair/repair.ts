@@ -89,7 +89,7 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
   const regular = new RegularComparisons(context, needs.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
   const pending = new PendingComparisons(context, comparison, lostClaims, regular);
   const { corruptionReportedMs = CORRUPTION_REPORTED_MS } = options;
-  const damagedRecords = new DamagedRecords(context);
+  const damagedRecords = new DamagedRecords(context, corruptionReportedMs);
   const damagedStore = new DamagedStore(context, options.onStoreDamaged, corruptionReportedMs);
   const scan = new BackgroundScan(context);
   return {

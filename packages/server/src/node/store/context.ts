@@ -74,7 +74,8 @@ export interface NodeMetrics {
   /** Records that were found corrupted on disk. `recordsReplaced` counts those that were then restored from other replicas. */
   recordsDamaged: number;
   recordsReplaced: number;
-  /** Files of the store that were found corrupted, including those whose repair was still unfinished when the node started. */
+  /** Corrupted records and files. Both counts return to 0 an hour after the last repair. */
+  recordsDamagedRecently: number;
   filesDamaged: number;
 }
 
@@ -163,6 +164,7 @@ export function newMetrics(): NodeMetrics {
     recordsRepaired: 0,
     recordsDamaged: 0,
     recordsReplaced: 0,
+    recordsDamagedRecently: 0,
     filesDamaged: 0,
   };
 }

@@ -6,7 +6,7 @@ import { type ProblemSources, problemsOf } from './problems.ts';
 
 const HEALTHY = {
   aheadMs: 0,
-  recordsDamaged: 0,
+  recordsDamagedRecently: 0,
   filesDamaged: 0,
   damagedFiles: [],
   isFailing: false,
@@ -21,7 +21,7 @@ it.each([
   [{ aheadMs: 119_000 }, ['119 s ahead of']],
   [{ aheadMs: -120_000 }, ['2 min behind']],
   [{ aheadMs: 7_200_000 }, ['2 h ahead of']],
-  [{ recordsDamaged: 1 }, ['other bytes than were written']],
+  [{ recordsDamagedRecently: 1 }, ['other bytes than were written']],
   [{ filesDamaged: 1 }, ['other bytes than were written']],
   [{ damagedFiles: ['a', 'b', 'c', 'd'] }, ['a, b, c and 1 more']],
   [{ isFailing: true }, ['does not cross its link to eu-1']],

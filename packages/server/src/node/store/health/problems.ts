@@ -42,7 +42,7 @@ export function problemsOf(context: ProblemSources): readonly string[] {
     ...(aheadMs === 0
       ? []
       : [`its clock is ${durationText(aheadMs)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the cluster's`]),
-    ...(metrics.recordsDamaged + metrics.filesDamaged === 0
+    ...(metrics.recordsDamagedRecently + metrics.filesDamaged === 0
       ? []
       : ['its disk returns other bytes than were written: replace it soon']),
     ...(cacheProblem ? [cacheProblem] : []),
