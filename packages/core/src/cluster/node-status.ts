@@ -90,7 +90,8 @@ const RULES = {
     forbids: ['read', 'write', 'vote'],
     isReady: false,
     subject: 'node',
-    reason: 'it has a disk that was given up as lost, and must be started with an empty one',
+    reason:
+      'it has a disk that was given up as lost; keep that disk, and restart with its replacement or a new one; if the cluster has no other store, you can go back to it: meridian layout accept-loss',
   },
   // It must vote, because that is how nodes agree on a changed file. Only nodes with the same file ask it.
   disputed: {
@@ -172,7 +173,8 @@ const RULES = {
     forbids: [],
     isReady: true,
     subject: 'keys',
-    reason: 'damaged files{} held keys that no other store has, so it refuses requests for them',
+    reason:
+      'damaged files{} held keys that no other store has, so it rejects requests for them; restore their namespaces, or give them up by restarting it with a file named accept-loss in its store directory',
   },
   'majority-lost': {
     // A node that is shut out never learns that the loss has been accepted.
