@@ -8,5 +8,16 @@ export interface Difference {
   readonly edits: readonly (readonly [file: string, before: string, after: string])[];
 }
 
+const ODD_VALUES = 'packages/client/src/odd-values.property.test.ts';
+
 /** Differences from `NEWEST`. Empty the list when that changes. */
-export const DIFFERENCES: readonly Difference[] = [];
+export const DIFFERENCES: readonly Difference[] = [
+  {
+    reason: 'The method refillStore is new, and the tests list all methods.',
+    failingTest: [ODD_VALUES, 'covers every call'],
+    edits: [
+      [ODD_VALUES, "['retireStore',", "['refillStore', { store: TEXT }], ['retireStore',"],
+      ['packages/client/src/given-options.test.ts', "['retireStore',", "['refillStore', 'retireStore',"],
+    ],
+  },
+];
