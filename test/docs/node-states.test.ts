@@ -1,16 +1,25 @@
 import { readFileSync } from 'node:fs';
 import { reasonFor, STATE_RULES } from '@meridian/core/cluster/node-status';
 import { expect, it } from 'vitest';
+import { STATE_GROUPS } from '../../packages/client/src/internal/state-groups.ts';
 
-it('the manual has each state of a node, in the words of the node', () => {
+it('the manual has each state of a node, in the words of the node and in the group that status shows', () => {
   const page = readFileSync(new URL('../../docs/operations/node-states.md', import.meta.url), 'utf8');
-  const rows = [...page.matchAll(/^\| \[?`([a-z-]+)`\S* \| (.+?) \| (.*?) \| (.+?) \|$/gm)].map((row) => row.slice(1));
-  expect(rows).toEqual(
-    STATE_RULES.map(({ state, forbids, isReady }) => [
+  const rows = page
+    .split(/^## /m)
+    .flatMap((section) =>
+      [...section.matchAll(/^\| \[?`([a-z-]+)`\S* \| (.+?) \| (.*?) \| (.+?) \|$/gm)].map((row) => [
+        section.split('\n')[0],
+        ...row.slice(1),
+      ]),
+    );
+  expect(rows).toHaveLength(STATE_RULES.length);
+  for (const { state, forbids, isReady } of STATE_RULES)
+    expect(rows.find(([, name]) => name === state)).toEqual([
+      STATE_GROUPS.find(({ states }) => states.includes(state))?.action,
       state,
       reasonFor(state),
       forbids.join(', '),
       typeof isReady === 'function' ? expect.stringMatching(/^(if|unless|from) /) : isReady ? 'yes' : 'no',
-    ]),
-  );
+    ]);
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type ClusterStatus, concernsOf } from './attention.ts';
+import { attentionLines, type ClusterStatus, concernsOf } from './attention.ts';
 
 /** The concerns of two regions with one node each, after these changes to the health and to the nodes. */
 function concerns(changes: {
@@ -45,4 +45,23 @@ it.each([
 
 it('has no line for a short wait of deleted keys, or for a split that only one side sees', () => {
   expect(concerns({ health: removal(1), us: { unreachable: ['eu-1'] } })).toEqual([]);
+});
+
+it('groups the nodes by what the operator does about their states', () => {
+  const states = { a: 'shut-out', b: 'starting', c: 'disk-full', d: 'verifying', e: 'future', f: 'refused' };
+  const nodes = Object.entries(states).map(([name, state]) => ({
+    name,
+    state,
+    problems: name === 'c' ? ['no space'] : [],
+  }));
+  const status = { health: { node: 'a', nearQuota: [] }, regions: [{ nodes }] } as unknown as ClusterStatus;
+  expect(attentionLines(status, 0, (_look, text) => text)).toEqual([
+    'e is in the state "future"',
+    'Wait: b is in the state "starting"',
+    'Wait: d is in the state "verifying"',
+    'Fix the configuration: f is in the state "refused"',
+    'Fix the storage: c is in the state "disk-full"',
+    'c: no space',
+    'Decide: a is in the state "shut-out"',
+  ]);
 });

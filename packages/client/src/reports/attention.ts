@@ -1,3 +1,4 @@
+import { STATE_GROUPS } from '../internal/state-groups.ts';
 import type { BackupStatus, Health, NodeStatus, RegionStatus, Standing } from '../types.ts';
 import { bytesText, countText, durationText } from './figures.ts';
 import { healthChangeText } from './layout-change.ts';
@@ -15,6 +16,8 @@ interface Concern {
   /** A `failure` fails `meridian status --check` and `meridian doctor`. */
   readonly severity: 'failure' | 'warning';
   readonly text: string;
+  /** What the operator does about a node's state, such as "Wait". */
+  readonly action?: string | undefined;
 }
 
 function concern(severity: Concern['severity'], text: string): Concern {
@@ -23,7 +26,9 @@ function concern(severity: Concern['severity'], text: string): Concern {
 
 /** The concerns as the command line and the console show them. */
 export function attentionLines(status: ClusterStatus, nowMs: number, style: Style): string[] {
-  return concernsOf(status, nowMs).map(({ severity, text }) => style(severity === 'failure' ? 'red' : 'yellow', text));
+  return concernsOf(status, nowMs).map(({ severity, text, action }) =>
+    style(severity === 'failure' ? 'red' : 'yellow', action ? `${action}: ${text}` : text),
+  );
 }
 
 /** What needs attention, a sentence for each. */
@@ -42,18 +47,27 @@ export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): C
   ];
 }
 
+/** Nodes whose states need the same action are listed together. */
 function problemConcerns({ health, regions }: ClusterStatus): Concern[] {
-  const nodes = regions.flatMap((region) => region.nodes);
+  const nodes = regions.flatMap((region) => region.nodes).map((node) => ({ ...node, problems: problemsOf(node) }));
   // A node that is not in the layout is in no region either.
   const own = nodes.some(({ name }) => name === health.node)
     ? []
-    : nodeConcerns(health.node, health.state, health.problems ?? []);
-  return [...own, ...nodes.flatMap((node) => nodeConcerns(node.name, node.state, problemsOf(node)))];
+    : [{ name: health.node, state: health.state, problems: health.problems ?? [] }];
+  return [...own, ...nodes]
+    .sort((one, other) => groupOf(one.state) - groupOf(other.state))
+    .flatMap(({ name, state, problems }) => nodeConcerns(name, state, problems));
+}
+
+/** -1 for `serving`, and for a state of a later release. */
+function groupOf(state: NodeStatus['state']): number {
+  return STATE_GROUPS.findIndex(({ states }) => states.includes(state ?? ''));
 }
 
 function nodeConcerns(name: string, state: NodeStatus['state'], problems: readonly string[]): Concern[] {
+  const action = STATE_GROUPS[groupOf(state)]?.action;
   return [
-    ...(state && state !== 'serving' ? [concern('warning', `${name} is in the state "${state}"`)] : []),
+    ...(state && state !== 'serving' ? [{ ...concern('warning', `${name} is in the state "${state}"`), action }] : []),
     ...problems.map((problem) => concern('failure', `${name}: ${problem}`)),
   ];
 }
