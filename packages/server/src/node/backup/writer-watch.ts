@@ -166,7 +166,10 @@ export class WriterWatch {
       .map(({ after }) => after);
     this.#avoided = new Set([...theirs, ...log.contested()].map(copyKey));
     const before = this.problem;
-    const open = conflicts.filter((conflict) => log.resolutionOf(conflict)?.[0] !== otherIn(conflict));
+    const open = conflicts.filter((conflict) => {
+      const [excluded] = log.resolutionOf(conflict) ?? [];
+      return excluded !== otherIn(conflict);
+    });
     this.#rivals = [...new Set(open.map(otherIn).map(writerName))];
     if (this.problem && this.problem !== before)
       this.#context.log.error({ reason: this.problem }, 'the backup has a second writer');
