@@ -283,8 +283,11 @@ export async function backupWorksWithoutLogOfWriters(): Promise<void> {
     await ensureOneWriter(production, { order: 'real' });
     deepStrictEqual((await restoredBy(production.restore())).notes.includes('not detected'), 'list' in denied);
     deepStrictEqual((await verifyBackup(backups, SILENT)).damage, []);
+    const warnings = async () => (await inVirtualTime(production.cluster, production.service.status.health())).warnings;
+    match(String(await warnings()), /second writers.*not detected/);
     backups.denied = {};
     await production.wait(70_000);
+    deepStrictEqual(await warnings(), []);
     deepStrictEqual((await WriterLog.read(backups)).entries.length, 1);
   }
 }

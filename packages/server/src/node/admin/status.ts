@@ -42,6 +42,7 @@ import { ringOf } from './ring.ts';
 type Dependencies = ProblemSources &
   Pick<
     NodeContext,
+    | 'backupWarnings'
     | 'bootstrap'
     | 'calls'
     | 'catalog'

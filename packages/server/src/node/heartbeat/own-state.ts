@@ -18,7 +18,10 @@ import { timelineFields } from '../store/shared-timelines.ts';
 import { incompleteFields, lossFields } from './told-losses.ts';
 
 export type StateSources = ProblemSources &
-  Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'layoutFingerprint' | 'self' | 'unstreamed' | 'upgrade'>;
+  Pick<
+    NodeContext,
+    'backupWarnings' | 'bootstrap' | 'catalog' | 'clock' | 'layoutFingerprint' | 'self' | 'unstreamed' | 'upgrade'
+  >;
 
 /** The extra fields in which a ping describes its sender. They are the same for every peer. Most are left out while all is well. */
 export function ownState(

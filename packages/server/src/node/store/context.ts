@@ -130,6 +130,7 @@ export interface NodeContext {
   readonly alertNews: AlertNews | undefined;
   /** Lists problems of the adapters for operators, such as a certificate that is about to expire. Each is a phrase, as in `problemsOf`. */
   readonly adapterProblems: () => readonly string[];
+  readonly backupWarnings: () => readonly string[];
   /** Why the store's cache is out of use, if it is. */
   readonly cacheProblem: (() => string | undefined) | undefined;
   readonly processLoad: (() => ProcessLoad) | undefined;

@@ -50,6 +50,7 @@ export function connectParts(options: NodeOptions, jobs: () => readonly JobStatu
     earlyWriteProblems: () => earlyWrites.problems(),
     noteLosses: (): Promise<void> => repair.noteLostMajority().then(() => layout.noteStrandedKeys()),
     backupProblems: () => backups.checks.problems(),
+    backupWarnings: () => backups.checks.warnings(),
     removeAbsent: (heldData, mayLack) => gc.removeAbsent(heldData, mayLack),
     unstreamed: (): Unstreamed => ({
       records: repair.pending.hasAny || front.unguarded.recordImport.isSpreading,

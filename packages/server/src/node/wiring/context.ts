@@ -42,6 +42,7 @@ import type { NodeOptions } from './node-options.ts';
 interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing' | 'onDamaged'> {
   readonly onCall: PeerCalls['onCall'];
   readonly backupProblems: () => readonly string[];
+  readonly backupWarnings: () => readonly string[];
   readonly earlyWriteProblems: () => readonly string[];
   readonly hasMetOthers: () => boolean;
   readonly mayLack: (key: RecordKey) => boolean;
@@ -177,6 +178,7 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
       ...above.backupProblems(),
       ...above.earlyWriteProblems(),
     ],
+    backupWarnings: above.backupWarnings,
     cacheProblem: options.cacheProblem,
     processLoad: options.processLoad,
     unstreamed: above.unstreamed,

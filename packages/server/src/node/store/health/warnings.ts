@@ -1,14 +1,19 @@
+import { PROBLEMS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { BackgroundTask } from '../../runtime/background-task.ts';
 import type { NodeContext } from '../context.ts';
 
-type Sources = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
+type Sources = Pick<NodeContext, 'backupWarnings' | 'catalog' | 'self' | 'store'>;
 
 /** Lists risks in this node's setup, one phrase each. Unlike problems, they fail no health check, because the node works. */
-export function warningsOf({ catalog, self, store }: Sources): readonly string[] {
+export function warningsOf({ backupWarnings, catalog, self, store }: Sources): readonly string[] {
   const holdsStrong = (): boolean =>
     catalog.all().some(({ id, mode }) => mode === 'strong' && catalog.isPlacedIn(id, self.region));
   const warnings = store.shared?.warnings ?? [];
-  return warnings.filter(({ isForStrongOnly }) => !isForStrongOnly || holdsStrong()).map(({ text }) => text);
+  return warnings
+    .filter(({ isForStrongOnly }) => !isForStrongOnly || holdsStrong())
+    .map(({ text }) => text)
+    .concat(backupWarnings())
+    .slice(0, PROBLEMS_MAX);
 }
 
 /** Logs each warning when it appears. */
@@ -18,7 +23,7 @@ export function warningLog(context: Sources & Pick<NodeContext, 'log'>): Backgro
     onTick: () => {
       const warnings = warningsOf(context);
       for (const reason of warnings)
-        if (!logged.includes(reason)) context.log.warn({ reason }, "this node's database setup needs attention");
+        if (!logged.includes(reason)) context.log.warn({ reason }, "this node's setup needs attention");
       logged = warnings;
     },
   };
