@@ -8,7 +8,7 @@ const plans = (...names: readonly string[]) =>
 
 describe('the plan of a run', () => {
   it('has each part in some seed, and never two that exclude each other', () => {
-    const drawn = [...plans(), ...plans('large-cluster', 'outages'), ...plans('promotions')];
+    const drawn = [...plans(), ...plans('large-cluster', 'outages'), ...plans('promotions'), ...plans('lost-rows')];
     expect(new Set(drawn.flat())).toEqual(new Set(Object.keys(PARTS)));
     expect(drawn.flatMap((plan) => refusalOf(plan) ?? [])).toEqual([]);
   });

@@ -3,6 +3,7 @@
 import { flag, whole } from '@meridian/core/base/shape';
 import { ABSENT, DIGESTS } from '@meridian/core/protocol/calls';
 import { EXTRA, extraOf } from '@meridian/core/protocol/extra-fields';
+import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
@@ -105,7 +106,8 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
     calls: {
       [DIGESTS]: (call, from, request) => answerDigests(context, from, call, extraOf(request, EXTRA.spotCheck, whole)),
       [ABSENT]: async (call, from, request) => {
-        const [[, keys], [, , requestId, timeoutMs]] = [call, request];
+        const [, keys] = call;
+        const [requestId, timeoutMs] = [request[REQUEST_FIELD.requestId], request[REQUEST_FIELD.timeoutMs]];
         const asked = { requestId, timeoutMs, level: 'eventual' } as const;
         const refill = extraOf(request, EXTRA.refill, flag);
         if (refill === true) await refills.startHere(asked);
