@@ -11,7 +11,6 @@ const NO_LIMITATIONS = {
   'The older value is at a retired store, which bootstraps before it votes again.': ['faults/tombstone-removed-early'],
   'The check cannot tell two writes or values apart.': [
     'laws/repeated-values',
-    'mixed/twins-in-bootstrap',
     'mixed/several-open-requests',
     'mixed/equal-values',
     'mixed/other-order-of-members',

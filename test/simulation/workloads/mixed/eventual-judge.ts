@@ -12,7 +12,7 @@ import { decodeRecord, decodeVector } from '@meridian/core/record/codec/record-c
 import { deadFromMs } from '@meridian/core/replication/stored-record';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import type { RecordWrite, UpdateView } from '@meridian/server/ports/store';
-import { isWhole, type Member } from '../../cluster/member.ts';
+import type { Member } from '../../cluster/member.ts';
 import { keyIn } from '../../cluster/targets.ts';
 import type { UpdateWatcher } from '../../cluster/watched-store.ts';
 import type { Exemption } from './exemptions.ts';
@@ -22,6 +22,7 @@ import { describeShown, describeVector, KeyHistory, type KnownWrite, SHOWN } fro
 import type { MixedNamespace } from './namespaces.ts';
 import { describeReply, isFailure, type Operation, type Reply } from './operation.ts';
 import { surplusIn } from './record-shape.ts';
+import { storingRequestId } from './storing-request.ts';
 
 /** What became of a request. */
 export interface Verdict {
@@ -74,10 +75,7 @@ export class EventualJudge {
         this.#front.nowMs,
         `${route.member.name} ${operation.isRedis ? 'redis' : route.level}: ${operation.text}`,
       );
-      const open = this.#writers.get(history) ?? [];
-      const hasTwin = open.some((one) => one.route.member.disk === route.member.disk);
-      history.stopJudging('twins-in-bootstrap', hasTwin && !isWhole(route.member));
-      this.#writers.set(history, [...open, request]);
+      this.#writers.set(history, [...(this.#writers.get(history) ?? []), request]);
     }
     const reply = await this.#front.send(route, operation.send, request);
     for (const history of written)
@@ -127,6 +125,7 @@ export class EventualJudge {
 
   /** Follows one update of a store. */
   watch(member: Member, keys: readonly RecordKey[]): UpdateWatcher {
+    const requestId = storingRequestId();
     let decided: KnownWrite[] = [];
     let removed: (readonly [KeyHistory, VersionVector])[] = [];
     return {
@@ -140,7 +139,7 @@ export class EventualJudge {
         this.#guarded(() => {
           const history = this.histories.get(write.key);
           const held = view.record(keys.indexOf(write.key));
-          if (history && write.record) decided.push(...this.#onWrite(member, history, view, held, write));
+          if (history && write.record) decided.push(...this.#onWrite(member, history, view, held, write, requestId));
           else if (history && held && this.#onRemoval(member, history, held))
             removed.push([history, decodeVector(held)]);
         }),
@@ -176,6 +175,7 @@ export class EventualJudge {
     view: UpdateView,
     held: Uint8Array | undefined,
     { record }: RecordWrite,
+    requestId: string | undefined,
   ): KnownWrite[] {
     const after = decodeRecord(record as Uint8Array);
     const surplus = surplusIn(after);
@@ -185,10 +185,11 @@ export class EventualJudge {
     if (dot.sequence < view.nextSequence || history.writesIn(after.vector).some((one) => sameDot(one.dot, dot)))
       return [];
     const writers = this.#writers.get(history) ?? [];
-    const [request, second] = writers.length > 1 ? writers.filter(({ route }) => route.member === member) : writers;
+    const isAuthor = (one: JudgedRequest) => one.requestId === requestId && one.route.member.disk === member.disk;
+    const request = writers.length > 1 ? writers.find(isAuthor) : writers[0];
     if (writers.length === 0 && history.isJudged)
       throw history.broken(8, `is written by ${member.name}, though all its requests were answered`);
-    const isUnclear = !!second || writers.some(({ operation }) => operation !== request?.operation);
+    const isUnclear = writers.some(({ operation }) => operation !== request?.operation);
     history.stopJudging('several-open-requests', isUnclear);
     const decision = { dot, nowMs: this.#timeAt(member, [history]), before: held && decodeRecord(held), after };
     const write = request?.onDecision(history.name, decision);

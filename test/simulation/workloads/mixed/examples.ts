@@ -1,9 +1,4 @@
-import type { NodeName } from '@meridian/core/base/ids';
-import { WRITE } from '@meridian/core/protocol/calls';
-import { carries } from '@meridian/core/protocol/messages.testing';
 import { optionsOf, THREE_REGIONS } from '../../../../packages/server/src/node/cluster.testing.ts';
-import { isWhole } from '../../cluster/member.ts';
-import type { SimulatedServer } from '../../ports/simulated-database.ts';
 import { isolate, untilRemoved } from '../../scenarios/staging.testing.ts';
 import type { Exemption } from './exemptions.ts';
 import { redis } from './redis-operations.ts';
@@ -38,22 +33,6 @@ export const EXAMPLES: Readonly<Record<Exemption, Example>> = {
       client.cluster.simulated.jumpClock(client.cluster.member('eu-1'), 500);
       await client.put('eu-1', 'earlier, but it wins');
       await client.put('us-1', 'later');
-    },
-  },
-  'twins-in-bootstrap': {
-    regions: SHARED_IN_US,
-    async steps(client) {
-      const { cluster } = client;
-      await client.redis('us-1', 'HSET a 1');
-      await cluster.time.sleep(100);
-      (cluster.member('us-1').disk as SimulatedServer).failOver();
-      // What the nodes forward to each other arrives only after the bootstrap.
-      cluster.passes = (from, to, message) => {
-        if (!carries(message, WRITE) || isWhole(cluster.member(to))) return true;
-        cluster.time.at(10, () => cluster.simulated.network.send(from as NodeName, to as NodeName, message));
-        return false;
-      };
-      await client.twins('HSETNX b 2');
     },
   },
   'several-open-requests': {

@@ -3,8 +3,6 @@ export const EXEMPTIONS = {
   // The key is no longer judged, and its replicas only have to agree. Only the first reason counts.
   retirements: 'The run retires stores, and nobody waits for what those have.',
   'wrong-clock': 'A clock of the cluster has been wrong.',
-  'twins-in-bootstrap':
-    'Nodes of a database that is being bootstrapped forward to each other, so their writes look alike.',
   'several-open-requests': 'A write may belong to several open requests, because one was forwarded or comes late.',
   'equal-values': 'A context names one of several values that the oracle cannot tell apart.',
   'other-order-of-members': 'A context names an object whose members now have another order.',

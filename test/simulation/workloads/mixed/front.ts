@@ -66,7 +66,10 @@ export class Front {
     if (!node || member.process?.clock.isPaused) return '-DOWN';
     this.#spy.attach(node);
     const options = { requestId: `${this.#prefix}${++this.#count}`, level, session, timeoutMs: TIMEOUT_MS };
-    if (listener) this.#spy.listeners.set(options.requestId, listener);
+    if (listener) {
+      listener.requestId = options.requestId;
+      this.#spy.listeners.set(options.requestId, listener);
+    }
     let connection: FrontEnds['redis'] | undefined;
     const redis: FrontEnds['redis'] = (...commands) => {
       for (const [name = ''] of commands) this.made.add(name.toLowerCase());

@@ -62,6 +62,7 @@ interface Contact {
 export class JudgedRequest implements Listener {
   readonly operation: Operation;
   readonly route: Route;
+  requestId?: string;
   /** The session token of its last read or put. */
   session: string | undefined;
   readonly #contacts = new Map<string, Contact>();

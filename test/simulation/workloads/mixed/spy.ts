@@ -9,6 +9,8 @@ export type Extent = 'all' | 'winner' | 'ends' | 'end of winner';
 
 /** Hears what the service answers within one request. A Redis reply does not say which writes it has seen, and these answers do. */
 export interface Listener {
+  /** Set when the request is sent. */
+  requestId?: string;
   onRead(key: string, answer: ReadAnswer, extent: Extent, startedAtMs: number): void;
   onListed(answer: ListAnswer, extent: Extent, startedAtMs: number): void;
   /** An `update` has decided on the last read, and will return `result` if its write succeeds. */
