@@ -61,6 +61,8 @@ export interface Leads {
   /** The most promising comes first. */
   readonly earlierMs: readonly number[];
   readonly laterMs?: readonly number[];
+  /** Times from all over the backup, newest first, in case the other leads fail. */
+  readonly sampledMs?: readonly number[];
   readonly lostDisks: readonly StoreId[];
   /** The disks whose copies hide those of replaced ones. */
   readonly newDisks?: readonly StoreId[];

@@ -1,13 +1,15 @@
+import { tmpdir } from 'node:os';
 import type { StoreId } from '@meridian/core/base/ids';
 import { expect, it } from 'vitest';
+import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { stub } from '../../node/store/context.testing.ts';
 import { BackupTargetError } from '../../ports/backup-target.ts';
 import { RestoreRefused } from '../contract/restore-errors.ts';
 import type { Warning } from '../contract/surroundings.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { BackupSource } from '../read/read-backup.ts';
-import { observerOf } from '../segments.testing.ts';
-import { readOrAdvise } from './ways-out.ts';
+import { keyRow, layoutRow, namespaceRow, observerOf, writeSegment } from '../segments.testing.ts';
+import { planOrAdvise, readOrAdvise } from './ways-out.ts';
 
 const NOW_MS = 100;
 /** At this moment, the backup has no keys. */
@@ -82,4 +84,33 @@ it('leaves out the disks of one loss after the other', async () => {
     return next !== undefined && refusal([], next);
   });
   expect(ways).toEqual([{ kind: 'without-lost-disks', stores: ['us-1.b', 'eu-1.a'] }]);
+});
+
+it('tries sampled times last: the nearest earlier one, and then the nearest later one', async () => {
+  const leads = { earlierMs: [], sampledMs: [110, 80, 70, 30, 20], lostDisks: [] };
+  const refused = () => new RestoreRefused({ kind: 'access-in-doubt' }, leads);
+  const waysIf = async (...working: number[]) =>
+    (await advice(50, ({ atMs = 0 }) => !working.includes(atMs) && refused())).ways;
+  expect(await waysIf(30, NOW_MS)).toEqual([{ kind: 'latest', atMs: NOW_MS }]);
+  expect(await waysIf(20, 30, 70)).toEqual([{ kind: 'earlier', atMs: 30 }]);
+  expect(await waysIf(70, 80)).toEqual([{ kind: 'later', atMs: 70 }]);
+  expect(await waysIf(110)).toEqual([]);
+});
+
+it.each([
+  ['no-complete-copy', -1],
+  ['not-copied', 0],
+])('after %s, finds keys that neither the next backup nor the latest one has', async (kind, offsetMs) => {
+  const hour = (hours: number): number => Date.UTC(2026, 0, 2, hours);
+  const backup = new SimulatedTarget();
+  const catalog = [layoutRow({ us: 1, eu: 1 }), namespaceRow('shop', { placement: { eu: 1 } })];
+  for (const hours of [1, 2, 3, 4]) {
+    const keys = hours === 3 ? [keyRow('shop', 'cart')] : [];
+    await writeSegment(backup, { store: 'us-1.a' as StoreId, atMs: hour(hours) }, {}, catalog);
+    await writeSegment(backup, { store: 'eu-1.a' as StoreId, atMs: hour(hours) + 1 }, {}, [...catalog, ...keys]);
+  }
+  const source = { backup, atMs: hour(1) + offsetMs, nowMs: hour(5), scratchFolder: tmpdir() };
+  await expect(
+    planOrAdvise(source, { kind: 'namespace', namespace: 'shop' }, { cluster: undefined, observer: observerOf() }),
+  ).rejects.toMatchObject({ refusal: { kind }, waysOut: [{ kind: 'later', atMs: hour(3) + 1 }] });
 });

@@ -148,7 +148,17 @@ async function waysOut(source: BackupSource, leads: Leads | undefined, tried: Tr
   // A later time comes last, because it may have the mistake that the operator wants to undo.
   const time = (await earlierTime(source, leads, tried)) ?? (await laterTime(source, leads, tried));
   const ways = [time, await withoutLostDisks(source, leads, tried)];
+  if (!ways.some(Boolean)) ways.push(await sampledTime(source, leads, tried));
   return ways.filter((way) => way !== undefined);
+}
+
+/** The other searches stay near the requested time and the latest one, but the wanted keys may exist at neither. */
+async function sampledTime(source: BackupSource, leads: Leads | undefined, tried: Try): Promise<WayOut | undefined> {
+  const { nowMs, atMs: wantedMs = nowMs } = source;
+  const times = (leads?.sampledMs ?? []).filter((atMs) => atMs < nowMs);
+  for (const atMs of [...times.filter((one) => one < wantedMs), ...times.filter((one) => one > wantedMs).reverse()])
+    if (!(await tried({ ...source, atMs }))) return { kind: atMs < wantedMs ? 'earlier' : 'later', atMs };
+  return undefined;
 }
 
 /** With `seeksLostWrites`, the search ends at a moment that no cut precedes, because no earlier one that works has its transactions. */

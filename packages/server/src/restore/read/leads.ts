@@ -16,6 +16,8 @@ const OF_LOSS = new Set<DoubtReason>([
 
 /** The stores that are backed up together have ended their copies within this time. */
 const ROUND_MS_MAX = 24 * 3_600_000;
+/** Each sampled time may cost another read of the backup. */
+const SAMPLES_MAX = 6;
 
 /** Guesses the next moments that work after `afterMs`: when each store had ended a copy again, and when they had ended a cut after that. */
 export function timesAfter(afterMs: number, segments: readonly Segment[]): readonly number[] {
@@ -30,6 +32,16 @@ export function timesAfter(afterMs: number, segments: readonly Segment[]): reado
   const copiedMs = Math.max(...[...byStore.values()].map(([next = first]) => next.atMs));
   const cut = round.find((end) => end.cut !== undefined && end.atMs >= copiedMs);
   return [copiedMs, (cut?.atMs ?? copiedMs) + HOLD_MS_MAX];
+}
+
+/** The times at which the backups before the latest one ended, newest first. Of many, it returns an evenly spaced sample. */
+export function sampledTimes(segments: readonly Segment[]): readonly number[] {
+  const ends: number[] = [];
+  for (const { atMs } of segments.filter(({ isEnd }) => isEnd).sort((a, b) => b.atMs - a.atMs))
+    if (atMs + HOLD_MS_MAX < (ends.at(-1) ?? Number.POSITIVE_INFINITY)) ends.push(atMs);
+  const older = ends.slice(1);
+  const length = Math.min(older.length, SAMPLES_MAX);
+  return Array.from({ length }, (_, at) => older[Math.floor((at * older.length) / length)] as number);
 }
 
 /** Guesses what may work in place of `rows`. `ways-out.ts` tries it. `uncopied` are the stores for whose keys it is refused. */
@@ -68,6 +80,7 @@ export function leadsFrom(
   return {
     earlierMs: times.filter((atMs) => atMs < rows.atMs),
     laterMs: [ofUncopied, segments].flatMap((some) => timesAfter(rows.atMs, some)),
+    sampledMs: sampledTimes(segments),
     lostDisks: [...new Set(disks.map(({ store }) => store))].filter((id) => !rows.point.some((one) => one.id === id)),
     newDisks: doubts
       .flatMap(({ reason, stores }) => (reason === 'replaced-disk' ? [...stores] : []))

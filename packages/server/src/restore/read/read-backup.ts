@@ -23,7 +23,7 @@ import {
   undoneAmong,
 } from './chosen-copies.ts';
 import { takeFromCuts } from './cut-points.ts';
-import { leadsFrom, timesAfter } from './leads.ts';
+import { leadsFrom, sampledTimes, timesAfter } from './leads.ts';
 import { incompleteWarnings, warnOfLostRows } from './lost-rows.ts';
 import { addCopies, addEarlierCopies, type BackupReading, settle, withMerged } from './merge-copies.ts';
 import { noteReplacedDisks } from './replaced-disks.ts';
@@ -191,7 +191,12 @@ function pointIn(segments: readonly Segment[], source: BackupSource): readonly S
   const point = pointAt(segments, atMs, source.atMs === undefined);
   if (point.length > 0) return point;
   const firstMs = momentsIn(segments).fromMs ?? undefined;
-  const leads = { earlierMs: [], laterMs: timesAfter(atMs, segments), lostDisks: [] };
+  const leads = {
+    earlierMs: [],
+    laterMs: timesAfter(atMs, segments),
+    sampledMs: sampledTimes(segments),
+    lostDisks: [],
+  };
   throw new RestoreRefused({ kind: 'no-complete-copy', atMs, firstMs }, leads);
 }
 
