@@ -3,7 +3,7 @@
 import type { StoreId } from '@meridian/core/base/ids';
 import { MERGE, STATUS } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { ANSWER } from '@meridian/core/protocol/messages';
+import { ANSWER, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -196,8 +196,9 @@ describe('an import of records', () => {
 
   it.each(['eu-1', 'us-1'])('takes at %s a write that only one node of a shared store knows of', (at) =>
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, async (cluster) => {
-      // Other nodes do not hear of what eu-2 writes.
-      cluster.passes = (from, _to, message) => from !== 'eu-2' || message[KIND] === ANSWER;
+      // Other nodes do not hear of what eu-2 writes, even if eu-1 finds some of it in the database.
+      cluster.passes = (from, _to, message) =>
+        from === 'eu-2' ? message[KIND] === ANSWER : message[KIND] !== REPLICATION_BATCH;
       for (const key of keys) await cluster.put('eu-2', key, 'x');
       const { changes } = await cluster.node('eu-2').service.changeFeed.after(0, 100, 'default');
       const answer = await cluster.node(at).service.recordImport.importRecords(
