@@ -5,7 +5,7 @@ const NODE = 'packages/server/src/node';
 export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'current-store-drops-absent': {
     rule: 'a current store keeps a value that a peer lacks',
-    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: '!bootstrap.isBootstrapped()', replacement: 'true' }],
+    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: 'bootstrap.mayHaveMissedDeletes', replacement: 'true' }],
     foundBy: seeds('lost-rows+counters+calm+plain'),
   },
   'own-loss-unnoticed': {
@@ -80,6 +80,26 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a store stays incomplete under a precautionary new id',
     edits: [{ file: `${NODE}/store/identity/identity.ts`, find: 'incompleteStores.has(id)', replacement: 'false' }],
     foundBy: scenario('lost-rows', 'incompleteStoreIsNoWitness'),
+  },
+  'refill-drops-own-rows': {
+    rule: 'a refill keeps the rows that the store had',
+    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: 'row.sequence > currentUpTo', replacement: 'true' }],
+    foundBy: scenario('lost-rows', 'wrongStoreIsRefilled'),
+  },
+  'refill-drops-own-registers': {
+    rule: 'a refill keeps the registers that the store had',
+    edits: [{ file: `${NODE}/gc/removed-elsewhere.ts`, find: '!isCurrent(row)', replacement: 'true' }],
+    foundBy: scenario('lost-rows', 'wrongStoreIsRefilled'),
+  },
+  'refill-keeps-late-value': {
+    rule: 'a refill removes a deleted value that a late message has brought',
+    edits: [{ file: `${NODE}/repair/missing-rows.ts`, find: 'row.sequence > currentUpTo', replacement: 'false' }],
+    foundBy: scenario('lost-rows', 'refillMeetsSecondLossAndLateMessage'),
+  },
+  'lost-key-written-blindly': {
+    rule: 'an incomplete store fetches a missing key before it writes it',
+    edits: [{ file: `${NODE}/eventual/read-before-write.ts`, find: '[row], true', replacement: '[row]' }],
+    foundBy: scenario('lost-rows', 'incompleteStoreWritesLostKeys'),
   },
   'two-refills-at-once': {
     rule: 'two stores are never refilled at once',

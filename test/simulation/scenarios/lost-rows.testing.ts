@@ -44,8 +44,20 @@ export async function deleteForGood(cluster: TestCluster, node: string, key: str
   );
 }
 
+export const EXACT = { in: 'exact', level: 'strong' } as const;
+
+/** Writes the strong key `kept`. Another is removed, because only then does a bootstrap look for removed registers. */
+export async function keepOneOfTwoRegisters(cluster: TestCluster): Promise<void> {
+  const { keyValues, namespaces } = cluster.node('eu-1').service;
+  await namespaces.put('exact', { mode: 'strong' }, optionsOf());
+  for (const key of ['kept', 'gone']) await cluster.put('eu-1', key, 'one', EXACT);
+  await keyValues.delete('exact', 'gone', undefined, optionsOf(EXACT));
+  await cluster.settle();
+}
+
 export function withQuickRemoval({ simulated }: TestCluster): void {
   simulated.removeEveryMs = 250;
+  simulated.tombstonesKeptMs = 100;
 }
 
 /** `expected` has the value at each running node, in the order of the layout. */

@@ -6,16 +6,19 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { ANSWER, ANSWER_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+import { putRow } from '@meridian/server/node/store/context.testing';
 import { checkAlarmsClear } from '../ending/alarms-clear.ts';
 import {
   COMPARED_MS,
   compareAt,
   countAtUsAndEu,
   deleteForGood,
+  EXACT,
   expectIncomplete,
   expectValues,
   increment,
   isInDefault,
+  keepOneOfTwoRegisters,
   loseRows,
   refill,
   withQuickRemoval,
@@ -47,6 +50,7 @@ export function storeLosesAllRows(): Promise<void> {
 export function databaseLosesRowsWhileNodesRun(): Promise<void> {
   return onCluster({ us: { sharing: 2 }, eu: 1 }, async (cluster) => {
     await countAtUsAndEu(cluster);
+    await rejects(refill(cluster, 'eu-1', 'us-2'), /uses the store us-1/);
     for (const comparing of ['eu-1', 'us-2']) {
       await compareAt(cluster, 'us-1', 'us-2');
       cluster.member('us-1').disk.loseRows(isInDefault);
@@ -98,13 +102,8 @@ export function incompleteStoreIsNoWitness(): Promise<void> {
   return onCluster(
     TWO_REGIONS,
     async (cluster) => {
-      const exact = { in: 'exact', level: 'strong' } as const;
-      const { keyValues, namespaces } = cluster.node('eu-1').service;
-      await namespaces.put('exact', { mode: 'strong' }, optionsOf());
-      for (const key of ['kept', 'gone']) await cluster.put('eu-1', key, 'one', exact);
-      await keyValues.delete('exact', 'gone', undefined, optionsOf(exact));
+      await keepOneOfTwoRegisters(cluster);
       await countAtUsAndEu(cluster);
-      await cluster.settle();
       await loseRows(cluster, 'us-1');
       await compareAt(cluster, 'eu-1');
       cluster.split('us-1', 'eu-1');
@@ -124,7 +123,7 @@ export function incompleteStoreIsNoWitness(): Promise<void> {
       await expectValues(cluster, 'n', ['', '2']);
       ok([...cluster.disk('eu-1').durableKeys()].some((key) => key.endsWith('\0kept')));
     },
-    ({ simulated }) => Object.assign(simulated, { removeEveryMs: 250, tombstonesKeptMs: 100 }),
+    withQuickRemoval,
   );
 }
 
@@ -164,6 +163,67 @@ export function refillIsRepeatedAndInterrupted(): Promise<void> {
     await cluster.settle();
     await expectValues(cluster, 'n', ['2', '2']);
     await expectValues(cluster, 'new', ['one', 'one']);
+  });
+}
+
+/** Before any comparison, the operator refills the good store by mistake. It must keep and show its values. */
+export function wrongStoreIsRefilled(): Promise<void> {
+  return onCluster(
+    TWO_REGIONS,
+    async (cluster) => {
+      await keepOneOfTwoRegisters(cluster);
+      await cluster.put('eu-1', 'k', 'one');
+      await countAtUsAndEu(cluster);
+      await loseRows(cluster, 'us-1', (key) => !key.startsWith(CATALOG_NAMESPACE));
+      cluster.passes = (_from, _to, message) => !carries(message, DIGESTS);
+      await refill(cluster, 'eu-1', 'eu-1');
+      await cluster.time.sleep(1_000);
+      deepStrictEqual(await cluster.get('eu-1', 'k'), ['one']);
+      cluster.passes = (from, _to, message) => from === 'eu-1' || !carries(message, DIGESTS);
+      await loseRows(cluster, 'eu-1', () => false);
+      equal(cluster.node('eu-1').isBootstrapped, true);
+      cluster.passes = () => true;
+      await cluster.time.sleep(COMPARED_MS);
+      deepStrictEqual(await checkAlarmsClear(cluster.simulated), ['meridian layout refill us-1']);
+      await expectValues(cluster, 'k', ['one', 'one']);
+      deepStrictEqual(await cluster.get('us-1', 'kept', EXACT), ['one']);
+    },
+    withQuickRemoval,
+  );
+}
+
+/** A refill keeps what only one peer has, but not a deleted value that a late message brings. */
+export function refillMeetsSecondLossAndLateMessage(): Promise<void> {
+  return onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      await cluster.put('us-1', 'gone', 'one');
+      const [key, bytes] = [...cluster.disk('us-1').durableRows()].find(([stored]) => isInDefault(stored))!;
+      await deleteForGood(cluster, 'us-1', 'gone');
+      await countAtUsAndEu(cluster);
+      for (const node of ['us-1', 'eu-1']) await loseRows(cluster, node);
+      await refill(cluster, 'us-1', 'us-1');
+      await putRow(cluster.member('us-1').process!.store, key, bytes);
+      await cluster.time.sleep(3_000);
+      equal(cluster.node('us-1').isBootstrapped, true);
+      await expectValues(cluster, 'n', ['2', '', '2']);
+      await expectValues(cluster, 'gone', ['', '', '']);
+    },
+    withQuickRemoval,
+  );
+}
+
+/** A store that knows of its loss fetches a missing key before it writes to it. */
+export function incompleteStoreWritesLostKeys(): Promise<void> {
+  return onCluster(TWO_REGIONS, async (cluster) => {
+    await cluster.put('eu-1', 'k', 'one');
+    await countAtUsAndEu(cluster);
+    await loseRows(cluster, 'us-1');
+    await compareAt(cluster, 'eu-1');
+    await cluster.node('us-1').service.keyValues.delete('default', 'k', undefined, optionsOf());
+    await increment(cluster, 'us-1');
+    await expectValues(cluster, 'n', ['3', '3']);
+    await expectValues(cluster, 'k', ['', '']);
   });
 }
 

@@ -78,11 +78,11 @@ export class AbsentRecords {
   }
 
   /**
-   * Removes the gained records that all their old replicas among `sources` have garbage-collected. One of them is not enough, because it
+   * Removes the copied records that all their replicas among `sources` have garbage-collected. One of them is not enough, because it
    * may have lost the row. A replica that still has a tombstone has sent it with the copy.
    * @throws CallFailed, MeridianError
    */
-  async removeGained(sources: readonly Peer[], keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
+  async removeCopied(sources: readonly Peer[], keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
     const { catalog, incompleteStores } = this.#context;
     const left = new Set(keys);
     const absences: Absence[] = [];
@@ -90,10 +90,10 @@ export class AbsentRecords {
       const asked = [...left].filter((key) => catalog.replicas(key).some(({ store }) => store === peer.storeName));
       if (asked.length === 0) continue;
       const absence = await this.ask(peer, asked, options);
-      if (absence.claims.size === 0 || incompleteStores.has(absence.id)) continue;
+      if (absence.claims.size === 0) continue;
       const absent = new Set(absence.keys);
       for (const key of asked) if (!absent.has(key)) left.delete(key);
-      absences.push(absence);
+      if (!incompleteStores.has(absence.id)) absences.push(absence);
     }
     for (const { keys: absent, claims } of absences)
       await this.remove(

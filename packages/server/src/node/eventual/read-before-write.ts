@@ -36,7 +36,7 @@ const CONTEXT_WAIT_MS = 1_000;
  * Reads a key from other replicas before it is written, and merges what they have into this store:
  * - A write at level session must follow everything that its session has seen.
  * - While this store is being bootstrapped, it may lack values that the write replaces or deletes.
- * - So may a store whose node was away, until it has caught up.
+ * - So may a store whose node was away, until it has caught up, and one that is known to have lost rows.
  * - A context may include an earlier write of the same client that this store lacks, and that the new one must replace.
  * - In a last-writer-wins namespace, a context may include values that are hidden under the winner. This store must have them
  *   to keep them in the ledger.
@@ -59,6 +59,7 @@ export class ReadBeforeWrite {
 
   isNeeded(write: KeyAccess, request: RunningRequest): boolean {
     if (!this.#context.bootstrap.isBootstrapped()) return true;
+    if (this.#context.incompleteStores.hasOwn) return true;
     if (mayHaveMissed(this.#context, write.key)) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
@@ -70,6 +71,7 @@ export class ReadBeforeWrite {
   async read(write: KeyAccess, request: RunningRequest): Promise<ReadBefore> {
     const { key } = write;
     if (mayHaveMissed(this.#context, key)) await fetchMissed(this.#context, [key], request);
+    const lost = this.#context.incompleteStores.hasOwn ? await this.#fetchLost(key, request) : undefined;
     const current = await this.#readCurrent(write, request);
     if (current) await this.#merge(key, current, request);
     if (current?.mergedBefore && !this.#context.bootstrap.isBootstrapped())
@@ -80,10 +82,26 @@ export class ReadBeforeWrite {
       );
     const seen = await this.#readContext(write, request);
     return {
-      rounds: (current?.rounds ?? 0) + (seen?.rounds ?? 0),
-      hops: [...(current?.hops ?? []), ...(seen?.hops ?? [])],
+      rounds: (lost?.rounds ?? 0) + (current?.rounds ?? 0) + (seen?.rounds ?? 0),
+      hops: [...(lost?.hops ?? []), ...(current?.hops ?? []), ...(seen?.hops ?? [])],
       majority: isDecidedByMajority(write, request) ? (current?.record?.vector ?? EMPTY_VECTOR) : undefined,
     };
+  }
+
+  /** Without the lost record, the write would replace this store's earlier writes of the key on all replicas. */
+  async #fetchLost(key: RecordKey, request: RunningRequest): Promise<ReadOutcome | undefined> {
+    const { localStore } = this.#context;
+    const inTime = <Result>(work: Promise<Result>) => storeWithin(this.#context, request.deadline.leftMs, work);
+    if (await inTime(localStore.read(key))) return undefined;
+    const id = namespaceIdOf(key);
+    const removedBefore = localStore.removedFrom(id);
+    const found = await readBootstrapped(this.#context, { key, token: null, request });
+    if (!found?.record) return found;
+    const row = { key, bytes: encodeRecord(found.record) };
+    // The key may have been deleted and removed while the response was on its way. Then only a new read tells.
+    if (localStore.removedFrom(id) !== removedBefore) return this.#fetchLost(key, request);
+    await inTime(localStore.merge([row], true));
+    return found;
   }
 
   async #readCurrent(write: KeyAccess, request: RunningRequest): Promise<ReadOutcome | undefined> {

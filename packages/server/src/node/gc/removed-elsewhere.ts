@@ -160,8 +160,9 @@ async function removeFormer(context: Dependencies, id: NamespaceId): Promise<voi
   // Skip a namespace that has no replica on another store, because then no other store can have removed any of its keys.
   if (lostKeys.isWithoutReplica(recordKey(id, ''), endOfNamespace(id))) return;
   for await (const page of pagesOf(store, id, PAGE)) {
-    const registers = page.filter(({ record }) => isRegisterBytes(record));
     const hasValue = ({ record }: StoredRow) => decodeBallots(record).accepted !== undefined;
+    const isCurrent = (row: StoredRow) => row.sequence <= (context.bootstrap.currentUpTo ?? 0) && hasValue(row);
+    const registers = page.filter((row) => isRegisterBytes(row.record) && !isCurrent(row));
     const lacking = await lackingAt(
       context,
       registers.filter(hasValue).map(({ key }) => key),

@@ -317,7 +317,7 @@ const PEERS_AT_ONCE = 8;
  * only the eventual namespaces. The other peers are compared as soon as they can be.
  */
 export async function compareInBootstrap(
-  context: Dependencies & Pick<NodeContext, 'appliedSequences'>,
+  context: Dependencies & Pick<NodeContext, 'appliedSequences' | 'bootstrap'>,
   comparison: StoreComparison,
 ): Promise<void> {
   const { appliedSequences, missedDeletes, peers } = context;
@@ -329,7 +329,8 @@ export async function compareInBootstrap(
       peer?.isBootstrapped && peers.isLive(peer) && (await comparison.compareEventualWith(store, options));
     if (!isChecked) unchecked.push(store);
   });
-  if (unchecked.length > 0) await missedDeletes.add(unchecked, appliedSequences.allClaims());
+  if (unchecked.length > 0 && context.bootstrap.mayHaveMissedDeletes)
+    await missedDeletes.add(unchecked, appliedSequences.allClaims());
 }
 
 /** A row that was merged from the peer's is often the same as that, and need not cross again. */

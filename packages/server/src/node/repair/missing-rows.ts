@@ -47,6 +47,7 @@ export class MissingRows {
     const isKnown = this.#context.incompleteStores.has(absence.id);
     const removed = isKnown ? new Set<RecordKey>() : await this.#removeDeleted(peer, absence);
     const merged = await this.#mergedBy(absence);
+    await this.#removeCopiedInRefill([...merged.keys()], options);
     if (!isKnown && this.#lostAmong(merged, peer).length > 0) await this.#reportIfLost(peer, absence, options);
     return { toSend: keys.filter((key) => !removed.has(key) && !merged.has(key)), isConclusive: true };
   }
@@ -76,7 +77,7 @@ export class MissingRows {
 
   async #removeDeleted({ storeName }: Peer, { keys, claims }: Absence): Promise<ReadonlySet<RecordKey>> {
     const { bootstrap, catalog, localStore, missedDeletes } = this.#context;
-    if (!bootstrap.isBootstrapped()) return this.#absentRecords.remove(keys, claims);
+    if (bootstrap.mayHaveMissedDeletes) return this.#absentRecords.remove(keys, claims);
     const found = await localStore.readAllBytes(keys);
     // No tombstone reaches a row that an earlier layout has left here.
     const isExempt = (key: RecordKey, at: number): boolean =>
@@ -84,6 +85,17 @@ export class MissingRows {
     const exempt = await this.#absentRecords.remove(keys.filter(isExempt), claims);
     const outdated = await this.#absentRecords.remove(keys, meet(claims, missedDeletes.upTo(storeName)));
     return new Set([...exempt, ...outdated]);
+  }
+
+  /** A refill ignores the store's claims, so a late message can bring a deleted value. No other replica has that key any more. */
+  async #removeCopiedInRefill(keys: readonly RecordKey[], options: RequestOptions): Promise<void> {
+    const { bootstrap, peers, store } = this.#context;
+    const { currentUpTo } = bootstrap;
+    if (currentUpTo === undefined) return;
+    const rows = await Promise.all(keys.map((key) => store.getRow(key))).catch(asMeridianError);
+    const copied = rows.flatMap((row) => (row && row.sequence > currentUpTo ? row.key : []));
+    const sources = peers.otherStores().flatMap(([name]) => (peers.isStoreLive(name) && peers.ofStore(name)) || []);
+    await this.#absentRecords.removeCopied(sources, copied, options);
   }
 
   /**

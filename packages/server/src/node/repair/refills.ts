@@ -1,5 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import type { NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
 import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { CallFailed } from '../cluster/calls.ts';
@@ -11,7 +11,8 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 import type { StoreIdentity } from '../store/identity/identity.ts';
 import { asMeridianError } from '../store/store-errors.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'bootstrap' | 'calls' | 'clock' | 'incompleteStores' | 'status'>;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'bootstrap' | 'calls' | 'clock' | 'incompleteStores' | 'placement' | 'status'>;
 
 /**
  * Carries out `meridian layout refill`: the store takes a new id, and is bootstrapped in place.
@@ -40,7 +41,9 @@ export class Refills implements RefillService {
     const peer = peers.ofStore(store);
     if (!peer) {
       const shown = store.slice(0, 64);
-      throw new MeridianError('INVALID_BODY', `The cluster has no store "${shown}". See "meridian layout show".`, {
+      const used = this.#context.placement.node(shown as NodeName)?.store;
+      const advice = used ? `The node of that name uses the store ${used}.` : 'See "meridian layout show".';
+      throw new MeridianError('INVALID_BODY', `The cluster has no store "${shown}". ${advice}`, {
         store: shown,
       });
     }

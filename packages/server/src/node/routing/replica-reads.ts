@@ -117,7 +117,7 @@ export function attemptAt(context: Dependencies, peer: Peer, read: ReplicaRead):
 
 async function readAt(context: Dependencies, peer: Peer, { key, token, request }: ReplicaRead): Promise<ReadOutcome> {
   const startedAtMs = context.clock.monotonicMs();
-  const before = context.bootstrap.isBootstrapped() ? undefined : claimsOf(peer);
+  const before = context.bootstrap.mayHaveMissedDeletes ? claimsOf(peer) : undefined;
   const [bytes, store, isCounted, stalenessMs] = await readFromPeer(context, peer, key, token, request);
   const hop = hopTo(context, peer, startedAtMs);
   return {

@@ -36,7 +36,7 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
     away: vi.fn().mockReturnValue(['ap']),
     isWithout: (name: string) => name === 'ap',
   };
-  const [merge, removeGained] = [vi.fn(), vi.fn()];
+  const [merge, removeCopied] = [vi.fn(), vi.fn()];
   const context = stub<NodeContext>({
     self: { store: 'us' },
     bootstrap: { isBootstrapped: () => true },
@@ -64,9 +64,9 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
   });
   const arrivals = new Arrivals(
     { ...context, store, clock, hashes: xxh3Hashes },
-    stub<AbsentRecords>({ removeGained }),
+    stub<AbsentRecords>({ removeCopied }),
   );
-  return { eu, layout, merge, removeGained, copy: () => arrivals.copy(running), mayLack: () => arrivals.mayLack(KEY) };
+  return { eu, layout, merge, removeCopied, copy: () => arrivals.copy(running), mayLack: () => arrivals.mayLack(KEY) };
 }
 
 describe('a store that gains keys', () => {
@@ -119,10 +119,10 @@ describe('a store that gains keys', () => {
     [{ mode: 'strong' }, 0],
   ])('takes only records for removed: %j', (situation, times) =>
     onStore(async (alone) => {
-      const { copy, removeGained } = gaining(alone, situation);
+      const { copy, removeCopied } = gaining(alone, situation);
       await putRow(alone.store, KEY, BYTES);
       await copy();
-      expect(removeGained).toHaveBeenCalledTimes(times);
+      expect(removeCopied).toHaveBeenCalledTimes(times);
     }),
   );
 });

@@ -223,7 +223,7 @@ export class Arrivals {
     if (!namespace || namespace === 'dropped' || namespace.mode === 'strong') return;
     for await (const rows of pagesOf(store, id, PAGE, clock)) {
       const gained = rows.map(({ key }) => key).filter((key) => this.#isGained(key));
-      await this.#absentRecords.removeGained(sources, gained, OPTIONS);
+      await this.#absentRecords.removeCopied(sources, gained, OPTIONS);
     }
   }
 }

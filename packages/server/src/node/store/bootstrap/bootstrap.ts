@@ -45,6 +45,9 @@ const BOOTSTRAPPED_RUNNING = 'filled-under-running-layout';
  */
 const MISSING_UNREPORTED_MS = 10_000;
 
+/** The metadata key for `Bootstrap.currentUpTo`. Empty if the latest bootstrap is no refill. */
+const REFILL_NOTE = 'refill-after';
+
 interface BootstrapParts {
   readonly store: Store;
   readonly peers: Peers;
@@ -92,6 +95,8 @@ export class Bootstrap {
   #isForgetting = false;
   /** Kept here while `#mustForget` is set, and on disk from then on. */
   #rollback: Rollback | undefined;
+  /** Likewise. */
+  #currentUpTo: Sequence | undefined;
   /**
    * How many bootstraps this process has begun. An asynchronous step reads this number before and after it waits, to notice that a
    * newer bootstrap has begun meanwhile.
@@ -134,6 +139,21 @@ export class Bootstrap {
     return note === FORGETTING || note.startsWith(BOOTSTRAPPING_AGAIN);
   }
 
+  /**
+   * Set during a refill: the store's sequence when that began. The store has missed no delete, so it keeps the rows up to this sequence
+   * whatever its peers lack. They may be the only good copy.
+   */
+  get currentUpTo(): Sequence | undefined {
+    if (this.#mustForget) return this.#currentUpTo;
+    const note = this.#hasBegunAgain && this.#parts.store.note(REFILL_NOTE);
+    return note ? (Number(note) as Sequence) : undefined;
+  }
+
+  /** Whether the store may hold values whose tombstones its peers have removed, so that absence at one peer counts as a delete. */
+  get mayHaveMissedDeletes(): boolean {
+    return !this.isBootstrapped() && this.currentUpTo === undefined;
+  }
+
   /** Set while the store is being bootstrapped because its disk is, or may be, an older copy. */
   get rollback(): ToldRollback | undefined {
     const found = this.#mustForget ? this.#rollback : undefined;
@@ -169,12 +189,14 @@ export class Bootstrap {
   async start(): Promise<void> {
     if (this.isBootstrapped()) return;
     const former = this.#parts.store.note(BOOTSTRAPPED_NOTE);
-    if (former !== undefined && !former.startsWith(BOOTSTRAPPING_AGAIN)) await this.begin('the layout has changed');
+    if (former !== undefined && !former.startsWith(BOOTSTRAPPING_AGAIN))
+      await this.begin('the layout has changed', undefined, this.currentUpTo);
     await this.check();
   }
 
   /** Begins to bootstrap the store again from all peers. */
-  async begin(reason: string, rollback?: Rollback): Promise<void> {
+  async begin(reason: string, rollback?: Rollback, currentUpTo?: Sequence): Promise<void> {
+    this.#currentUpTo = currentUpTo;
     this.#rollback = this.#mustForget ? surerOf(this.#rollback, rollback) : rollback;
     this.count += 1;
     this.skipped.reset();
@@ -195,6 +217,8 @@ export class Bootstrap {
       const neverBootstrapped = this.isNeverBootstrapped ? 'yes' : '';
       if ((this.#parts.store.note(NEVER_BOOTSTRAPPED_NOTE) ?? '') !== neverBootstrapped)
         await this.#parts.store.setNote(NEVER_BOOTSTRAPPED_NOTE, neverBootstrapped);
+      const refill = String(this.#currentUpTo ?? '');
+      if ((this.#parts.store.note(REFILL_NOTE) ?? '') !== refill) await this.#parts.store.setNote(REFILL_NOTE, refill);
       await noteOwnWrites(this.#parts.store, ownWritesOf(this.#parts.store, this.#rollback, this.#hasBegunAgain));
       await this.#parts.store.setNote(BOOTSTRAPPED_NOTE, FORGETTING);
       await this.#parts.store.forgetPositions();
@@ -270,7 +294,8 @@ export class Bootstrap {
     if (this.#mustForget) return this.#forget(this.count);
     const note = this.#parts.store.note(BOOTSTRAPPED_NOTE);
     // Another node of this shared store began to reset the positions, and may have stopped halfway.
-    if (note === FORGETTING) return this.begin('another node of this store did not finish the fill');
+    if (note === FORGETTING)
+      return this.begin('another node of this store did not finish the fill', undefined, this.currentUpTo);
     // There is nothing to finish: the bootstrap is complete, or another node that shares this store has completed it under another
     // layout.
     if (note !== undefined && !note.startsWith(BOOTSTRAPPING_AGAIN)) return;

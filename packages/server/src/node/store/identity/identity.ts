@@ -39,6 +39,8 @@ interface Renewal {
   readonly seen?: Sequence;
   readonly note?: () => Promise<void>;
   readonly rollback?: Rollback;
+  /** See `Bootstrap.currentUpTo`. */
+  readonly currentUpTo?: Sequence | undefined;
 }
 
 export interface IdentityEvents {
@@ -358,7 +360,10 @@ export class StoreIdentity {
   renewIncomplete(): void {
     if (this.#isRenewing) return;
     if (this.#isVerified) this.#surelyHeldTo = undefined;
-    this.#renew('an operator has asked to refill this store', 'it has lost rows', () => this.renewIncomplete());
+    const { bootstrap, store } = this.#context;
+    const currentUpTo = bootstrap.isBootstrapped() ? store.sequence : bootstrap.currentUpTo;
+    const warning = 'an operator has asked to refill this store';
+    this.#renew(warning, 'it has lost rows', () => this.renewIncomplete(), { currentUpTo });
   }
 
   /**
@@ -407,7 +412,7 @@ export class StoreIdentity {
     warning: string,
     bootstrapReason: string | undefined,
     again: (wasFull: boolean) => void,
-    { seen, note, rollback }: Renewal = {},
+    { seen, note, ...cause }: Renewal = {},
   ): void {
     const { store, log, losses } = this.#context;
     // Under a new id, the peers would let a lost disk in again.
@@ -417,7 +422,7 @@ export class StoreIdentity {
     this.#gate.hold();
     log.warn({ store: store.id, sequence: store.sequence, seen }, `${warning}: it takes a new id`);
     const renewed =
-      bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, rollback);
+      bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, cause);
     // If the new id cannot be stored, writes stay blocked and a timer retries. The retry is not left to the next client write, because
     // replication is blocked too.
     renewed.then(note).then(
@@ -446,11 +451,11 @@ export class StoreIdentity {
    * Records that a bootstrap has begun, and only then takes the new id. In the other order, a crash between the two steps would leave a
    * store that believes it has all its data.
    */
-  async #bootstrapUnderNewId(why: string, rollback: Rollback | undefined): Promise<void> {
+  async #bootstrapUnderNewId(why: string, { rollback, currentUpTo }: Renewal): Promise<void> {
     const { peers, bootstrap } = this.#context;
     // Forget when this store was last up to date with each peer, because a shared database can be rolled back while this process runs.
     for (const peer of peers.all()) peers.forgetFresh(peer);
-    await bootstrap.begin(why, rollback);
+    await bootstrap.begin(why, rollback, currentUpTo);
     await this.#takeNewId();
   }
 
