@@ -277,8 +277,8 @@ describe('the console of the demo', () => {
     expect(new TextDecoder().decode((await client.getRaw(key))?.bytes)).toContain('"number":12345678901234567890');
     await button(page, 'Delete this key').click();
     await button(page, 'Delete').click();
+    await expect.poll(() => client.get(key)).toBeUndefined();
     await link(page, key).waitFor({ state: 'detached' });
-    expect(await client.get(key)).toBeUndefined();
   });
 
   it('keeps what somebody types when the key is deleted meanwhile', async () => {
