@@ -54,4 +54,15 @@ it('a stray DELETE or TRUNCATE in one database costs no key, and a refill repair
     await expect.poll(stateOfUs).toBe('serving');
     await expect.poll(() => counts()).toEqual(Array(6).fill(KEYS));
   }
+
+  // Without its state, the database is a new store that already has records.
+  await server.query('TRUNCATE us.turns');
+  await expect.poll(async () => (await cluster.client('us-1').health()).problems?.join()).toMatch(/restart/);
+  await cluster.process('us-1').stop();
+  await cluster.client('eu-1', { namespace: 'eventual' }).put('later', 1);
+  const [{ last } = {}] = await server.query('SELECT max(sequence) AS last FROM us.records');
+  await cluster.start('us-1');
+  await expect.poll(stateOfUs).toBe('serving');
+  expect((await cluster.client('us-1').health()).store.sequence).toBeGreaterThan(Number(last));
+  expect(await counts(['us-1'])).toEqual([KEYS + 1, KEYS]);
 });

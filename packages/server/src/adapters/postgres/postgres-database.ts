@@ -98,7 +98,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
       return connections.timelines.unused;
     },
     get rejection() {
-      return connections.rejection;
+      return connections.rejection ?? reads.problem;
     },
     get warnings() {
       return inspection.warnings;

@@ -21,6 +21,8 @@ import { includesTransaction, NO_STORE, StateRow } from './state-row.ts';
 import type { Statement } from './statement.ts';
 import type { Statements } from './statements.ts';
 
+const NO_STATE =
+  'the table "turns" of its database is empty: restore it, or restart all nodes of this store, which then keep its records and bootstrap';
 /** Upper limits of a page: the server measures every row of it, and this process briefly holds its bytes twice. */
 const PAGE_ROWS_MAX = 16_384;
 const PAGE_BYTES_MAX = 32 * 1024 * 1024;
@@ -40,6 +42,7 @@ export interface ReadsOptions {
  */
 export class PostgresReads {
   readonly #options: ReadsOptions;
+  #hasState = true;
   readonly #stateRow = new StateRow();
 
   constructor(options: ReadsOptions) {
@@ -48,6 +51,11 @@ export class PostgresReads {
 
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
     return this.#confirmingLoss(seen, () => this.#get(keys, seen));
+  }
+
+  /** For operators, while the database responds but its `turns` table is empty. */
+  get problem(): string | undefined {
+    return this.#hasState ? undefined : NO_STATE;
   }
 
   readState(seen: TransactionRef): Promise<FoundState> {
@@ -108,6 +116,7 @@ export class PostgresReads {
   async #readState(seen: TransactionRef): Promise<FoundState> {
     const { known } = this.#stateRow;
     const rows = await this.run(this.#options.statements.readState, known.tag, seen.version);
+    this.#hasState = rows.length > 0;
     try {
       return this.#stateRow.parse({ command: 'SELECT', rows }, known, seen).state;
     } catch (error) {

@@ -89,10 +89,12 @@ export function statementsFor(schema: string) {
       'make_store',
       `INSERT INTO "${schema}".store (one, name) VALUES (1, $1) ON CONFLICT (one) DO NOTHING`,
     ),
+    // Records exist already if only this table has lost its rows. Their sequences are unique, and must not be used again.
     createTransaction: named(
       'make_turn',
       `INSERT INTO "${schema}".turns (version, writer, id, sequence, positions, notes_tag)
-        VALUES (0, '', $1, 0, '[]', '') ON CONFLICT (version) DO NOTHING`,
+        VALUES (0, '', $1, (SELECT coalesce(max(sequence), 0) FROM "${schema}".records), '[]', '')
+        ON CONFLICT (version) DO NOTHING`,
     ),
     scan: named('scan', scanText(schema, 'key'), [bytesOf, Number, bytesOf, Number]),
     scanBack: named('scan_back', scanText(schema, 'key DESC'), [bytesOf, Number, bytesOf, Number]),

@@ -189,6 +189,9 @@ export class Bootstrap {
   async start(): Promise<void> {
     if (this.isBootstrapped()) return;
     const former = this.#parts.store.note(BOOTSTRAPPED_NOTE);
+    const { isNew, sequence, shared } = this.#parts.store;
+    // Only a repeated bootstrap checks whether existing records were deleted elsewhere.
+    if (shared && isNew && sequence > 0) await this.begin('its database has records, but had lost its metadata');
     if (former !== undefined && !former.startsWith(BOOTSTRAPPING_AGAIN))
       await this.begin('the layout has changed', undefined, this.currentUpTo);
     await this.check();
