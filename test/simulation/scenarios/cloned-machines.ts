@@ -184,16 +184,18 @@ export function nodesOfOneDatabaseAreNoClones(): Promise<void> {
       await ensureOneWriter(production, { order: member.name });
       await production.start();
     }
-    // A paused node finds the entry of the one that has taken over meanwhile.
-    for (const member of cluster.members) {
-      cluster.pause(member);
-      for (const other of cluster.members) if (other !== member) cluster.crash(other);
-      await production.start();
-      await production.wait(20_000);
-      cluster.resume(member);
-      await production.wait();
-      await ensureOneWriter(production, { order: 'us-east-2' });
-    }
+    // A paused node finds the entry of the one that has taken over meanwhile. If that one has started alone, the store has a new id.
+    for (const startsAlone of [false, true])
+      for (const member of cluster.members) {
+        if (startsAlone) cluster.pause(member);
+        for (const other of cluster.members) if (other !== member) cluster.crash(other);
+        await production.start();
+        if (!startsAlone) cluster.pause(member);
+        await production.wait(20_000);
+        cluster.resume(member);
+        await production.wait();
+        await ensureOneWriter(production, { order: 'us-east-2' });
+      }
     const { entries } = await WriterLog.read(cluster.backups);
     deepStrictEqual(
       entries.filter(({ rival }) => rival),
