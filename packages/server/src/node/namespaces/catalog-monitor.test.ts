@@ -1,8 +1,15 @@
+import { setImmediate } from 'node:timers/promises';
+import type { NodeName } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { ANSWER, PING, PONG, REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
+import type { Peer } from '../cluster/peer.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { stub } from '../store/context.testing.ts';
+import type { NodeContext } from '../store/context.ts';
 import { asks } from '../strong/registers/register-messages.testing.ts';
+import { CatalogMonitor } from './catalog-monitor.ts';
+import type { Namespaces } from './namespaces.ts';
 
 /** Dropped, and made anew in another mode, by a node whose word does not reach ap-1. */
 async function makeAnew(cluster: TestCluster): Promise<void> {
@@ -59,4 +66,53 @@ describe('a namespace that was dropped and created again', () => {
       await cluster.time.sleep(10_000);
       expect([soon > 0, questions - soon]).toEqual([true, 0]);
     }));
+});
+
+describe('a node whose definitions differ from those of 26 peers', () => {
+  function monitored() {
+    const reads: PromiseWithResolvers<void>[] = [];
+    const context = stub<NodeContext>({
+      catalog: { fingerprint: 0 },
+      peers: { count: 26, listen: () => () => undefined },
+      sleeps: { uptimeMs: () => 0 },
+      store: { isNew: false },
+    });
+    const refreshAll = () => {
+      reads.push(Promise.withResolvers());
+      return reads.at(-1)!.promise;
+    };
+    const monitor = new CatalogMonitor(context, stub<Namespaces>({ refreshAll }));
+    const peers = Array.from({ length: 26 }, (_none, at) => stub<Peer>({ node: `us-${at}` as NodeName }));
+    const pingTwice = async (fingerprint: number) => {
+      await setImmediate();
+      for (const peer of [...peers, ...peers]) monitor.onPing(peer, fingerprint);
+    };
+    return { reads, pingTwice };
+  }
+
+  it('rereads them once for all peers', async () => {
+    const { reads, pingTwice } = monitored();
+    await pingTwice(1);
+    reads[0]!.resolve();
+    await pingTwice(1);
+    expect(reads).toHaveLength(1);
+  });
+
+  it('retries a failed read once for all peers', async () => {
+    const { reads, pingTwice } = monitored();
+    await pingTwice(1);
+    reads[0]!.reject(new Error('no quorum'));
+    await pingTwice(1);
+    expect(reads).toHaveLength(2);
+  });
+
+  it('reads again for a hash that arrived during the read', async () => {
+    const { reads, pingTwice } = monitored();
+    await pingTwice(1);
+    await pingTwice(2);
+    expect(reads).toHaveLength(1);
+    reads[0]!.resolve();
+    await pingTwice(2);
+    expect(reads).toHaveLength(2);
+  });
 });

@@ -38,6 +38,7 @@ export class CatalogMonitor {
   readonly #namespaces: Namespaces;
   /** The peers whose last ping had a different hash of the definitions than this node has. */
   readonly #differing = new Map<NodeName, { readonly fingerprint: number; isChecked: boolean }>();
+  #isChecking = false;
   #isFresh: boolean;
   #asking: Promise<void> | undefined;
   /** Counts the interruptions (silent peers, suspensions of the process) in which this node may have missed a change of a definition. */
@@ -174,16 +175,24 @@ export class CatalogMonitor {
       }
     }
     const before = this.#differing.get(peer.node);
-    if (before?.fingerprint !== fingerprint) {
-      this.#differing.set(peer.node, { fingerprint, isChecked: false });
-    } else if (!before.isChecked) {
-      // Reread the namespace definitions only once for each hash that the peer sends. The hashes may differ even afterwards, because the
-      // peer may know namespaces that were never used at this node.
-      before.isChecked = true;
-      const options = { requestId: REQUEST_ID, timeoutMs: READ_TIMEOUT_MS, level: 'strong' } as const;
-      this.#namespaces.refreshAll(options).catch(() => {
-        before.isChecked = false;
-      });
+    if (before?.fingerprint !== fingerprint) this.#differing.set(peer.node, { fingerprint, isChecked: false });
+    else if (!before.isChecked && !this.#isChecking) void this.#checkDifferences();
+  }
+
+  /**
+   * One read covers all hashes that arrived before it began. With a read per peer, the cluster's traffic would grow with the cube of its
+   * size, and could saturate a link until the reads time out and are repeated.
+   */
+  async #checkDifferences(): Promise<void> {
+    const covered = [...this.#differing.values()];
+    this.#isChecking = true;
+    try {
+      await this.#namespaces.refreshAll({ requestId: REQUEST_ID, timeoutMs: READ_TIMEOUT_MS, level: 'strong' });
+      // The hashes may still differ, because a peer may know namespaces that were never used at this node.
+      for (const difference of covered) difference.isChecked = true;
+    } catch {
+      // No majority responded. The next ping with a different hash causes a retry.
     }
+    this.#isChecking = false;
   }
 }
