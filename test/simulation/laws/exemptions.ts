@@ -64,6 +64,11 @@ export const EXEMPTIONS = {
     history: `inner: put b=v1 at 2; heal; merge a=v2 at 2; update a=v3 at 1; send at 2 to 1; read at 1 valueContext;
       save a=v4 at 1; heal; update b=v5 at 0 valueContext rank 1`,
   },
+  'loser-outlives-its-key': {
+    why: 'A value in the ledger keeps its own TTL, so it can have fields of an expired key that the next key lacks.',
+    history: `hash, lww: create a=v1 at 1; add at 1; create a=v2 at 0; heal; create a=v3 at 2 ttl 1000; wait for 1500;
+      heal; create b=v4 at 1`,
+  },
   'write-back-restores-object': {
     why: 'A put that changes an inner object can win with all its members against a removal of that object.',
     history: 'inner: put a=v1 at 0; heal; read at 1; clear at 1; save b=v2 at 1',

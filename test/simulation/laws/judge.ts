@@ -97,7 +97,12 @@ export class Judge {
     if (wins || replacers.length > 0) return;
     if (!shows(all, fact)) {
       if (!this.#mayBeGone(fact)) yield ['kept', `${write.name} is lost`];
-    } else if (values[0] && !this.#hasRival(write, field) && !this.#mayLose(write, fact))
+    } else if (
+      values[0] &&
+      !this.#hasRival(write, field) &&
+      !this.#mayLose(write, fact) &&
+      !this.#mayBeLeftInLedger(fact)
+    )
       yield ['alone', `${write.name} has lost without a rival`];
   }
 
@@ -245,6 +250,16 @@ export class Judge {
       this.#exempt('clocks-decide-at-lagging-store', this.#skewMs > 0 && wholes.some(isAheadOfStore)) ||
       this.#exempt('unfetched-value-may-include-count', isIncrement && wholes.some(mayInclude)) ||
       this.#mayLag()
+    );
+  }
+
+  /** The exemption from law 4 for a fact that has expired with its key, while the winner belongs to a later key. */
+  #mayBeLeftInLedger(fact: WrittenFact): boolean {
+    const endsMs = this.#writes.filter(({ before }) => shows(before.values, fact)).map(({ endMs }) => endMs);
+    const recreates = (one: Write) => begins(one) && endsMs.some((endMs) => endMs <= one.timeMs);
+    return this.#exempt(
+      'loser-outlives-its-key',
+      !shows(this.#view.values, fact) && this.#writes.some(recreates) && this.#mayBeGone(fact),
     );
   }
 
