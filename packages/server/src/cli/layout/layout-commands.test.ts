@@ -161,7 +161,7 @@ describe('layout refill', () => {
   it('names the store that it has to wait for', async () => {
     await loseSecondStore();
     const { code, err } = await meridian(['layout', 'refill', 'us-east-1', '--yes']);
-    expect([code, err]).toEqual([1, expect.stringContaining('being refilled: us-east-2')]);
+    expect([code, err]).toEqual([4, expect.stringContaining('being refilled: us-east-2')]);
   });
 });
 
