@@ -79,6 +79,17 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('slow-parts', 'busyKeysCoolDownWithoutConflict'),
   },
+  'stale-replica-starts-write-back': {
+    rule: 'a read waits for a majority of healthy replicas before it writes back',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/proposing/operation-run.ts',
+        find: ' + (isEarly ? replicas.farthestMs() : 0)',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('slow-parts', 'staleReplicaStartsNoWriteBack'),
+  },
   'rounds-ignore-slow-disks': {
     rule: 'a round waits for a slow replica that it needs',
     edits: [

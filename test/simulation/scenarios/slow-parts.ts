@@ -146,6 +146,24 @@ export function refusedTransactionWaitsForNoSlowReplica(): Promise<void> {
   );
 }
 
+/** A slow disk responds to queries promptly, but with old values. In Tokyo, its response arrives before the last healthy one. */
+export function staleReplicaStartsNoWriteBack(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    const { time } = cluster;
+    cluster.disk('us-1').slowness = 450;
+    await cluster.put('us-1', 'first', 'value');
+    await time.sleep(5_000);
+    await cluster.put('eu-1', 'key', 'value', STRONG);
+    const requests = [() => cluster.put('eu-1', 'key', 'value', STRONG), () => cluster.get('ap-1', 'key', STRONG)];
+    const times: Promise<number>[] = [];
+    for (; times.length < 60; await time.sleep(200))
+      for (const send of requests) times.push(msOf(cluster, send).catch(() => Number.POSITIVE_INFINITY));
+    const slowestMs = Math.max(...(await Promise.all(times)));
+    ok(slowestMs < 700, `a request has taken ${slowestMs} ms`);
+  };
+  return inBank(play, {}, withDemoDelays, { us: 1, eu: 1, ap: 1, sa: 1 });
+}
+
 /** Its commits take seconds, so its rows keep the intents of transactions that are long over. It must not clean up after those. */
 export function slowDiskLeavesBusyKeysAlone(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
