@@ -69,6 +69,17 @@ describe('a salvaged store', () => {
       }
     }));
 
+  it('is not reported again if its node restarts right after the repair', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      await damageDisk(cluster.simulated, cluster.member('us-1'), lostIn('default'));
+      await cluster.start('us-1');
+      while (!cluster.node('us-1').isBootstrapped) await cluster.time.sleep(1);
+      cluster.crash('us-1');
+      await cluster.start('us-1');
+      await cluster.settle();
+      expect((await health(cluster)).problems).toEqual([]);
+    }));
+
   it('forms no majority with a store that has missed what it has forgotten', { tags: 'ci' }, () =>
     onStrongCluster(THREE_REGIONS, {}, async (clients, cluster) => {
       await clients.put('us-1', 'lost', 'one');

@@ -48,8 +48,10 @@ export class DamagedStore {
   }
 
   get #isUnrepaired(): boolean {
-    const { lostKeys } = this.#context;
-    return lostKeys.salvage?.stage !== 'filled' || lostKeys.hasAny;
+    const { bootstrap, lostKeys } = this.#context;
+    const stage = lostKeys.salvage?.stage;
+    // The node may have stopped between the end of the bootstrap and the tick that records it.
+    return !(stage === 'filled' || (stage === 'filling' && bootstrap.isBootstrapped())) || lostKeys.hasAny;
   }
 
   #expireReport(reportedMs: number): void {
