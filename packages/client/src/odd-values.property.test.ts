@@ -210,7 +210,7 @@ async function node(input: unknown, { method, headers, body }: RequestInit = {})
     // Each write has its own id.
     headers: {
       ...Object.fromEntries(new Headers(headers)),
-      accept: new Headers(headers).get('accept')?.replace(/;write-id=[\w.]+/, ''),
+      accept: new Headers(headers).get('accept')?.replace(/, application\/json;write-id=[\w.]+/, ''),
     },
     content,
   });

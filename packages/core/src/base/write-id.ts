@@ -29,14 +29,17 @@ export interface Ticket {
 /** The `parameter` of the error `INVALID_PARAMETER` for an id that cannot be used. That copy of the write had no effect. */
 export const WRITE_ID = 'write-id';
 
+/** A range with a parameter matches only types with that parameter (RFC 9110, 12.5.1), so gateways need the plain range too. */
+const ACCEPT_START = `application/json, application/json;${WRITE_ID}=`;
+
 /** The `Accept` header of a read that asks for a ticket. A proxy that removes ids removes this too, so its clients never retry. */
-export const ACCEPT_TICKET = `application/json;${WRITE_ID}=0`;
+export const ACCEPT_TICKET = `${ACCEPT_START}0`;
 
 const ID = /write-id=(\w{8,32})\.(\d{1,9})\.(\d{1,15})\.(\d{1,9})(?:\.(\d{1,14})\.(\w{1,32})(\.r)?)?(?![\w.])/;
 
 export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry }: WriteId): string {
   const retryable = ticket ? `.${ticketText(ticket)}${isRetry ? '.r' : ''}` : '';
-  return `application/json;${WRITE_ID}=${client}.${lane}.${sequence}.${nonce}${retryable}`;
+  return `${ACCEPT_START}${client}.${lane}.${sequence}.${nonce}${retryable}`;
 }
 
 /** Ids are scoped to the `principal`, so that no client can get the result of another. */

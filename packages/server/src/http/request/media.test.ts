@@ -10,6 +10,8 @@ describe('wantedForm', () => {
     ['APPLICATION/OCTET-STREAM', 'bytes'],
     ['application/json;q=0, */*;q=0.1', 'bytes'],
     ['application/json;q=0, application/*', 'bytes'],
+    ['application/json;write-id=0', 'envelope'],
+    ['application/json, application/json;write-id=0', 'envelope'],
     ['application/*', 'envelope'],
     ['image/png', 'bytes'],
     ['image/avif,image/*;q=0.8,*/*;q=0.5', 'bytes'],

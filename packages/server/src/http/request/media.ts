@@ -9,6 +9,9 @@ export const MERGE_PATCH_MEDIA = 'application/merge-patch+json';
 /** A list of operations (RFC 6902), which is not supported. */
 export const JSON_PATCH_MEDIA = 'application/json-patch+json';
 
+/** What the client of 0.9.0 sends instead of `ACCEPT_TICKET`. */
+const OLDER_ACCEPT_TICKET = 'application/json;write-id=0';
+
 const PRINTABLE = /^[\x20-\x7e]*$/;
 
 /** The type to store with a raw body. @throws UNSUPPORTED_MEDIA_TYPE */
@@ -40,7 +43,8 @@ export type WantedForm = 'envelope' | 'bytes';
  * `application/octet-stream`. @throws NOT_ACCEPTABLE if it accepts neither form
  */
 export function wantedForm(accept: string | undefined, type: string): WantedForm {
-  if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA || accept === ACCEPT_TICKET) return 'envelope';
+  if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA) return 'envelope';
+  if (accept === ACCEPT_TICKET || accept === OLDER_ACCEPT_TICKET) return 'envelope';
   if (accept === BYTES_MEDIA) return 'bytes';
   const envelope = qualityOf(accept, JSON_MEDIA);
   const bytes = Math.max(namedQualityOf(accept, BYTES_MEDIA), namedQualityOf(accept, essenceOf(type)));
