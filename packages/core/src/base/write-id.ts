@@ -29,6 +29,9 @@ export interface Ticket {
 /** The `parameter` of the error `INVALID_PARAMETER` for an id that cannot be used. That copy of the write had no effect. */
 export const WRITE_ID = 'write-id';
 
+/** Before the path of a write, this asks for the write's result. No node of any release applies such a request. */
+export const RESULT_OF = '/result-of';
+
 /** A range with a parameter matches only types with that parameter (RFC 9110, 12.5.1), so gateways need the plain range too. */
 const ACCEPT_START = `application/json, application/json;${WRITE_ID}=`;
 

@@ -50,6 +50,24 @@ describe('a request to a closed cluster', () => {
     ]);
   });
 
+  it('gets the result of a write only as its sender, and with its permission', async () => {
+    const id = { accept: 'application/json;write-id=abcdefgh.0.1.7' };
+    await closed.put('/kv/a', { value: 1 }, { ...id, ...as('mrd_shop') });
+    const responses = [
+      await closed.put('/result-of/kv/a', { value: 1 }, { ...id, ...as('mrd_shop') }),
+      await closed.put('/result-of/kv/a', { value: 1 }, { ...id, ...as('mrd_operator') }),
+      await readable.put('/result-of/kv/a', { value: 1 }, id),
+      await readable.call('DELETE', '/result-of/kv/a', { headers: id }),
+    ];
+    expect(responses.map(({ statusCode }) => statusCode)).toEqual([201, 504, 401, 401]);
+    expect(responses.map(({ headers }) => headers['meridian-replayed'])).toEqual([
+      '1',
+      undefined,
+      undefined,
+      undefined,
+    ]);
+  });
+
   it.each([undefined, 'Bearer mrd_shoq', 'Bearer', 'Bearer mrd_shop mrd_shop', 'Basic mrd_shop', 'mrd_shop', ''])(
     'is refused with the credentials %j, and the answer does not say why',
     async (authorization) => {

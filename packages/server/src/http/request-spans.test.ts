@@ -64,6 +64,11 @@ describe.each(READERS)('a sampled request that is sent %s', (_name, text) => {
   });
 });
 
+it('a lookup that finds no result has not failed', async () => {
+  expect((await send('PUT', '/result-of/kv/a', { value: 1 })).status).toBe(504);
+  expect(await onlySpan()).toMatchObject({ name: 'PUT /result-of/kv/*', hasFailed: false });
+});
+
 describe('a request with a trace', () => {
   const puts = Array.from({ length: 20 }, (_, at) => ({ op: 'put', key: `secret${at}`, value: 'secret' }));
 

@@ -2,6 +2,7 @@ import type { EventEmitter } from 'node:events';
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { MeridianError } from '@meridian/core/base/errors';
 import type { FastifyRequest } from 'fastify';
+import { UnknownWrite } from '../node/service/key-values.ts';
 import { RequestTrace } from '../node/service/request-trace.ts';
 import type { SpanSink, TracedRequest, TraceParent } from '../ports/spans.ts';
 import { PlainResponse } from './connection/plain/plain-response.ts';
@@ -78,8 +79,8 @@ class OpenSpan {
   end({ method = '', headers }: IncomingMessage, { headersSent, statusCode }: ServerResponse): TracedRequest {
     const [startMs, endMs, error] = [this.#startMs, performance.now(), this.#error];
     const isKnown = KNOWN_METHOD.test(method);
-    // A status below 500 is no failure of the server.
-    const hasFailed = !headersSent || (error?.status ?? statusCode) >= 500;
+    // A status below 500 is no failure of the server, nor is a lookup that finds nothing.
+    const hasFailed = !headersSent || ((error?.status ?? statusCode) >= 500 && !(error instanceof UnknownWrite));
     const missing = error?.figures.missingRegions;
     return {
       parent: this.#parent,

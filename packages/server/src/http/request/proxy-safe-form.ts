@@ -2,7 +2,7 @@ import type { IncomingMessage, RequestListener } from 'node:http';
 
 const METHOD = /^method=(PUT|PATCH|DELETE)$/i;
 const KEY = 'key=';
-const KEY_IN_QUERY = /^(?:\/namespaces\/[^/]+)?\/kv\/-$/;
+const KEY_IN_QUERY = /^(?:\/result-of)?(?:\/namespaces\/[^/]+)?\/kv\/-$/;
 
 /**
  * Turns a request that was written to pass proxies unchanged into the usual one, before anything else looks at it.

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/errors';
 import { inTimeSlices, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
+import { UnknownWrite } from '../../node/service/key-values.ts';
 import type { Coding } from '../../ports/compressor.ts';
 import { codingFor, wantedCodings } from '../codings.ts';
 import { isFollowed } from '../connection/pipelining.ts';
@@ -302,7 +303,7 @@ function logFailure(
     http.log.error({ requestId, traceId: traceIdOf(request), err: thrown }, 'request failed');
     return;
   }
-  if (error.status < 500 || UNLOGGED.has(error.code)) return;
+  if (error.status < 500 || UNLOGGED.has(error.code) || error instanceof UnknownWrite) return;
   const nowMs = performance.now();
   if (nowMs - (refusalLoggedMs.get(error.code) ?? -Infinity) < REFUSAL_LOG_INTERVAL_MS) return;
   refusalLoggedMs.set(error.code, nowMs);

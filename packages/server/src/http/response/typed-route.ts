@@ -31,7 +31,7 @@ type Sendable<Json> = Json extends readonly (infer Item)[]
 export type JsonOf<Schema extends TSchema> = Sendable<Static<Schema>>;
 
 type Part<Schema, Name extends string> = Schema extends Record<Name, infer Of extends TSchema> ? Static<Of> : unknown;
-type RequestOf<Schema> = RequestWith<{
+export type RequestOf<Schema> = RequestWith<{
   body: Part<Schema, 'body'>;
   params: Part<Schema, 'params'>;
   query: Part<Schema, 'querystring'>;
@@ -41,7 +41,7 @@ type BodyOf<Response> = Response extends { content: { 'application/json': infer 
   : never;
 type ResponseOf<Schema extends FastifySchema> = JsonResponse<BodyOf<Schema['response'][keyof Schema['response']]>>;
 
-interface Route<Schema, Respond> extends Omit<RouteOptions, 'schema' | 'handler'> {
+export interface Route<Schema, Respond> extends Omit<RouteOptions, 'schema' | 'handler'> {
   readonly schema: Schema;
   readonly respond: NoInfer<Respond>;
 }

@@ -5,6 +5,11 @@ import { headerLine } from './send.ts';
 
 /** Tells the client that a part of its request was ignored. Call it before the response is sent. */
 export function addWarning(response: ServerResponse, warning: string): void {
-  if (response instanceof PlainResponse) response.extraHeaders += headerLine('Meridian-Warning', warning);
-  else addToHead(response, ['Meridian-Warning', warning]);
+  addHeader(response, 'Meridian-Warning', warning);
+}
+
+/** Adds a header to whatever response is sent later, also to an error. */
+export function addHeader(response: ServerResponse, name: string, value: string): void {
+  if (response instanceof PlainResponse) response.extraHeaders += headerLine(name, value);
+  else addToHead(response, [name, value]);
 }

@@ -74,10 +74,15 @@ export class KeyValues implements KeyValueService {
     mutations: readonly KeyMutation[],
     options: RequestOptions,
   ): Promise<readonly Outcome<WriteAnswer>[]> {
-    const { outcomes } = await this.#commit(namespace, mutations, options);
-    return mutations.map(({ key, action }, at) =>
-      forClient(key, action, outcomes[at] as Outcome<WriteAnswer>, options),
-    );
+    return allForClient(mutations, await this.#commit(namespace, mutations, options), options);
+  }
+
+  async resultsOf(
+    namespace: string,
+    mutations: readonly KeyMutation[],
+    options: RequestOptions,
+  ): Promise<readonly Outcome<WriteAnswer>[]> {
+    return allForClient(mutations, await this.#parts.recent.resultOf(namespace, mutations, options), options);
   }
 
   update<Result>(namespace: string, key: string, updater: Updater<Result>, options: RequestOptions): Promise<Result> {
@@ -104,6 +109,14 @@ export class KeyValues implements KeyValueService {
     const keys = operations.map(({ key }) => key);
     return locks.hold(wanted, keys, () => writes.commit(namespace, commit, options));
   }
+}
+
+function allForClient(
+  mutations: readonly KeyMutation[],
+  { outcomes }: CommitResult,
+  options: RequestOptions,
+): readonly Outcome<WriteAnswer>[] {
+  return mutations.map(({ key, action }, at) => forClient(key, action, outcomes[at] as Outcome<WriteAnswer>, options));
 }
 
 /** A create that has found a value, and an edit that has found none, have written nothing. To the client, both are errors. */

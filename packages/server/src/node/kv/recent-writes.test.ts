@@ -2,6 +2,8 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { writeIdIn } from '@meridian/core/base/write-id';
 import { expect, it } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
+import { UnknownWrite } from '../service/key-values.ts';
+import type { CommitResult } from './commit.ts';
 import { RECENT_WRITES_MIN, RecentWrites } from './recent-writes.ts';
 
 function node(outcome: object = {}) {
@@ -39,6 +41,20 @@ it.each([
 ] as const)('after %s, a duplicate is applied: %s', async (code, expected) => {
   const { isApplied } = node(new MeridianError(code, ''));
   expect([await isApplied(), await isApplied()]).toEqual([true, expected]);
+});
+
+it('a lookup waits for a running write, but gets no earlier rejection that invited a retry', async () => {
+  const recent = new RecentWrites({ monotonicMs: () => 0 });
+  const writeId = writeIdIn('write-id=abcdefgh.0.1.1', '');
+  const write = ['n', [{ key: 'k', action: { kind: 'delete' } }], optionsOf({ writeId })] as const;
+  await recent.once(...write, async () => ({ outcomes: [new MeridianError('RATE_LIMITED', '')] }));
+  expect(() => recent.resultOf(...write)).toThrow(UnknownWrite);
+  const { promise, resolve } = Promise.withResolvers<CommitResult>();
+  void recent.once(...write, () => promise);
+  const lookup = recent.resultOf(...write);
+  const result = { outcomes: [new MeridianError('KEY_EXISTS', '')] };
+  resolve(result);
+  expect(await lookup).toBe(result);
 });
 
 it('forgets writes by their number and their age', async () => {

@@ -3,7 +3,7 @@ import { hashOfKey } from '@meridian/core/base/key-map';
 import { WRITE_ID } from '@meridian/core/base/write-id';
 import { WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
 import type { Clock } from '../../ports/clock.ts';
-import type { KeyMutation } from '../service/key-values.ts';
+import { type KeyMutation, UnknownWrite } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { CommitResult } from './commit.ts';
 
@@ -47,8 +47,8 @@ export class RecentWrites {
     if (!writeId || writeId.isRetry) return commit();
     this.#rotateIfDue();
     const { client, sequence, nonce, ticket } = writeId;
-    const name = batchPart === undefined ? sequence : `${sequence} ${batchPart} ${operations.length}`;
-    const check = hashOfKey(operations[0]?.key ?? '', hashOfKey(namespace, nonce));
+    const name = nameOf(sequence, batchPart, operations);
+    const check = checkOf(namespace, nonce, operations);
     const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
     const known = entries.get(name) ?? this.#older?.get(client)?.get(name);
     if (known?.result && known.check === check) return known.result;
@@ -59,6 +59,24 @@ export class RecentWrites {
     const isStored = ticket !== undefined && batchPart === undefined && operations[0]?.action.kind !== 'delete';
     entry.result = commit().then((result) => this.#onResult(entry, result, isStored));
     return entry.result;
+  }
+
+  /**
+   * The result of a write that is running or has ended. A rejection that invites a retry is not kept, because the client may be asking
+   * about that retry, which can still arrive. @throws UnknownWrite
+   */
+  resultOf(
+    namespace: string,
+    operations: readonly KeyMutation[],
+    { writeId, batchPart, conditions }: RequestOptions,
+  ): Promise<CommitResult> {
+    if (!writeId || writeId.isRetry || conditions?.idempotencyKey !== undefined) throw new UnknownWrite();
+    this.#rotateIfDue();
+    const { client, sequence, nonce } = writeId;
+    const name = nameOf(sequence, batchPart, operations);
+    const known = this.#newer.get(client)?.get(name) ?? this.#older?.get(client)?.get(name);
+    if (!known?.result || known.check !== checkOf(namespace, nonce, operations)) throw new UnknownWrite();
+    return known.result;
   }
 
   #rotateIfDue(): void {
@@ -80,6 +98,14 @@ export class RecentWrites {
     }
     return result;
   }
+}
+
+function nameOf(sequence: number, batchPart: number | undefined, { length }: readonly KeyMutation[]): number | string {
+  return batchPart === undefined ? sequence : `${sequence} ${batchPart} ${length}`;
+}
+
+function checkOf(namespace: string, nonce: number, operations: readonly KeyMutation[]): number {
+  return hashOfKey(operations[0]?.key ?? '', hashOfKey(namespace, nonce));
 }
 
 /** Such a write had no effect, and its client sends it again under the same id. */

@@ -6,7 +6,13 @@ import type { Edit } from '@meridian/core/record/edits/edit';
 import { DELETE } from '@meridian/core/record/mutation';
 import { checkKey } from '../../../admission/check-key.ts';
 import { inTimeSlices } from '../../../admission/time-slices.ts';
-import type { KeyMutation, PutValue, WithSession, WriteAnswer } from '../../../node/service/key-values.ts';
+import {
+  type KeyMutation,
+  type PutValue,
+  UnknownWrite,
+  type WithSession,
+  type WriteAnswer,
+} from '../../../node/service/key-values.ts';
 import type { Outcome } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
@@ -17,16 +23,20 @@ import { finishInTimeSlices } from '../../response/send.ts';
 import type { BatchReads } from './batch-reads.ts';
 import { failed, noRoom, notFound, type Result, resultOfWrite } from './batch-results.ts';
 import { editOfOperation, type SentOperation, statusText } from './operations.ts';
+import { ResultLookup, type WriteCalls } from './result-of.ts';
 
 /** What the operations of one batch share. */
 export interface BatchContext {
   readonly http: HttpContext;
   readonly service: Service;
   readonly namespace: string;
+  readonly writes: WriteCalls;
   readonly writeId?: WriteId | undefined;
   readonly reads: BatchReads;
   /** No operation begins later, in terms of `performance.now()`. */
   readonly beginsUntilMs: number;
+  /** Set if the batch fails as a whole. Its results then do not count. */
+  failure?: MeridianError;
 }
 
 /**
@@ -177,18 +187,20 @@ async function performRun(
   options: RequestOptions,
   results: Result[],
 ): Promise<void> {
-  const { http, service, namespace, writeId } = batch;
+  const { http, writes, namespace, writeId } = batch;
   try {
     checkTime(batch);
     // A duplicate of the batch is divided into the same runs.
     const identified = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
-    const outcomes = await service.keyValues.writeEach(namespace, run, identified);
+    const outcomes = await writes.writeEach(namespace, run, identified);
     run.forEach((planned, place) => {
       const outcome = outcomes[place] as Outcome<WriteAnswer>;
       results[planned.at] =
         outcome instanceof Error ? failed(http, outcome, options) : resultOfWrite(planned, outcome, options);
     });
   } catch (thrown) {
+    // An error of a lookup says nothing about the write, so it must not appear as the write's result.
+    if (writes instanceof ResultLookup) batch.failure ??= new UnknownWrite();
     for (const { at } of run) results[at] ??= failed(http, thrown, options);
   }
 }

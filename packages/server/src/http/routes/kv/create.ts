@@ -3,10 +3,9 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import { checkKey } from '../../../admission/check-key.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, namespaceOf, serviceOf, writeIdOf, writeOptionsOf } from '../../request/call.ts';
+import { contextOf, namespaceOf, writeIdOf, writeOptionsOf } from '../../request/call.ts';
 import { type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   type KeyPathBase,
@@ -18,11 +17,12 @@ import {
   Written,
 } from '../schemas.ts';
 import { ENVELOPE_FIELDS, IGNORED } from './envelope-fields.ts';
+import { type WriteCalls, writeRoute } from './result-of.ts';
 
 const CreateEnvelope = strictModel('CreateEnvelope', { key: Type.String(), context: IGNORED, ...ENVELOPE_FIELDS });
 
 export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  rawRoute(app, http, {
+  writeRoute(app, http, {
     method: 'POST',
     url: `${base}/kv/`,
     config: { body: 'envelope', keepsUnseenWrites: true },
@@ -49,7 +49,12 @@ export function createValueRoute(app: App, http: HttpContext, base: KeyPathBase)
   });
 }
 
-async function create(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+async function create(
+  http: HttpContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  writes: WriteCalls,
+): Promise<void> {
   // The parser leaves `value` as the bytes that were sent, which no schema can express.
   const { key, ...envelope } = request.body as SentEnvelope & { key: string };
   checkKey(key);
@@ -64,7 +69,7 @@ async function create(http: HttpContext, request: FastifyRequest, reply: Fastify
   const value = await valueOfEnvelope(envelope, http.limits.valueBytesMax);
   const namespace = namespaceOf(request);
   const kept = idempotencyKey === undefined ? options : { ...options, conditions: { idempotencyKey } };
-  const answer = await serviceOf(http, request).keyValues.create(namespace, key, value, contextOf(request), kept);
+  const answer = await writes.create(namespace, key, value, contextOf(request), kept);
   const path =
     (request.params as { ns?: string }).ns === undefined ? '' : `/namespaces/${encodeURIComponent(namespace)}`;
   sendWritten(http, request, reply, 201, key, answer, `${path}/kv/${encodeURIComponent(key)}`);

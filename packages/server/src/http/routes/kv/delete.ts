@@ -1,16 +1,16 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
+import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request/call.ts';
 import { contextOfEnvelope } from '../../request/envelope.ts';
 import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/envelope.ts';
 import { send } from '../../response/send.ts';
-import { rawRoute } from '../../response/typed-route.ts';
 import { emptyAnswer, operationResponses } from '../responses.ts';
 import { KeyParams, type KeyPathBase, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
 import { warnOfIgnoredVersion } from './ignored-version.ts';
+import { type WriteCalls, writeRoute } from './result-of.ts';
 
 export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  rawRoute(app, http, {
+  writeRoute(app, http, {
     method: 'DELETE',
     url: `${base}/kv/*`,
     config: { body: 'context' },
@@ -40,11 +40,16 @@ export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase)
   });
 }
 
-async function remove(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+async function remove(
+  http: HttpContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  writes: WriteCalls,
+): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
   warnOfIgnoredVersion(request, reply, [request.body]);
-  const { existed, head } = await serviceOf(http, request).keyValues.delete(
+  const { existed, head } = await writes.delete(
     namespaceOf(request),
     key,
     contextOf(request) ?? contextOfBody(request.body),

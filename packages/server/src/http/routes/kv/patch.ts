@@ -7,11 +7,10 @@ import type { WriteAnswer } from '../../../node/service/key-values.ts';
 import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
+import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request/call.ts';
 import { type CheckedEdit, editOf } from '../../request/edit.ts';
 import { MERGE_PATCH_MEDIA } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { rawRoute } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   KeyParams,
@@ -26,6 +25,7 @@ import {
   Written,
 } from '../schemas.ts';
 import { BOUNDS, Create, Increment, Merge, NullableTtl, RemoveWith } from './edit-fields.ts';
+import { type WriteCalls, writeRoute } from './result-of.ts';
 
 const EditBody = strictModel(
   'Edit',
@@ -71,7 +71,7 @@ const EditQuery = strictObject({
 });
 
 export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  rawRoute(app, http, {
+  writeRoute(app, http, {
     method: 'PATCH',
     url: `${base}/kv/*`,
     config: { body: 'edit' },
@@ -110,7 +110,12 @@ export function patchValueRoute(app: App, http: HttpContext, base: KeyPathBase):
   });
 }
 
-async function patch(http: HttpContext, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+async function patch(
+  http: HttpContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  writes: WriteCalls,
+): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
   const checked = editOf(sentEditOf(request), http.limits.valueBytesMax);
@@ -119,8 +124,8 @@ async function patch(http: HttpContext, request: FastifyRequest, reply: FastifyR
   // Programs may send `refuse` with every write, and releases up to 0.5.0 ignored it beside an increment or a TTL.
   const isChecked = options.refusesOverlap === true ? edit.kind === 'merge' : options.refusesOverlap;
   const answer = await (isChecked
-    ? editIfUnchanged(http, request, edit, options)
-    : serviceOf(http, request).keyValues.edit(
+    ? editIfUnchanged(writes, request, edit, options)
+    : writes.edit(
         namespaceOf(request),
         key,
         edit,
@@ -130,14 +135,14 @@ async function patch(http: HttpContext, request: FastifyRequest, reply: FastifyR
 }
 
 async function editIfUnchanged(
-  http: HttpContext,
+  writes: WriteCalls,
   request: FastifyRequest,
   edit: Edit,
   options: RequestOptions,
 ): Promise<WriteAnswer> {
   const mutation = { key: keyOf(request), action: { kind: 'edit', edit }, context: contextOf(request) } as const;
   const refusesOverlap = options.refusesOverlap === 'all' ? 'all' : 'region';
-  const [outcome] = await serviceOf(http, request).keyValues.writeEach(namespaceOf(request), [mutation], {
+  const [outcome] = await writes.writeEach(namespaceOf(request), [mutation], {
     ...options,
     refusesOverlap,
   });

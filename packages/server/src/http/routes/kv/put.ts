@@ -4,11 +4,11 @@ import type { FastifyReply } from 'fastify';
 import { Type } from 'typebox';
 import type { PutValue } from '../../../node/service/key-values.ts';
 import type { App, HttpContext } from '../../http-context.ts';
-import { contextOf, keyOf, namespaceOf, overwriteOptionsOf, serviceOf } from '../../request/call.ts';
+import { contextOf, keyOf, namespaceOf, overwriteOptionsOf } from '../../request/call.ts';
 import { contextOfEnvelope, type SentEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { storedType } from '../../request/media.ts';
 import { sendWritten } from '../../response/envelope.ts';
-import { type RequestWith, rawRoute } from '../../response/typed-route.ts';
+import type { RequestWith } from '../../response/typed-route.ts';
 import { headedAnswer, operationResponses, WRITE_ERRORS } from '../responses.ts';
 import {
   KeyParams,
@@ -23,6 +23,7 @@ import {
 } from '../schemas.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
 import { warnOfIgnoredVersion } from './ignored-version.ts';
+import { type WriteCalls, writeRoute } from './result-of.ts';
 
 const PutEnvelope = strictModel('PutEnvelope', {
   key: Type.Optional(Type.String({ description: 'Must match the key in the path.' })),
@@ -36,7 +37,7 @@ const PutEnvelope = strictModel('PutEnvelope', {
 const WriteQuery = strictObject({ ...OptionsQuery.properties, ttl: Type.Optional(QueryTtl) });
 
 export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
-  rawRoute(app, http, {
+  writeRoute(app, http, {
     method: 'PUT',
     url: `${base}/kv/*`,
     config: { body: 'value' },
@@ -76,7 +77,7 @@ export function putValueRoute(app: App, http: HttpContext, base: KeyPathBase): v
 /** The type of the body depends on the content type. */
 type Request = RequestWith<{ query: { ttl?: number | 'null' } }>;
 
-async function put(http: HttpContext, request: Request, reply: FastifyReply): Promise<void> {
+async function put(http: HttpContext, request: Request, reply: FastifyReply, writes: WriteCalls): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
   const namespace = namespaceOf(request);
@@ -90,7 +91,7 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply): Pr
   const value = sent instanceof Promise ? await sent : sent;
   const context = contextOf(request) ?? contextOfEnvelope((request.body as SentEnvelope | undefined) ?? {});
   warnOfIgnoredVersion(request, reply, [request.body]);
-  const answer = await serviceOf(http, request).keyValues.put(namespace, key, value, context, options);
+  const answer = await writes.put(namespace, key, value, context, options);
   sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
 }
 

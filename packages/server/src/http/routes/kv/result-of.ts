@@ -1,0 +1,100 @@
+// Under `/result-of`, a client repeats a write to ask for its result (docs/internals/retries.md).
+
+import { MeridianError } from '@meridian/core/base/errors';
+import { RESULT_OF } from '@meridian/core/base/write-id';
+import type { Edit } from '@meridian/core/record/edits/edit';
+import { DELETE } from '@meridian/core/record/mutation';
+import type { FastifyReply, FastifyRequest, FastifySchema } from 'fastify';
+import type { KeyMutation, KeyValueService, PutValue, WriteAnswer } from '../../../node/service/key-values.ts';
+import { type Outcome, resultOf } from '../../../node/service/outcome.ts';
+import type { RequestOptions } from '../../../node/service/request.ts';
+import type { App, HttpContext } from '../../http-context.ts';
+import { serviceOf } from '../../request/call.ts';
+import { type RequestOf, type Route, rawRoute } from '../../response/typed-route.ts';
+import { addHeader } from '../../response/warning.ts';
+
+export type WriteCalls = Pick<KeyValueService, 'put' | 'create' | 'delete' | 'edit' | 'writeEach'>;
+
+type Writes<Schema> = (
+  http: HttpContext,
+  request: RequestOf<Schema>,
+  reply: FastifyReply,
+  writes: WriteCalls,
+) => Promise<void>;
+
+/**
+ * Declares the route of a write that can have an id, and its twin under `/result-of`. The handler must write only through `writes`, which
+ * for the twin cannot apply anything. Stripping the prefix before the router would instead expose every route.
+ */
+export function writeRoute<Schema extends FastifySchema>(
+  app: App,
+  http: HttpContext,
+  { respond, ...route }: Route<Schema, Writes<Schema>>,
+): void {
+  const keyValuesOf = (request: FastifyRequest): KeyValueService => serviceOf(http, request).keyValues;
+  rawRoute<Schema>(app, http, {
+    ...route,
+    respond: (_http, request, reply) => respond(http, request, reply, keyValuesOf(request)),
+  });
+  rawRoute<Schema>(app, http, {
+    ...route,
+    url: RESULT_OF + route.url,
+    schema: { ...route.schema, hide: true },
+    respond: (_http, request, reply) => respond(http, request, reply, new ResultLookup(keyValuesOf(request), reply)),
+  });
+}
+
+/** Returns what each call returned when the node first got it. */
+export class ResultLookup implements WriteCalls {
+  readonly #service: Pick<KeyValueService, 'resultsOf'>;
+  readonly #reply: FastifyReply;
+  #hasFound = false;
+
+  constructor(service: Pick<KeyValueService, 'resultsOf'>, reply: FastifyReply) {
+    this.#service = service;
+    this.#reply = reply;
+  }
+
+  get hasFound(): boolean {
+    return this.#hasFound;
+  }
+
+  put(namespace: string, key: string, value: PutValue, context: string | undefined, options: RequestOptions) {
+    return this.#findOne(namespace, { key, action: { kind: 'put', value }, context }, options);
+  }
+
+  create(namespace: string, key: string, value: PutValue, context: string | undefined, options: RequestOptions) {
+    return this.#findOne(namespace, { key, action: { kind: 'create', value }, context }, options);
+  }
+
+  delete(namespace: string, key: string, context: string | undefined, options: RequestOptions) {
+    return this.#findOne(namespace, { key, action: DELETE, context }, options);
+  }
+
+  edit(namespace: string, key: string, edit: Edit, options: RequestOptions) {
+    return this.#findOne(namespace, { key, action: { kind: 'edit', edit } }, options);
+  }
+
+  async writeEach(namespace: string, mutations: readonly KeyMutation[], options: RequestOptions) {
+    const outcomes = await this.#service.resultsOf(namespace, mutations, options);
+    // Nothing was looked up, and the client may have had the permission when it sent the write.
+    if (outcomes.every(isDenial)) throw outcomes[0];
+    this.#hasFound = true;
+    if (options.batchPart === undefined) this.markReplayed();
+    return outcomes;
+  }
+
+  /** Tells the client that the response is that of its write, and not one to the lookup itself. */
+  markReplayed(): void {
+    addHeader(this.#reply.raw, 'Meridian-Replayed', '1');
+  }
+
+  async #findOne(namespace: string, mutation: KeyMutation, options: RequestOptions): Promise<WriteAnswer> {
+    const [outcome] = await this.writeEach(namespace, [mutation], options);
+    return resultOf(outcome as Outcome<WriteAnswer>);
+  }
+}
+
+function isDenial(outcome: unknown): outcome is MeridianError {
+  return outcome instanceof MeridianError && (outcome.code === 'FORBIDDEN' || outcome.code === 'UNAUTHENTICATED');
+}
