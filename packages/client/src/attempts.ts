@@ -1,176 +1,174 @@
-import { backoffMs } from '../../core/src/base/backoff.ts';
 import {
   BODY_BYTES_PER_MS,
   type HttpAnswer,
   type HttpConnection,
   type HttpRequest,
-  type RepeatedEffect,
   timerDelayMs,
 } from './connection.ts';
-import { allFailed } from './errors.ts';
-import { isRetryable, type Outcome, outcomeOfAnswer, outcomeOfError, repeatedEffectOf } from './retries.ts';
+import { allFailed, MeridianUnreachableError, problemOf } from './errors.ts';
+import { endingOfAnswer, endingOfError, kindOf } from './internal/endings.ts';
+import { type Attempt, type Call, type Ending, leavesDoubt, nextStep, sendsCopies } from './internal/retry-policy.ts';
 import type { Slot } from './slots.ts';
-
-/** The pause before a retryable write asks all nodes again. */
-const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [50, 1_000];
 
 export interface Pace {
   /** How long the request may take in total, without the time on the network. */
   readonly timeoutMs: number;
-  /** After this time without an answer, the next node is asked too, if sending the request twice does no harm. */
+  /** After this time without a response, the next node is asked too, if sending the request twice does no harm. */
   readonly patienceMs: number;
   /** The slot that the request has at its first node. */
   readonly slot?: Slot | undefined;
+  /** The client's option. */
+  readonly retryUnsent?: boolean | undefined;
 }
 
-export interface Served {
+type Receiver = Pick<HttpConnection, 'endpoint' | 'attempt'>;
+
+export interface Served<Node extends Receiver = HttpConnection> {
   readonly answer: HttpAnswer;
-  readonly node: HttpConnection;
+  readonly node: Node;
 }
 
-interface AttemptResult {
-  readonly outcome: Outcome;
-  readonly served?: Served;
-  readonly error?: unknown;
-  /** Whether no copy of the write can have another result. */
-  readonly isFinal?: boolean;
+interface Made extends Attempt {
+  answer?: HttpAnswer;
+  error?: unknown;
 }
 
-/**
- * Sends one request to one node after another, until one gives a final answer. A change goes to another node only if
- * the node before did nothing, or if it is applied once even when it is sent twice. While the outcome of a retryable
- * write is unknown, the nodes are asked again and again until its timeout.
- */
-export class Attempts {
+/** Carries out the steps of the retry policy (`internal/retry-policy.ts`) for one request. */
+export class Attempts<Node extends Receiver = HttpConnection> {
+  readonly #nodes: readonly Node[];
   readonly #request: HttpRequest;
-  readonly #patienceMs: number;
-  readonly #deadlineMs: number;
+  readonly #call: Call;
   readonly #firstSlot: Slot | undefined;
-  readonly #repeated: RepeatedEffect;
-  readonly #stop = new AbortController();
-  readonly #failures: AttemptResult[] = [];
-  #nodesLeft: readonly HttpConnection[];
-  /** The nodes of the next round. Only a retryable write has any. */
-  #nodesAgain: readonly HttpConnection[];
-  #rounds = 0;
-  #running = 0;
+  readonly #attempts: Made[] = [];
+  /** Ends the attempts that have lost. A call that never has two in flight needs none. */
+  readonly #stop: AbortController | undefined;
+  #isOver = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** Resolves with `undefined` if all nodes failed. */
-  #resolve: (served: Served | undefined) => void = () => {};
-  #reject: (error: unknown) => void = () => {};
+  /** Resolves with `undefined` if no attempt has a final response. */
+  #resolve: (made: Made | undefined) => void = () => {};
 
-  constructor(nodes: readonly HttpConnection[], request: HttpRequest, { timeoutMs, patienceMs, slot }: Pace) {
-    this.#firstSlot = slot;
-    this.#nodesLeft = nodes;
+  constructor(nodes: readonly Node[], request: HttpRequest, { timeoutMs, patienceMs, slot, retryUnsent }: Pace) {
+    const kind = kindOf(request);
+    const uploadMs = kind === 'retryable' ? (request.body?.length ?? 0) / BODY_BYTES_PER_MS : 0;
+    this.#nodes = nodes;
     this.#request = request;
-    this.#nodesAgain = isRetryable(request) ? nodes : [];
-    const uploadMs = isRetryable(request) ? (request.body?.length ?? 0) / BODY_BYTES_PER_MS : 0;
-    this.#patienceMs = timerDelayMs(patienceMs + uploadMs);
-    this.#deadlineMs = performance.now() + timeoutMs;
-    this.#repeated = repeatedEffectOf(request);
+    this.#firstSlot = slot;
+    this.#call = {
+      kind,
+      nodeCount: nodes.length,
+      timeoutMs,
+      deadlineMs: performance.now() + timeoutMs,
+      patienceMs: patienceMs + uploadMs,
+      retriesUnsent: retryUnsent === true,
+      settlesDoubts: request.onDoubt !== undefined,
+    };
+    this.#stop = sendsCopies(this.#call) ? new AbortController() : undefined;
   }
 
-  /** @throws like `HttpConnection.send`; if no node answered, one error that names them all */
-  async run(): Promise<Served> {
+  /** @throws like `HttpConnection.attempt`; if no node responded, one error that names them all */
+  async run(): Promise<Served<Node>> {
     const { signal } = this.#request;
     signal?.throwIfAborted();
-    const abort = () => {
-      this.#stop.abort();
-      this.#reject(signal?.reason);
-    };
+    const abort = (): void => this.#end(undefined);
     signal?.addEventListener('abort', abort);
-    try {
-      const served = await new Promise<Served | undefined>((resolve, reject) => {
-        this.#resolve = resolve;
-        this.#reject = reject;
-        this.#askNext(this.#firstSlot);
-      });
-      // Created here, so that the error's stack shows the caller.
-      return served ?? this.#failure();
-    } finally {
-      clearTimeout(this.#timer);
-      signal?.removeEventListener('abort', abort);
-      this.#stop.abort();
-    }
+    const made = await new Promise<Made | undefined>((resolve) => {
+      this.#resolve = resolve;
+      this.#advance();
+    });
+    signal?.removeEventListener('abort', abort);
+    if (made) return this.#served(made);
+    signal?.throwIfAborted();
+    // Created here, so that the error's stack shows the caller.
+    return this.#failure();
   }
 
-  #askNext(slot?: Slot): void {
+  readonly #advance = (): void => {
+    if (this.#isOver) return;
     clearTimeout(this.#timer);
-    const [node, ...others] = this.#nodesLeft;
-    const timeoutMs = this.#deadlineMs - performance.now();
-    if (!node || (timeoutMs <= 0 && this.#failures.length + this.#running > 0)) {
-      this.#endRound(timeoutMs);
-      return;
-    }
-    const isRetry = this.#isInDoubt();
-    this.#nodesLeft = others;
-    this.#running += 1;
-    const onSent = (): void => {
-      clearTimeout(this.#timer);
-      if (this.#repeated !== 'again') this.#timer = setTimeout(() => this.#askNext(), this.#patienceMs);
+    const nowMs = performance.now();
+    const step = nextStep(this.#call, this.#attempts, nowMs, this.#keyServedAtMs);
+    if (step.action === 'send') this.#send(step.attempt, this.#call.deadlineMs - nowMs);
+    else if (step.action === 'fail') this.#end(undefined);
+    else if (step.action === 'return') {
+      if (step.isInDoubt) this.#request.onDoubt?.();
+      this.#end(this.#attempts[step.at]);
+    } else if (step.untilMs !== undefined)
+      this.#timer = setTimeout(this.#advance, timerDelayMs(Math.ceil(step.untilMs - nowMs)));
+  };
+
+  readonly #keyServedAtMs = (node: number): number | undefined =>
+    this.#request.keyServedAtMs?.get((this.#nodes[node] as Node).endpoint);
+
+  #send(made: Made, timeoutMs: number): void {
+    const { isRetry, isLookup } = made;
+    const slot = this.#attempts.push(made) === 1 ? this.#firstSlot : undefined;
+    const node = this.#nodes[made.node] as Node;
+    const request = { ...this.#request, timeoutMs, isRetry, isLookup };
+    const waitFrom = (sinceMs: number | undefined): void => {
+      made.waitsSinceMs = sinceMs;
+      this.#advance();
     };
-    const onHead = () => clearTimeout(this.#timer);
-    node.send({ ...this.#request, timeoutMs, signal: this.#stop.signal, onSent, onHead, isRetry }, slot).then(
+    if (this.#stop) {
+      request.signal = this.#stop.signal;
+      request.onSent = () => waitFrom(performance.now());
+      request.onHead = () => waitFrom(undefined);
+    }
+    node.attempt(request, slot).then(
       (answer) => {
-        const isFinal = isRetry && answer.headers.has('meridian-ticket');
-        this.#onResult({ outcome: isFinal ? 'decided' : outcomeOfAnswer(answer), served: { answer, node }, isFinal });
+        // Another node has responded first, or the caller has given up.
+        if (this.#isOver) answer.stream?.cancel().catch(() => undefined);
+        if (answer.headers.has('meridian-ticket')) request.keyServedAtMs?.set(node.endpoint, performance.now());
+        made.answer = answer;
+        this.#onEnded(made, endingOfAnswer(answer, made));
       },
-      (error: unknown) => this.#onResult({ outcome: outcomeOfError(error), error }),
+      (error: unknown) => {
+        made.error = error;
+        this.#onEnded(made, endingOfError(error, this.#call.kind));
+      },
     );
   }
 
-  #endRound(leftMs: number): void {
-    const pauseMs = backoffMs(++this.#rounds, PAUSE_MS_MIN, PAUSE_MS_MAX);
-    if (this.#nodesAgain.length > 0 && this.#isInDoubt() && pauseMs < leftMs) {
-      this.#timer = setTimeout(() => {
-        this.#nodesLeft = this.#nodesAgain;
-        this.#askNext();
-      }, pauseMs);
-    } else if (this.#running === 0) this.#resolve(undefined);
+  #onEnded(made: Made, ending: Ending): void {
+    made.ending = ending;
+    made.endedAtMs = performance.now();
+    this.#advance();
   }
 
-  #onResult(result: AttemptResult): void {
-    // This attempt was aborted, because another node answered first or the caller gave up.
-    if (this.#stop.signal.aborted) {
-      result.served?.answer.stream?.cancel().catch(() => undefined);
-      return;
+  #end(made: Made | undefined): void {
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+    // An abort creates an exception, which costs as much as the rest of a call.
+    if (this.#attempts.some(({ ending }) => ending === undefined)) this.#stop?.abort();
+    this.#resolve(made);
+  }
+
+  #served({ answer, node }: Made): Served<Node> {
+    return { answer: answer as HttpAnswer, node: this.#nodes[node] as Node };
+  }
+
+  /** Picks the failure that matters most to the caller: an unknown outcome first, then a response. */
+  #failure(): Served<Node> {
+    const sent = this.#attempts.filter(({ isLookup }) => !isLookup);
+    const doubts = this.#call.kind === 'read' ? [] : sent.filter(({ ending }) => leavesDoubt(ending));
+    const relevant = doubts.length > 0 ? doubts : sent;
+    const denial = this.#denial();
+    const answered = relevant.findLast(({ answer }) => answer);
+    if (answered) {
+      const { answer, node } = this.#served(answered);
+      return { answer: denial ? { ...answer, denial } : answer, node };
     }
-    this.#running -= 1;
-    const { outcome, served } = result;
-    const { onDoubt } = this.#request;
-    const isDoubted = served !== undefined && served.answer.status >= 400 && !result.isFinal && this.#isInDoubt();
-    if (served && outcome === 'decided' && (!isDoubted || onDoubt)) {
-      if (isDoubted) onDoubt?.();
-      this.#resolve(served);
-      return;
-    }
-    this.#failures.push(result);
-    if (outcome === 'decided' && served && !mayPassLater(served.answer)) this.#nodesAgain = [];
-    if (outcome === 'decided' || (outcome === 'unknown' && this.#repeated === 'again')) this.#nodesLeft = [];
-    this.#askNext();
+    const error = allFailed([...new Map(relevant.map(({ node, error }) => [node, error])).values()]);
+    if (!denial || !(error instanceof MeridianUnreachableError)) throw error;
+    const { endpoint, reason, isTimeout, wasSent, cause } = error;
+    const message = `The outcome of a write at ${endpoint} is unknown: ${reason}. ${denial}`;
+    throw new MeridianUnreachableError(endpoint, `${reason}. ${denial}`, { isTimeout, wasSent, cause, message });
   }
 
-  /**
-   * Whether another node may have applied the change, or still may. Then a rejection is final only if the key has stored
-   * it. After any other, the change may still be applied by the other node.
-   */
-  #isInDoubt(): boolean {
-    return (
-      this.#repeated === 'same' && (this.#running > 0 || this.#failures.some(({ outcome }) => outcome === 'unknown'))
-    );
+  /** A denied retry does not settle the outcome, but the caller has to fix its credentials before anything else can. */
+  #denial(): string | undefined {
+    const isDenied = ({ answer, isLookup }: Made): boolean =>
+      answer?.status === 401 || (answer?.status === 403 && !isLookup);
+    const answer = this.#attempts.findLast(isDenied)?.answer;
+    return answer && `The next attempt was rejected with ${answer.status} ${problemOf(answer).message}`;
   }
-
-  /** Picks the failure that matters most to the caller: an unknown outcome first, then an answer of a node. */
-  #failure(): Served {
-    const doubts = this.#failures.filter(({ outcome }) => outcome === 'unknown');
-    const relevant = this.#repeated === 'none' || doubts.length === 0 ? this.#failures : doubts;
-    const served = relevant.findLast((end) => end.served)?.served;
-    if (served) return served;
-    throw allFailed([...new Map(relevant.map(({ error }) => [String(error), error])).values()]);
-  }
-}
-
-/** Whether a retry can still get a final result after this rejection: by a rate limit, or of the first copy by its key. */
-function mayPassLater({ status, headers }: HttpAnswer): boolean {
-  return status === 429 || headers.has('meridian-ticket');
 }

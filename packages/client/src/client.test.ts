@@ -443,8 +443,9 @@ describe('MeridianClient', () => {
     });
     expect(seen).toHaveLength(2);
     await expect(client().put('k', 1)).rejects.toMatchObject({ wasSent: true });
+    expect(seen.splice(3).map(({ url }) => url.split('/')[1])).toEqual(['result-of', 'result-of']);
     await expect(client().batch([{ op: 'get', key: 'k' }])).rejects.toMatchObject({ wasSent: true });
-    expect(seen).toHaveLength(4);
+    expect(seen).toHaveLength(5);
   });
 
   it('gives up after its timeout', async () => {

@@ -1,6 +1,8 @@
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { failureOf } from './fetch-failures.ts';
 import { recordConnectErrorsOfFetch } from './internal/connect-errors.ts';
+import { endingOfError } from './internal/endings.ts';
+import { Liveness } from './internal/liveness.ts';
 import { resendGuardFor } from './internal/resends.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
 import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
@@ -48,6 +50,10 @@ export interface HttpRequest extends Target {
   readonly identify?: (isRetry: boolean) => string;
   /** Set on a copy of a write that is sent while another may be applied. */
   readonly isRetry?: boolean;
+  /** Set on a request that only asks for the result of the write that it repeats. No node can apply it. */
+  readonly isLookup?: boolean;
+  /** When each endpoint last completed a write of this key. The concurrent writes of a key share it. */
+  readonly keyServedAtMs?: Map<string, number>;
   /** Of several endpoints, only these are asked. */
   readonly among?: readonly string[] | undefined;
   /** With several endpoints, it is called with those that come after the one that has answered. */
@@ -62,6 +68,10 @@ export interface HttpAnswer {
   readonly bytes: Uint8Array;
   /** See `isStream`. Whoever gets it must read it to its end, or cancel it. */
   readonly stream?: ReadableStream<Uint8Array>;
+  /** Of the node that sends `stream`. */
+  readonly liveness?: Liveness;
+  /** Says why a later attempt was denied, if that has left the outcome unknown. */
+  readonly denial?: string;
   /** Set if the answer leaves open whether a write was applied. */
   readonly doubt?: Doubt;
 }
@@ -73,6 +83,9 @@ export const BODY_BYTES_PER_MS = 125;
 
 /** After a node has refused the new form of a request, its endpoint gets the older one for this long. It may be upgraded at any time. */
 const OLDER_FORM_MS = 10_000;
+
+/** Nodes apply nothing under this path, and those before 0.10.0 do not know it. */
+const LOOKUP_PREFIX = '/result-of';
 
 /** The longest timeout that timers support. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -94,6 +107,7 @@ export interface Sender {
 export class HttpConnection implements Sender {
   readonly endpoint: string;
   readonly slots: Slots;
+  readonly liveness = new Liveness();
   readonly #timeoutMs: number;
   readonly #fetch: typeof fetch;
   readonly #isPlatformFetch: boolean;
@@ -121,14 +135,24 @@ export class HttpConnection implements Sender {
     this.#fetch = (input, init) => fetchFunction(input, init);
   }
 
+  /** Like `attempt`, but a read whose connection breaks is sent once more, in the time that is left. */
+  async send(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
+    const deadlineMs = performance.now() + (request.timeoutMs ?? this.#timeoutMs);
+    try {
+      return await this.attempt(request, taken);
+    } catch (error) {
+      if (request.method !== 'GET' || endingOfError(error, 'read') !== 'broken') throw error;
+      return this.attempt({ ...request, timeoutMs: deadlineMs - performance.now() });
+    }
+  }
+
   /**
-   * Returns the answer, whatever its status. If the server closed the connection of a read, the read is sent once more,
-   * in the time that is left. Writes are never sent again here.
+   * Sends a request once, and returns the response, whatever its status.
    * @param taken a slot of this connection, if the caller has already waited for one
-   * @throws MeridianUnreachableError if no answer came; MeridianRequestError for a redirect, which no node sends; the
+   * @throws MeridianUnreachableError if no response came; MeridianRequestError for a redirect, which no node sends; the
    * reason of `signal` if it aborted.
    */
-  async send(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
+  async attempt(request: HttpRequest, taken?: Slot): Promise<HttpAnswer> {
     const timeoutMs = request.timeoutMs ?? this.#timeoutMs;
     const startedMs = performance.now();
     const claim = claimOf(request, startedMs, timeoutMs);
@@ -138,7 +162,7 @@ export class HttpConnection implements Sender {
       request.signal?.throwIfAborted();
       request.onSent?.();
       const onLength = (bytes: number) => slot?.prolong(bytes / BODY_BYTES_PER_MS);
-      return await this.#sendNow(
+      return await this.#inAcceptedForm(
         { ...request, onLength },
         slot === atOnce ? timeoutMs : timeoutMs - (performance.now() - startedMs),
       );
@@ -147,19 +171,7 @@ export class HttpConnection implements Sender {
     }
   }
 
-  async #sendNow(request: HttpRequest, timeoutMs: number): Promise<HttpAnswer> {
-    const startedMs = performance.now();
-    try {
-      return await this.#attempt(request, timeoutMs);
-    } catch (error) {
-      const isWorthAnother =
-        error instanceof MeridianUnreachableError && !error.isTimeout && (error.wasSent || isReset(error.cause));
-      if (request.method !== 'GET' || !isWorthAnother) throw error;
-      return this.#attempt(request, timeoutMs - (performance.now() - startedMs));
-    }
-  }
-
-  async #attempt(request: HttpRequest, leftMs: number): Promise<HttpAnswer> {
+  async #inAcceptedForm(request: HttpRequest, leftMs: number): Promise<HttpAnswer> {
     const endMs = performance.now() + leftMs;
     const isOlder = performance.now() < this.#olderUntilMs;
     const target = isOlder ? olderForm(request) : proxySafeForm(request);
@@ -204,9 +216,16 @@ export class HttpConnection implements Sender {
         ...(request.body === undefined ? {} : { body: request.body as string | Uint8Array<ArrayBuffer> }),
         ...guard.options,
       });
+      this.liveness.onHeard();
       request.onHead?.();
       if (request.isStream && response.status === 200 && response.body)
-        return { status: 200, headers: response.headers, bytes: new Uint8Array(), stream: response.body };
+        return {
+          status: 200,
+          headers: response.headers,
+          bytes: new Uint8Array(),
+          stream: response.body,
+          liveness: this.liveness,
+        };
       clearTimeout(timer);
       const length = Number(response.headers.get('content-length') ?? 0);
       request.onLength?.(length);
@@ -232,7 +251,12 @@ export class HttpConnection implements Sender {
     for (const [name, value] of Object.entries(request.query ?? {})) {
       if (value !== undefined) query.set(name, String(value));
     }
-    return this.endpoint + request.path + (query.size > 0 ? `?${query.toString()}` : '');
+    return (
+      this.endpoint +
+      (request.isLookup ? LOOKUP_PREFIX : '') +
+      request.path +
+      (query.size > 0 ? `?${query.toString()}` : '')
+    );
   }
 
   /** Only the origin: the rest of a redirect's URL often contains a secret. */
@@ -283,11 +307,6 @@ function urlOf(endpoint: string): URL {
   if (/^\/(namespaces\/[^/]+\/)?kv\/*$/.test(url.pathname))
     throw new TypeError(`${text} is the address of keys, not of a node. Leave out the path: ${url.origin}`);
   return url;
-}
-
-/** Node also uses this code if the server closes the connection during the TLS handshake. */
-function isReset(cause: unknown): boolean {
-  return (cause as { readonly code?: unknown } | undefined)?.code === 'ECONNRESET';
 }
 
 function isForbiddenByGateway(answer: HttpAnswer): boolean {

@@ -1,9 +1,8 @@
 import { Attempts, type Pace } from './attempts.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
-import { withSecondTry } from './lost-answers.ts';
+import { patienceMsOf, SLOW_MS } from './internal/retry-policy.ts';
 import { pause } from './patience.ts';
-import { isRetryable } from './retries.ts';
 
 /** A node that answers this fast is near enough, and is not compared with others. */
 const NEAR_MS = 10;
@@ -15,36 +14,44 @@ const COMPARE_AGAIN_MS = 1_000;
 const COMPARE_MS_MAX = 1_000;
 /** Requests leave the comparison to one that has begun less than this long ago, and look at these intervals whether it has ended. */
 const [SHARED_MS, LOOK_EVERY_MS] = [50, 2];
-/** A read that takes longer is sent to another node too. After a write that takes longer, the nodes are compared. */
-const SLOW_MS = 1_000;
 /**
  * The default bound on the requests in flight to each node. Each takes a connection, and many systems let a process open 1,024 files. A
  * client of several nodes may hold connections to three of them after failovers. A lower bound would cost bursts another round trip.
  */
 const IN_FLIGHT_MAX = { ofOneNode: 512, ofSeveral: 300 };
+/** Bun's `fetch` queues what exceeds 256 requests in a process. A silent node must not hold them all, nor keep watches out. */
+const IN_FLIGHT_MAX_IN_BUN = 208;
+
+function defaultBound(nodeCount: number): number {
+  if (nodeCount < 2) return IN_FLIGHT_MAX.ofOneNode;
+  const isBun = globalThis.process?.versions?.bun !== undefined;
+  return isBun ? Math.floor(IN_FLIGHT_MAX_IN_BUN / Math.min(nodeCount, 3)) : IN_FLIGHT_MAX.ofSeveral;
+}
 
 /** @throws TypeError if there is no endpoint, or if one is not an http or https URL */
 export function senderTo(
   endpoints: readonly string[],
   timeoutMs: number,
   fetchFunction: typeof fetch,
-  maxInFlight = new Set(endpoints).size > 1 ? IN_FLIGHT_MAX.ofSeveral : IN_FLIGHT_MAX.ofOneNode,
+  maxInFlight = defaultBound(new Set(endpoints).size),
+  retryUnsent = false,
 ): Sender {
   const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, fetchFunction, maxInFlight));
   const [first, ...others] = shuffled([...new Map(nodes.map((node) => [node.endpoint, node])).values()]);
   if (!first) throw new TypeError("Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).");
-  return others.length === 0 ? onlyEndpoint(first, timeoutMs) : new Endpoints([first, ...others], timeoutMs);
+  return others.length === 0
+    ? onlyEndpoint(first, timeoutMs, retryUnsent)
+    : new Endpoints([first, ...others], timeoutMs, retryUnsent);
 }
 
-/** The only endpoint is often a load balancer, so a retry there may reach another node. */
-function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number): Sender {
-  const sender = withSecondTry(node, defaultTimeoutMs);
+function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number, retryUnsent: boolean): Sender {
+  const nodes = [node];
   return {
     endpoint: node.endpoint,
     send: (request) => {
-      if (!isRetryable(request)) return sender.send(request);
       const { timeoutMs = defaultTimeoutMs } = request;
-      return new Attempts([node], request, { timeoutMs, patienceMs: timeoutMs / 3 }).run().then(({ answer }) => answer);
+      const pace = { timeoutMs, patienceMs: patienceMsOf(false, timeoutMs), retryUnsent };
+      return new Attempts(nodes, request, pace).run().then(({ answer }) => answer);
     },
   };
 }
@@ -70,6 +77,7 @@ function shuffled<Item>(items: readonly Item[]): readonly Item[] {
  */
 export class Endpoints implements Sender {
   readonly #timeoutMs: number;
+  readonly #retryUnsent: boolean;
   readonly #holders = new Holders();
   /** The preferred node is first. */
   #nodes: readonly HttpConnection[];
@@ -77,7 +85,8 @@ export class Endpoints implements Sender {
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #isDueAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(nodes: readonly HttpConnection[], timeoutMs: number) {
+  constructor(nodes: readonly HttpConnection[], timeoutMs: number, retryUnsent = false) {
+    this.#retryUnsent = retryUnsent;
     this.#nodes = nodes;
     this.#timeoutMs = timeoutMs;
   }
@@ -93,8 +102,7 @@ export class Endpoints implements Sender {
     const startedMs = performance.now();
     if (startedMs >= this.#isDueAtMs)
       await this.#untilCompared(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
-    const shareMs = (timeoutMs + waitMs) / 3;
-    const patienceMs = request.method === 'GET' ? holdMs + Math.min(SLOW_MS, shareMs) : shareMs;
+    const patienceMs = patienceMsOf(request.method === 'GET', timeoutMs + waitMs, holdMs);
     const claim = claimOf(request, startedMs, timeoutMs);
     for (;;) {
       const ordered = this.#holders.inOrder(this.#nodes, request);
@@ -103,7 +111,12 @@ export class Endpoints implements Sender {
       const slots = nodes[0]?.slots;
       const slot = claim && slots && (slots.takeNow(claim) ?? (await slots.waitOrMove(claim)));
       if (claim && slots && !slot) continue;
-      const pace = { timeoutMs: timeoutMs - (performance.now() - startedMs), patienceMs, slot };
+      const pace = {
+        timeoutMs: timeoutMs - (performance.now() - startedMs),
+        patienceMs,
+        slot,
+        retryUnsent: this.#retryUnsent,
+      };
       if (request.signal?.aborted) slot?.release();
       return isForHolder ? this.#askHolder(nodes, request, pace) : this.#askPreferred(nodes, request, pace);
     }
@@ -134,13 +147,15 @@ export class Endpoints implements Sender {
   async #askPreferred(nodes: readonly HttpConnection[], request: HttpRequest, pace: Pace): Promise<HttpAnswer> {
     const [preferred] = this.#nodes;
     const askedMs = performance.now();
+    const signs = nodes[0]?.liveness.signs ?? 0;
     // If the node has stopped, only the requests that it has got by then wait for it.
-    const slow = setTimeout(() => this.#onSlow(), SLOW_MS + (request.holdMs ?? 0));
+    const slow = setTimeout(() => this.#onSlow(nodes[0], signs), SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer, node } = await new Attempts(nodes, request, pace).run();
       request.onServed?.(nodes.slice(nodes.indexOf(node) + 1).map(({ endpoint }) => endpoint));
       if (node !== preferred || answer.status >= 500) this.#compareSoon();
       else if (performance.now() - askedMs <= NEAR_MS) this.#isDueAtMs = askedMs + COMPARE_EVERY_MS;
+      if (node !== nodes[0]) nodes[0]?.liveness.onOverdue(signs);
       if (node !== preferred && answer.status < 500) this.#prefer(node);
       this.#holders.onAnswer(this.#nodes, request, answer);
       return answer;
@@ -188,11 +203,13 @@ export class Endpoints implements Sender {
     this.#isDueAtMs = this.#comparedAtMs + COMPARE_EVERY_MS;
   }
 
-  /** The requests in the queue have passed the point at which they would compare the nodes, and no new one may come. */
-  #onSlow(): void {
+  /** Watches, and the requests in the queue, have passed the point at which they would compare the nodes, and no new request may come. */
+  #onSlow(node: HttpConnection | undefined, signs: number): void {
+    node?.liveness.onOverdue(signs);
     this.#compareSoon();
     const isRecent = performance.now() - this.#comparisonBeganAtMs < COMPARE_AGAIN_MS;
-    if (this.#nodes[0]?.slots.hasWaiters && !isRecent) void this.#compare(COMPARE_MS_MAX, undefined);
+    const isAwaited = this.#nodes[0]?.slots.hasWaiters || node?.liveness.isWatched;
+    if (isAwaited && !isRecent) void this.#compare(COMPARE_MS_MAX, undefined);
   }
 
   #compareSoon(): void {
@@ -204,6 +221,8 @@ export class Endpoints implements Sender {
     const at = this.#nodes.indexOf(node);
     if (at <= 0) return;
     this.#nodes[0]?.slots.dismiss();
-    this.#nodes = [...this.#nodes.slice(at), ...this.#nodes.slice(0, at)];
+    const passed = this.#nodes.slice(0, at);
+    this.#nodes = [...this.#nodes.slice(at), ...passed];
+    for (const { liveness } of passed) liveness.onOtherNodeHeard();
   }
 }

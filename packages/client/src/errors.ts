@@ -142,15 +142,17 @@ export function problemOf({
   status,
   bytes,
   doubt,
+  denial,
 }: {
   readonly status: number;
   readonly bytes: Uint8Array;
   readonly doubt?: Doubt;
+  readonly denial?: string;
 }): MeridianRequestError {
   const problem = parseObject(new TextDecoder().decode(bytes));
   const code = typeof problem.code === 'string' ? problem.code : `HTTP_${status}`;
   const text = problem.detail ?? problem.title;
-  const detail = typeof text === 'string' ? text : unexplained(status);
+  const detail = (typeof text === 'string' ? text : unexplained(status)) + (denial ? ` ${denial}` : '');
   const figures = Object.fromEntries(Object.entries(problem).filter(([name]) => !STANDARD_MEMBERS.has(name)));
   const requestId = typeof problem.requestId === 'string' ? problem.requestId : undefined;
   return new MeridianRequestError(status, code, detail, figures as Figures, doubt, requestId);

@@ -18,8 +18,10 @@ const failed =
 
 function answering(...replies: readonly Reply[]) {
   const keys: (string | null)[] = [];
-  const fetch: typeof globalThis.fetch = async (_url, init) =>
-    (replies[keys.push(new Headers(init?.headers).get('idempotency-key')) - 1] as Reply)();
+  const fetch: typeof globalThis.fetch = async (url, init) =>
+    (url as string).includes('/result-of/')
+      ? refused(404, 'ROUTE_NOT_FOUND')()
+      : (replies[keys.push(new Headers(init?.headers).get('idempotency-key')) - 1] as Reply)();
   return { client: new MeridianClient({ endpoint: 'http://a', fetch }), keys };
 }
 

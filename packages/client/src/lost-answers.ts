@@ -1,5 +1,7 @@
-import type { HttpAnswer, HttpRequest, Sender } from './connection.ts';
+import { Attempts } from './attempts.ts';
+import type { HttpRequest, Sender } from './connection.ts';
 import { MeridianUnreachableError } from './errors.ts';
+import { kindOf } from './internal/endings.ts';
 import { outcomeOfAnswer, repeatedEffectOf } from './retries.ts';
 
 /**
@@ -25,31 +27,17 @@ export function withDoubtsNamed(sender: Sender): Sender {
   };
 }
 
-/**
- * For a client of one endpoint, which is often a load balancer: sends a write with an idempotency key once more if its outcome is unknown
- * and time is left. Only a success settles that, because the first request may still be applied after a refusal of the second.
- */
+/** @deprecated `Attempts` does this. */
 export function withSecondTry(sender: Sender, defaultTimeoutMs: number): Sender {
+  const node = { endpoint: sender.endpoint, attempt: (request: HttpRequest) => sender.send(request) };
   return {
     endpoint: sender.endpoint,
     send: async (request) => {
-      if (!isRepeatable(request)) return sender.send(request);
-      const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
-      const first = sender.send(request);
-      if (!(await first.then((answer) => outcomeOfAnswer(answer) === 'unknown', isLost))) return first;
-      const timeoutMs = deadlineMs - performance.now();
-      if (timeoutMs <= 0) return first;
-      const second: HttpAnswer | undefined = await sender.send({ ...request, timeoutMs }).catch(() => undefined);
-      if (second && second.status < 400) return second;
-      request.signal?.throwIfAborted();
-      return first;
+      if (kindOf(request) !== 'keyed') return sender.send(request);
+      const { timeoutMs = defaultTimeoutMs } = request;
+      return (await new Attempts([node], request, { timeoutMs, patienceMs: timeoutMs }).run()).answer;
     },
   };
-}
-
-/** A caller with `onDoubt` repeats its requests itself. */
-function isRepeatable(request: HttpRequest): boolean {
-  return request.headers?.['idempotency-key'] !== undefined && repeatedEffectOf(request) === 'same' && !request.onDoubt;
 }
 
 function isLost(error: unknown): error is MeridianUnreachableError {

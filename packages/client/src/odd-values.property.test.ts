@@ -56,7 +56,7 @@ const OPTIONS: Arguments = {
     'forUpdate',
     'readOnly',
   ),
-  ...each(orNone(FLAG, null), 'purge', 'replace', 'repeated', 'takeOver'),
+  ...each(orNone(FLAG, null), 'purge', 'replace', 'repeated', 'takeOver', 'retryUnsent'),
   ...each(orNone(WORK, null, false), 'merge', 'onProgress', 'onError'),
   maxInFlight: orNone(LIMIT, null),
   expiresAt: orNone(Odd.TIME),

@@ -45,6 +45,7 @@ const KINDS = {
   token: CHECKED_IN_USE,
   session: optional(SESSION),
   maxInFlight: optional(LIMIT),
+  retryUnsent: optional(BOOLEAN),
   receipt: optional(RECEIPT),
   parse: optional(FUNCTION),
   fetch: optional(FUNCTION),

@@ -22,9 +22,15 @@ export interface ClientOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * How many requests may be in flight to each node. Others wait in order, within their timeouts. Watches and the requests that keep a lock
-   * do not count, and reads may exceed the bound by a sixteenth rather than wait for writes. By default 512, or 300 with several endpoints.
+   * do not count, and reads may exceed a bound above 1 by a sixteenth rather than wait for writes. By default 512, or 300 with several
+   * endpoints (fewer in Bun).
    */
   readonly maxInFlight?: number | undefined;
+  /**
+   * While no node can be reached, or all say that they did nothing, a call keeps trying until its timeout. That bridges the restart of
+   * the only endpoint. By default the call fails at once.
+   */
+  readonly retryUnsent?: boolean | undefined;
   /**
    * `true` (the default) sends the session token of earlier answers with each request. A string starts with that token.
    * `false` sends none. If the cluster refuses the token, a new session begins, and a call at the level `session` fails once to say so.

@@ -1,9 +1,8 @@
 import type { HttpAnswer, Sender } from './connection.ts';
+import { pauseAfterRateLimitMs } from './internal/retry-policy.ts';
 
 /** For an answer that does not say how long to wait. */
 const WAIT_MS = 1_000;
-/** With less time than this, the outcome of a write could stay unknown. */
-const LEFT_MS_MIN = 1_000;
 
 /**
  * Sends a request again that a node refused with `429`, because it did nothing. Waits as long as the answer asks for, and gives up
@@ -18,9 +17,8 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let answer = await sender.send(request);
       while (answer.status === 429) {
-        // The share by chance keeps clients that were refused together from coming back together.
-        const waitMs = waitOf(answer) * (1 + Math.random() / 4);
-        if (performance.now() + waitMs + LEFT_MS_MIN > deadlineMs) break;
+        const waitMs = pauseAfterRateLimitMs(waitOf(answer), deadlineMs - performance.now(), Math.random());
+        if (waitMs === undefined) break;
         await pause(waitMs, request.signal);
         answer = await sender.send({ ...request, timeoutMs: deadlineMs - performance.now() });
       }

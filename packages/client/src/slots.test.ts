@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MeridianClient } from './client.ts';
 import { HttpConnection } from './connection.ts';
 import type { Transaction } from './transaction/types.ts';
@@ -128,13 +128,48 @@ describe('reads and writes', () => {
     expect(mostInFlight).toEqual({ a: 3 });
   });
 
-  it.each([1, 4])('share %i slots, so a burst of reads does not starve a write', async (bound) => {
+  it.each([2, 4])('share %i slots, so a burst of reads does not starve a write', async (bound) => {
     const client = ofOne(bound);
     await after(
       10,
       keys(40).map((key) => client.get(key)),
     );
     expect(await after(200, [client.put('k', 1)])).toEqual(['done']);
+  });
+
+  it.each([ofOne, ofTwo])(
+    'wait in one queue at a bound of 1, so a read follows the writes before it (%#)',
+    async (create) => {
+      const client = create(1);
+      await after(10, [client.put('first', 1), client.put('second', 1)]);
+      await after(400, [client.get('read')]);
+      expect([sent, mostInFlight]).toEqual([['a/first', 'a/second', 'a/read'], { a: 1 }]);
+    },
+  );
+
+  it('take their slots from their own timers in Cloudflare Workers', async () => {
+    vi.stubGlobal('navigator', { userAgent: 'Cloudflare-Workers' });
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const client = ofOne(1);
+    const calls = [client.get('first'), client.get('second')];
+    await after(104, calls);
+    expect(sent).toEqual(['a/first']);
+    expect(await after(110, calls)).toEqual(['done', 'done']);
+  });
+
+  it('leave room for a second node within the 256 requests of Bun', async () => {
+    vi.stubGlobal('process', { versions: { bun: '1.5.0' } });
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const client = new MeridianClient({ endpoints: ['http://a', 'http://b'], fetch });
+    vi.unstubAllGlobals();
+    await after(110, [client.get('warm')]);
+    delaysMs.a = Number.POSITIVE_INFINITY;
+    const ends = await after(
+      3_000,
+      keys(300).map((key) => client.get(key)),
+    );
+    expect(ends).toEqual(Array(300).fill('done'));
+    expect((mostInFlight.a ?? 0) + (mostInFlight.b ?? 0)).toBeLessThan(256);
   });
 
   it.each([ofOne, ofTwo])('point to `batch` when they time out in the queue (%#)', async (create) => {

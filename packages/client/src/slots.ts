@@ -11,6 +11,8 @@ export interface WithSkipsQueue {
 const QUEUED_SHARE = 0.9;
 /** How often a waiting request looks for slots that nobody has handed on. */
 const LOOK_EVERY_MS = 500;
+/** How often a waiting request looks for its slot in Cloudflare Workers. */
+const POLL_MS = 5;
 /** Reads always get this share of the bound, on top of it if necessary. A full second bound would exceed common limits on open files. */
 const READ_RESERVE_SHARE = 1 / 16;
 
@@ -95,7 +97,8 @@ export class Slots {
   }
 
   #queueOf({ isRead }: Claim): Queue {
-    return isRead ? this.#reads : this.#writes;
+    // A bound of 1 is how programs keep their calls in order.
+    return isRead && this.#max > 1 ? this.#reads : this.#writes;
   }
 
   #hasRoom(queue: Queue): boolean {
@@ -110,16 +113,22 @@ export class Slots {
     signal?.throwIfAborted();
     let timer: ReturnType<typeof setTimeout> | undefined;
     let abort = (): void => undefined;
+    const polls = resumesInOtherRequests();
     try {
       return await new Promise((resolve, reject) => {
-        const waiter = { claim, mayMove, resolve, reject };
+        let resume: (() => void) | undefined;
+        const handOver = (slot: Slot | undefined): void => {
+          resume = () => resolve(slot);
+        };
+        const waiter = { claim, mayMove, resolve: polls ? handOver : resolve, reject };
         const wake = (): void => {
           const leftMs = lastChanceMs(claim) - performance.now();
-          if (leftMs <= 0) this.#fail(waiter, this.#notSent(claim));
-          else timer = setTimeout(wake, Math.min(LOOK_EVERY_MS, leftMs));
+          if (resume) resume();
+          else if (leftMs <= 0) this.#fail(waiter, this.#notSent(claim));
+          else timer = setTimeout(wake, Math.min(polls ? POLL_MS : LOOK_EVERY_MS, leftMs));
           this.#look();
         };
-        abort = () => this.#fail(waiter, signal?.reason);
+        abort = () => (resume ? resume() : this.#fail(waiter, signal?.reason));
         signal?.addEventListener('abort', abort);
         this.#queueOf(claim).waiters.add(waiter);
         wake();
@@ -168,7 +177,8 @@ export class Slots {
   #admit(): void {
     for (let waiter = this.#next(); waiter; waiter = this.#next()) {
       if (performance.now() < lastChanceMs(waiter.claim)) this.#end(waiter, this.#take(waiter.claim));
-      else this.#fail(waiter, this.#notSent(waiter.claim));
+      // Its own timer fails it.
+      else this.#queueOf(waiter.claim).waiters.delete(waiter);
     }
   }
 
@@ -195,6 +205,14 @@ export class Slots {
     const message = `A request to ${this.#endpoint} was ${reason}.`;
     return new MeridianUnreachableError(this.#endpoint, reason, { isTimeout: true, wasSent: false, message });
   }
+}
+
+/**
+ * Before the compatibility date 2024-10-14, workerd resumes a promise in the request that has settled it, and cancels the request that was
+ * waiting. So a waiter there takes its slot from its own timer.
+ */
+function resumesInOtherRequests(): boolean {
+  return (globalThis as { navigator?: { userAgent?: string } }).navigator?.userAgent === 'Cloudflare-Workers';
 }
 
 function lastChanceMs({ startedMs, timeoutMs }: Claim): number {

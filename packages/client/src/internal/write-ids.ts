@@ -6,13 +6,12 @@ import { MeridianUnreachableError, problemOf } from '../errors.ts';
 import { repeatedEffectOf } from '../retries.ts';
 import { randomHex } from '../runtimes.ts';
 import { type Slot, Slots } from '../slots.ts';
+import { afterRejectedId } from './retry-policy.ts';
 import { stopwatch, Tickets } from './tickets.ts';
 
 const NONCES = 2 ** 28;
 /** Further retryable writes of a key wait in the client. A key stores 512 results, and applies only 64 writes per round trip. */
 const LANES_MAX = 256;
-/** For this long after a write was sent, its key certainly has not let its result expire. */
-const RESULT_KEPT_MS_MIN = 60_000;
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
 
 /** A key that has unfinished writes. */
@@ -21,6 +20,7 @@ interface BusyKey {
   lanes: number;
   readonly freeLanes: number[];
   readonly slots: Slots;
+  readonly servedAtMs: Map<string, number>;
 }
 
 interface Call {
@@ -66,11 +66,12 @@ export class WriteIds implements Sender {
   }
 
   #write(request: HttpRequest, path: string, namespace: string): Promise<HttpAnswer> {
-    const key = this.#keys.get(path) ?? {
+    const key: BusyKey = this.#keys.get(path) ?? {
       calls: 0,
       lanes: 0,
       freeLanes: [],
       slots: new Slots(this.endpoint, LANES_MAX, 'to this key'),
+      servedAtMs: new Map(),
     };
     if (key.calls++ === 0) this.#keys.set(path, key);
     const isBatch = request.method === 'POST' && request.keyPath === undefined;
@@ -94,7 +95,7 @@ export class WriteIds implements Sender {
     });
   }
 
-  #send(call: Call, timeoutMs: number, repeatsLeft = 2): Promise<HttpAnswer> {
+  #send(call: Call, timeoutMs: number, rejections = 0): Promise<HttpAnswer> {
     const { request, namespace = '', key } = call;
     const deadlineMs = performance.now() + timeoutMs;
     const ticket = call.id ? undefined : this.#tickets.get(namespace);
@@ -104,31 +105,24 @@ export class WriteIds implements Sender {
       return acceptHeaderOf({ ...call.id, isRetry });
     };
     return this.#sender
-      .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again' })
+      .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyServedAtMs: key.servedAtMs })
       .then((answer) => {
         const isRejected = answer.status === 400 && problemOf(answer).figures.parameter === WRITE_ID;
         // A success without a ticket has come through a proxy or node that ignores ids.
         if (isRejected || (answer.status < 300 && !answer.headers.has('meridian-ticket')))
           this.#tickets.delete(namespace);
-        if (!isRejected || !call.id || repeatsLeft === 0) return answer;
-        call.id = this.#afterRejection(call.id, call.ageMs?.() ?? 0);
-        return this.#send(call, deadlineMs - performance.now(), repeatsLeft - 1);
+        if (!isRejected || !call.id) return answer;
+        const step = afterRejectedId(call.id.ticket !== undefined, call.ageMs?.() ?? 0, rejections);
+        if (step === 'give-up') return answer;
+        if (step === 'in-doubt')
+          throw new MeridianUnreachableError(this.endpoint, 'the write was delayed by more than a minute', {
+            isTimeout: true,
+            wasSent: true,
+          });
+        if (step === 'new-id') this.#client = undefined;
+        call.id = step === 'new-id' ? this.#draw(call.id.lane, undefined) : { ...call.id, ticket: undefined };
+        return this.#send(call, deadlineMs - performance.now(), rejections + 1);
       });
-  }
-
-  /**
-   * No copy that this client knows of was applied, or `Attempts` would have reported the doubt. But the rejected one may have been a
-   * runtime's resend, so the id first loses only its ticket. If it is rejected again, a clone of this process uses it too.
-   */
-  #afterRejection(id: WriteId, ageMs: number): WriteId {
-    if (ageMs > RESULT_KEPT_MS_MIN)
-      throw new MeridianUnreachableError(this.endpoint, 'the write was delayed by more than a minute', {
-        isTimeout: true,
-        wasSent: true,
-      });
-    if (id.ticket) return { ...id, ticket: undefined };
-    this.#client = undefined;
-    return this.#draw(id.lane, undefined);
   }
 
   #draw(lane: number, ticket: WriteId['ticket']): WriteId {

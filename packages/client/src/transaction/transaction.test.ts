@@ -154,7 +154,7 @@ describe('the function', () => {
     ['throws', () => Promise.reject(new Error('too little'))],
     ['writes nothing', () => Promise.resolve()],
   ])('gives its turn back if it %s', async (_name, end) => {
-    const { client, sent } = scripted([found({ a: 1 }, { turn: true }), lost]);
+    const { client, sent } = scripted([found({ a: 1 }, { turn: true }), refused(503, 'SHUTTING_DOWN')]);
     await client.transaction((tx) => tx.get('a').then(end)).catch((error) => expect(error.message).toBe('too little'));
     await vi.waitFor(() => expect(sent).toHaveLength(2));
     expect(sent[1]).toMatchObject({

@@ -123,7 +123,7 @@ async function connect(
 
 /** Reads only as fast as the events are taken, so a slow reader fills no memory. Silence counts only while it waits. */
 async function* eventsIn(
-  { stream }: HttpAnswer,
+  { stream, liveness }: HttpAnswer,
   endpoint: string,
   silenceMs: number,
   signal: AbortSignal,
@@ -131,25 +131,29 @@ async function* eventsIn(
   const reader = (stream as ReadableStream<Uint8Array>).getReader();
   const [decoder, events] = [new TextDecoder(), new SentEvents()];
   const cancel = (): void => void reader.cancel().catch(() => undefined);
-  let isTimeout = false;
+  let silence: string | undefined;
+  const giveUp = (reason: string): void => {
+    silence = reason;
+    cancel();
+  };
   const broken = (reason: string, cause?: unknown) =>
-    new MeridianUnreachableError(endpoint, reason, { isTimeout, wasSent: true, cause });
+    new MeridianUnreachableError(endpoint, reason, { isTimeout: silence !== undefined, wasSent: true, cause });
+  const stopListening = liveness?.whenSilent(() => giveUp('the node does not respond to other calls'));
   signal.addEventListener('abort', cancel);
   try {
     while (!signal.aborted) {
-      const timer = setTimeout(() => {
-        isTimeout = true;
-        cancel();
-      }, silenceMs);
+      const timer = setTimeout(() => giveUp(`the watch was silent for ${silenceMs} ms`), silenceMs);
       const { value } = await reader
         .read()
         .catch((error: unknown) => Promise.reject(broken(failureOf(error).reason, error)))
         .finally(() => clearTimeout(timer));
       if (!value) break;
+      liveness?.onHeard();
       yield* events.take(decoder.decode(value, { stream: true }));
     }
-    throw broken(isTimeout ? `the watch was silent for ${silenceMs} ms` : 'the watch was closed');
+    throw broken(silence ?? 'the watch was closed');
   } finally {
+    stopListening?.();
     signal.removeEventListener('abort', cancel);
     cancel();
   }

@@ -1,0 +1,41 @@
+// Translates requests, responses and errors into the terms of the retry policy.
+
+import { isErrorCode } from '../../../core/src/base/errors.ts';
+import type { HttpAnswer, HttpRequest } from '../connection.ts';
+import { MeridianUnreachableError, problemOf } from '../errors.ts';
+import { outcomeOfCode, outcomeOfError, repeatedEffectOf } from '../retries.ts';
+import type { Attempt, CallKind, Ending } from './retry-policy.ts';
+
+export function kindOf(request: HttpRequest): CallKind {
+  const repeated = repeatedEffectOf(request);
+  if (repeated === 'none') return 'read';
+  if (request.identify) return repeated === 'same' ? 'retryable' : 'identified';
+  if (repeated === 'again') return 'plain';
+  // A caller with `onDoubt` repeats its requests itself.
+  return request.headers?.['idempotency-key'] === undefined || request.onDoubt ? 'repeatable' : 'keyed';
+}
+
+export function endingOfAnswer(answer: HttpAnswer, { isLookup, isRetry }: Attempt): Ending {
+  const { status, headers } = answer;
+  if (isLookup) {
+    // A gateway may have removed the header, but a node responds to a lookup with a success only if it has the result.
+    if (headers.has('meridian-replayed') || (status < 300 && headers.has('meridian-region'))) return 'done';
+  } else if (status < 400) return 'done';
+  // The key has stored the result of this retry.
+  const hasTicket = headers.has('meridian-ticket');
+  if (isRetry && hasTicket) return 'done';
+  if (status < 500 && status !== 408) return status === 429 || hasTicket ? 'postponed' : 'rejected';
+  const { code } = problemOf(answer);
+  if (!isErrorCode(code)) return 'gateway';
+  return ENDINGS[outcomeOfCode(code)];
+}
+
+const ENDINGS = { decided: 'rejected', 'not-applied': 'declined', unknown: 'unknown' } as const;
+
+export function endingOfError(error: unknown, kind: CallKind): Ending {
+  if (!(error instanceof MeridianUnreachableError)) return outcomeOfError(error) === 'unknown' ? 'unknown' : 'unsent';
+  if (error.wasSent) return error.isTimeout ? 'unknown' : 'broken';
+  // Node reports a reset if the server closes the connection during the TLS handshake.
+  const isReset = (error.cause as { readonly code?: unknown } | undefined)?.code === 'ECONNRESET';
+  return kind === 'read' && isReset ? 'broken' : 'unsent';
+}

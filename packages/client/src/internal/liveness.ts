@@ -1,0 +1,40 @@
+/**
+ * Whether a node has gone silent: it has left a request without a response, has sent nothing else since, and another node responds.
+ * Watches cannot tell that themselves for many seconds, because their node may simply have no events.
+ */
+export class Liveness {
+  readonly #listeners = new Set<() => void>();
+  #signs = 0;
+  #isSuspected = false;
+
+  get isWatched(): boolean {
+    return this.#listeners.size > 0;
+  }
+
+  /** How often the node has been heard. */
+  get signs(): number {
+    return this.#signs;
+  }
+
+  onHeard(): void {
+    this.#signs += 1;
+    this.#isSuspected = false;
+  }
+
+  /** @param signs as they were when the overdue request was sent */
+  onOverdue(signs: number): void {
+    if (this.#signs === signs) this.#isSuspected = true;
+  }
+
+  onOtherNodeHeard(): void {
+    if (!this.#isSuspected) return;
+    this.#isSuspected = false;
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Returns the function that removes the listener. */
+  whenSilent(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+}

@@ -1,0 +1,254 @@
+// The real client against scripted nodes. The first tests hold the table of the manual.
+
+import { readFileSync } from 'node:fs';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { MeridianClient } from '../client.ts';
+import { mayBeApplied } from '../retries.ts';
+
+interface Asked {
+  readonly node: string;
+  readonly url: URL;
+  readonly headers: Headers;
+  readonly atMs: number;
+}
+type Reply = (asked: Asked) => Response | Promise<Response>;
+
+const REGION = { 'meridian-region': 'us' };
+const TICKET = { ...REGION, 'meridian-ticket': '1.epoch' };
+const after = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+const fine: Reply = ({ url }) =>
+  Response.json({ value: 1, results: [] }, { headers: url.pathname.includes('/exact/') ? TICKET : REGION });
+const rejects =
+  (status: number, code: string, headers = {}): Reply =>
+  () =>
+    Response.json({ code, detail: 'No.' }, { status, headers });
+const fails =
+  (code: string): Reply =>
+  () =>
+    Promise.reject(Object.assign(new Error(code), { code }));
+const [gone, breaks] = [fails('ECONNREFUSED'), fails('ECONNRESET')];
+const silent: Reply = () => new Promise(() => undefined);
+const badGateway: Reply = () => new Response('<html>', { status: 502 });
+
+let asked: Asked[];
+let reply: Reply;
+let isReady: (node: string) => boolean;
+
+const fetch: typeof globalThis.fetch = (input, init = {}) =>
+  new Promise((resolve, reject) => {
+    const url = new URL(input as string);
+    init.signal?.addEventListener('abort', () => reject(new Error('aborted')));
+    const one = { node: url.hostname, url, headers: new Headers(init.headers), atMs: performance.now() };
+    if (url.pathname !== '/health/ready') asked.push(one);
+    else if (isReady(one.node)) resolve(Response.json({}));
+    if (url.pathname !== '/health/ready') Promise.resolve(reply(one)).then(resolve, reject);
+  });
+
+/** A client that has a ticket of the namespace `exact`. */
+async function clientOf(endpoints: readonly string[], options = {}): Promise<MeridianClient> {
+  const client = new MeridianClient({ endpoints, fetch, ...options });
+  reply = fine;
+  await client.get('any', { namespace: 'exact' });
+  asked = [];
+  return client;
+}
+const [ONE, TWO] = [['http://a'], ['http://a', 'http://b']];
+
+/** The first requests get these replies, and the later ones a success. */
+function script(...replies: Reply[]): void {
+  reply = (one) => (replies.shift() ?? fine)(one);
+}
+
+async function ended(call: Promise<unknown>): Promise<string> {
+  const end = call.then(
+    () => 'succeeds',
+    (error) => (mayBeApplied(error) ? 'fails in doubt' : 'fails'),
+  );
+  await vi.advanceTimersByTimeAsync(15_000);
+  return end;
+}
+const route = () =>
+  asked.map(({ node, url }) => (url.pathname.startsWith('/result-of/') ? `${node}?` : node)).join(' ');
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance', 'Date'] });
+  vi.spyOn(Math, 'random').mockReturnValue(0);
+  [asked, isReady] = [[], () => true];
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.useRealTimers();
+});
+
+describe('the table of the manual', () => {
+  const FAILURES: Record<string, readonly Reply[]> = {
+    'no connection': [gone],
+    'a temporary error, such as `QUORUM_UNAVAILABLE`': [rejects(503, 'QUORUM_UNAVAILABLE'), rejects(507, 'STORE_FULL')],
+    'broken connection': [breaks],
+    "a proxy's 5xx": [badGateway, () => new Response('', { status: 503 })],
+    '`OUTCOME_UNKNOWN`, `INTERNAL`': [rejects(504, 'OUTCOME_UNKNOWN'), rejects(500, 'INTERNAL')],
+    'no response': [silent],
+    '`RATE_LIMITED`': [rejects(429, 'RATE_LIMITED', { 'retry-after': '2' })],
+    'any other error': [rejects(403, 'FORBIDDEN')],
+  };
+  const COLUMNS: readonly (readonly ((client: MeridianClient) => Promise<unknown>)[])[] = [
+    [(db) => db.get('k'), (db) => db.getRaw('k')],
+    [(db) => db.increment('k', 1, { namespace: 'exact' }), (db) => db.put('k', 1, { idempotencyKey: 'one' })],
+    [(db) => db.increment('k'), (db) => db.delete('k'), (db) => db.batch([{ op: 'delete', key: 'k' }])],
+  ];
+  /** How many requests meet the failure; the requests, the delay of the last one, and the end of the call. */
+  const CELLS: Record<string, readonly [number, string, number, string]> = {
+    'next node': [1, 'a b', 0, 'succeeds'],
+    'same node, then next node': [2, 'a a b', 0, 'succeeds'],
+    'asks for the result': [1, 'a a?', 0, 'succeeds'],
+    'fails in doubt': [1, 'a', 0, 'fails in doubt'],
+    'next node after a second': [1, 'a b', 1, 'succeeds'],
+    'next node after a third of the timeout': [1, 'a b', 3.3, 'succeeds'],
+    'same node after `Retry-After`': [1, 'a a', 2, 'succeeds'],
+    fails: [1, 'a', 0, 'fails'],
+  };
+  const page = readFileSync(new URL('../../../../docs/guide/client.md', import.meta.url), 'utf8');
+  const lines = /^\| failure \|.*?\n\n/ms.exec(page)?.[0].trim().split('\n').slice(2) ?? [];
+  const rows = lines.map((line) => line.slice(2, -2).split(' | '));
+
+  it('has a row for each failure', () => expect(rows.map(([name]) => name)).toEqual(Object.keys(FAILURES)));
+
+  it.each(rows)('is true of %s', async (name, ...cells) => {
+    for (const failure of FAILURES[name]!)
+      for (const [column, calls] of COLUMNS.entries())
+        for (const call of calls) {
+          const [count, ...expected] = CELLS[cells[column]!]!;
+          const client = await clientOf(TWO);
+          script(...Array(count).fill(failure));
+          const end = await ended(call(client));
+          const delay = Math.round((asked.at(-1)!.atMs - asked[0]!.atMs) / 100) / 10;
+          expect([route(), delay, end], String(call)).toEqual(expected);
+        }
+  });
+});
+
+describe('a lookup of a result', () => {
+  it.each([
+    ['an older node', [rejects(404, 'ROUTE_NOT_FOUND')], 'a a?'],
+    ['a node that lacks it', [rejects(504, 'OUTCOME_UNKNOWN')], 'a a?'],
+    ['a node that is gone', [gone], 'a a?'],
+    ['a page of another server', [() => new Response('Welcome')], 'a a?'],
+    ['connections that keep breaking', [breaks, breaks], 'a a? a?'],
+  ])('leaves the outcome unknown after %s', async (_what, replies, requests) => {
+    const client = await clientOf(TWO, { retryUnsent: true });
+    script(breaks, ...replies);
+    expect([await ended(client.increment('k')), route()]).toEqual(['fails in doubt', requests]);
+  });
+
+  it('has the id of the write, and takes a rejection that the node has replayed', async () => {
+    const client = await clientOf(ONE);
+    script(breaks, rejects(409, 'KEY_EXISTS', { 'meridian-replayed': '1' }));
+    await expect(client.create('k', 1)).rejects.toMatchObject({ code: 'KEY_EXISTS', retry: 'fix' });
+    expect(new Set(asked.map(({ headers }) => headers.get('accept'))).size).toBe(1);
+  });
+
+  it('is not made for a change without an id', async () => {
+    const client = await clientOf(ONE);
+    script(breaks);
+    expect([await ended(client.deletePrefix('k')), route()]).toEqual(['fails in doubt', 'a']);
+  });
+});
+
+describe('a retryable write that waits at a node', () => {
+  it.each([
+    ['nothing', undefined, 3.3],
+    ['writes of another key', 'other', 3.3],
+    ['writes of its key', 'k', 6.7],
+  ])('which completes %s gets its copy in time', async (_what, key, seconds) => {
+    const client = await clientOf(TWO, { namespace: 'exact' });
+    script(silent);
+    const waiting = client.increment('k');
+    void (async () => {
+      for (let left = key ? 16 : 0; left > 0; left--) await after(500).then(() => client.increment(key as string));
+    })();
+    expect(await ended(waiting)).toBe('succeeds');
+    const copy = asked.find(({ headers }) => headers.get('accept')?.endsWith('.r'));
+    expect(Math.round((copy!.atMs - asked[0]!.atMs) / 100) / 10).toBe(seconds);
+  });
+});
+
+describe('the only endpoint', () => {
+  const restarts = (ms: number): Reply => {
+    const backAtMs = performance.now() + ms;
+    return (one) => (performance.now() < backAtMs ? gone(one) : fine(one));
+  };
+
+  it.each([
+    [{}, 3_000, 'fails'],
+    [{ retryUnsent: true }, 3_000, 'succeeds'],
+    [{ retryUnsent: true }, 9_500, 'fails'],
+  ])('with %j and a restart of %i ms, a call %s', async (options, ms, end) => {
+    const client = await clientOf(ONE, options);
+    for (const call of [() => client.get('k'), () => client.increment('k')]) {
+      reply = restarts(ms);
+      expect(await ended(call())).toBe(end);
+    }
+    expect(asked.length).toBeLessThan(30);
+  });
+
+  it('gets the first read of a transaction again after a 502', async () => {
+    const client = await clientOf(ONE, { namespace: 'exact' });
+    script(badGateway, () => Response.json({ results: [{ status: 200, key: 'k', value: 7, etag: 'v1.1' }] }));
+    expect(await client.transaction((tx) => tx.get('k'))).toBe(7);
+  });
+});
+
+describe('a token that is revoked between attempts', () => {
+  it.each([
+    ['a retry', breaks, 'exact'],
+    ["a retry after a proxy's error", badGateway, 'exact'],
+    ['a lookup', breaks, 'default'],
+  ])('is named by the error of %s, which stays in doubt', async (_what, lost, namespace) => {
+    let tokens = 0;
+    const client = await clientOf(TWO, { token: () => `token${++tokens}` });
+    script(lost, rejects(401, 'UNAUTHENTICATED'));
+    const error = await client.increment('k', 1, { namespace }).catch((thrown) => thrown);
+    expect([mayBeApplied(error), error.message]).toEqual([true, expect.stringContaining('401 UNAUTHENTICATED')]);
+    expect(asked.map(({ headers }) => headers.get('authorization'))).toEqual(['Bearer token2', 'Bearer token2']);
+  });
+});
+
+describe('a watch', () => {
+  const watches = () => asked.filter(({ url }) => url.pathname === '/watch').map(({ node }) => node);
+  async function watching(ofKeys: Reply, progressEveryMs?: number) {
+    const client = await clientOf(TWO);
+    const event = new TextEncoder().encode('event: ready\ndata: {"stalenessMs":0}\nid: c\n\n');
+    const start = (stream: ReadableStreamDefaultController): void => {
+      stream.enqueue(event);
+      if (progressEveryMs) setTimeout(start, progressEveryMs, stream);
+    };
+    reply = (one) =>
+      one.url.pathname === '/watch'
+        ? new Response(new ReadableStream({ start }), { headers: { 'content-type': 'text/event-stream' } })
+        : (one.node === 'a' ? ofKeys : fine)(one);
+    const mirror = await client.mirror('', { onError: () => undefined });
+    isReady = (node) => node !== 'a';
+    return { client, mirror };
+  }
+
+  it.each([
+    ['a read', (client: MeridianClient) => client.get('k')],
+    ['a write', (client: MeridianClient) => client.put('k', 1)],
+  ])('moves as soon as %s has found its node silent', async (_what, call) => {
+    const { client, mirror } = await watching(silent);
+    call(client).catch(() => undefined);
+    await vi.advanceTimersByTimeAsync(1_200);
+    expect(watches()).toEqual(['a', 'b']);
+    mirror.close();
+  });
+
+  it.each([
+    ['rejects a read', rejects(503, 'QUORUM_UNAVAILABLE'), undefined],
+    ['is slow for a read, but sends events', silent, 700],
+  ])('stays at a node that %s', async (_what, ofKeys, progressEveryMs) => {
+    const { client, mirror } = await watching(ofKeys, progressEveryMs);
+    await Promise.all([client.get('k'), vi.advanceTimersByTimeAsync(1_200)]);
+    expect(watches()).toEqual(['a']);
+    mirror.close();
+  });
+});
