@@ -72,7 +72,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/kv/recent-writes.ts',
-        find: 'if (known?.result && known.check === check) return known.result;',
+        find: 'if (slot.result && !writeId.isRetry) return slot.result;',
         replacement: '',
       },
     ],

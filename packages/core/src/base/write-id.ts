@@ -16,6 +16,8 @@ export interface WriteId {
   readonly ticket: Ticket | undefined;
   /** Whether the client has sent another copy, whose outcome it does not know. */
   readonly isRetry: boolean;
+  /** A hash of the request that carried the id. The node computes it, and only keeps it in memory. */
+  readonly fingerprint?: number | undefined;
 }
 
 /** A node's statement that writes to a namespace can be retried at any node. */
@@ -46,7 +48,7 @@ export function acceptHeaderOf({ client, lane, sequence, nonce, ticket, isRetry 
 }
 
 /** Ids are scoped to the `principal`, so that no client can get the result of another. */
-export function writeIdIn(accept: string, principal: string): WriteId | undefined {
+export function writeIdIn(accept: string, principal: string, fingerprint?: number): WriteId | undefined {
   const parts = ID.exec(accept);
   if (!parts) return undefined;
   const { 1: client, 2: lane, 3: sequence, 4: nonce, 5: timeMs, 6: epoch, 7: retry } = parts;
@@ -57,6 +59,7 @@ export function writeIdIn(accept: string, principal: string): WriteId | undefine
     nonce: Number(nonce),
     ticket: epoch === undefined ? undefined : { timeMs: Number(timeMs), epoch },
     isRetry: retry !== undefined,
+    fingerprint,
   };
 }
 

@@ -1,6 +1,7 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
 import { essenceOf, isInUtf8, JSON_MEDIA } from '@meridian/core/base/media-types';
+import { WRITE_ID } from '@meridian/core/base/write-id';
 import type { FastifyContextConfig, FastifyReply, FastifyRequest } from 'fastify';
 import { inTimeSlices } from '../../admission/time-slices.ts';
 import { codingOf } from '../codings.ts';
@@ -12,6 +13,7 @@ import { envelopeBytesMax, RESTORE_BYTES_MAX } from '../limits.ts';
 import { refuseBareEnvelope } from './bare-envelope.ts';
 import { BATCH, CONTEXT, EDIT, ENVELOPE, RECORDS, RECORDS_ADVICE, RESTORE, TRANSACTION } from './body-shapes.ts';
 import { Expansions } from './expansions.ts';
+import { fingerprintBody } from './fingerprint.ts';
 import { BYTES_MEDIA, JSON_PATCH_MEDIA, MERGE_PATCH_MEDIA, storedType } from './media.ts';
 import { checkRightToSend } from './right-to-send.ts';
 import { UnknownNameError } from './unknown-names.ts';
@@ -59,6 +61,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
   const rawValue = { shape: undefined, bytesMax: valueBytesMax };
   const merge = { shape: 'sent', bytesMax: valueBytesMax } as const;
   const expansions = new Expansions(http.compressor, http.arriving);
+  app.decorateRequest('bodyFingerprint', 0);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser([...COMMON_TYPES, '*'], (request, _payload, done: BodyDone) => {
     const { body: kind } = request.routeOptions.config as FastifyContextConfig;
@@ -127,8 +130,9 @@ function decode(
   request: FastifyRequest,
   bytes: Buffer,
   shape: JsonShape | undefined,
-  done: BodyDone,
+  onDecoded: BodyDone,
 ): void {
+  const done = request.headers.accept?.includes(WRITE_ID) ? afterFingerprint(request, bytes, onDecoded) : onDecoded;
   const fail = (error: unknown): void => {
     if (!(error instanceof JsonError)) done(error as Error);
     // Earlier releases ignored every body of a DELETE, so one that cannot hold a context is no error.
@@ -151,6 +155,18 @@ function decode(
     (later: unknown) => process.nextTick(done, null, later),
     (error: unknown) => process.nextTick(fail, error),
   );
+}
+
+function afterFingerprint(request: FastifyRequest, bytes: Buffer, done: BodyDone): BodyDone {
+  return (error, body) => {
+    const hashing = error ? undefined : fingerprintBody(request, bytes);
+    if (hashing)
+      hashing.then(
+        () => process.nextTick(done, null, body),
+        (failure: Error) => process.nextTick(done, failure),
+      );
+    else done(error, body);
+  };
 }
 
 function jsonIn(bytes: Buffer, shape: JsonShape): unknown {

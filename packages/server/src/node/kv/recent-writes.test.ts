@@ -57,6 +57,18 @@ it('a lookup waits for a running write, but gets no earlier rejection that invit
   expect(await lookup).toBe(result);
 });
 
+it('remembers a write that is sent again after a rejection from then on', async () => {
+  const clock = { nowMs: 0, monotonicMs: () => clock.nowMs };
+  const recent = new RecentWrites(clock);
+  const writeId = writeIdIn('write-id=abcdefgh.0.1.1', '');
+  const write = ['n', [{ key: 'k', action: { kind: 'delete' } }], optionsOf({ writeId })] as const;
+  await recent.once(...write, async () => ({ outcomes: [new MeridianError('RATE_LIMITED', '')] }));
+  clock.nowMs = 230_000;
+  const result = await recent.once(...write, async () => ({ outcomes: [new MeridianError('KEY_EXISTS', '')] }));
+  clock.nowMs = 350_000;
+  expect(await recent.resultOf(...write)).toBe(result);
+});
+
 it('forgets writes by their number and their age', async () => {
   const { clock, isApplied } = node();
   for (let sequence = 0; sequence < 2 * RECENT_WRITES_MIN; sequence++) await isApplied({ sequence });

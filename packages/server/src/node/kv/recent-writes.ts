@@ -1,9 +1,9 @@
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
 import { hashOfKey } from '@meridian/core/base/key-map';
-import { WRITE_ID } from '@meridian/core/base/write-id';
+import { WRITE_ID, type WriteId } from '@meridian/core/base/write-id';
 import { WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
 import type { Clock } from '../../ports/clock.ts';
-import { type KeyMutation, UnknownWrite } from '../service/key-values.ts';
+import { type KeyMutation, ReusedWriteId, UnknownWrite } from '../service/key-values.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { CommitResult } from './commit.ts';
 
@@ -12,14 +12,23 @@ export const RECENT_WRITES_MIN = 8_192;
 /** About what a result takes in memory. One with a longer text counts as several. */
 const RESULT_BYTES = 1_024;
 
-interface Entry {
-  /** Of the nonce and the key. The texts themselves could keep the whole request in memory. */
-  readonly check: number;
+interface Slot {
   result: Promise<CommitResult> | undefined;
 }
 
-/** By client, and then by sequence. */
-type Generation = Map<string, Map<number | string, Entry>>;
+/** One write or batch. It stays when its result is dropped, so that an edited copy is still rejected. */
+interface Entry extends Slot {
+  /** Of the nonce, the namespace and the key. The texts themselves could keep the whole request in memory. */
+  readonly check: number;
+  readonly fingerprint: number | undefined;
+  /** The results of a batch, by `partName`. */
+  parts: Map<string, Slot> | undefined;
+}
+
+/** By sequence. */
+type Entries = Map<number | string, Entry>;
+/** By client. */
+type Generation = Map<string, Entries>;
 
 /**
  * The results of this node's last writes, by their ids. A duplicate that a runtime or proxy sends to the same node gets the first result,
@@ -37,33 +46,34 @@ export class RecentWrites {
     this.#clock = clock;
   }
 
+  /** Runs `commit`, unless a copy of this write has a result here. @throws ReusedWriteId */
   once(
     namespace: string,
     operations: readonly KeyMutation[],
     { writeId, batchPart }: RequestOptions,
     commit: () => Promise<CommitResult>,
   ): Promise<CommitResult> {
+    if (!writeId) return commit();
+    const check = checkOf(namespace, writeId, operations, batchPart);
+    const entry = this.#find(writeId, check) ?? {
+      check,
+      fingerprint: writeId.fingerprint,
+      result: undefined,
+      parts: undefined,
+    };
+    const slot = batchPart === undefined ? entry : this.#slotOfPart(entry, batchPart, operations);
     // A retry asks the key's register, which can settle what the first copy has left unknown.
-    if (!writeId || writeId.isRetry) return commit();
-    this.#rotateIfDue();
-    const { client, sequence, nonce, ticket } = writeId;
-    const name = nameOf(sequence, batchPart, operations);
-    const check = checkOf(namespace, nonce, operations);
-    const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
-    const known = entries.get(name) ?? this.#older?.get(client)?.get(name);
-    if (known?.result && known.check === check) return known.result;
-    if (entries.size === 0) this.#newer.set(client, entries);
-    const entry: Entry = { check, result: undefined };
-    entries.set(name, entry);
-    this.#newerCount += operations.length;
-    const isStored = ticket !== undefined && batchPart === undefined && operations[0]?.action.kind !== 'delete';
-    entry.result = commit().then((result) => this.#onResult(entry, result, isStored));
-    return entry.result;
+    if (slot.result && !writeId.isRetry) return slot.result;
+    this.#keep(writeId, entry);
+    if (writeId.isRetry) return commit();
+    const isStored = writeId.ticket !== undefined && batchPart === undefined && operations[0]?.action.kind !== 'delete';
+    slot.result = commit().then((result) => this.#onResult(slot, result, isStored));
+    return slot.result;
   }
 
   /**
    * The result of a write that is running or has ended. A rejection that invites a retry is not kept, because the client may be asking
-   * about that retry, which can still arrive. @throws UnknownWrite
+   * about that retry, which can still arrive. @throws UnknownWrite, ReusedWriteId
    */
   resultOf(
     namespace: string,
@@ -71,12 +81,40 @@ export class RecentWrites {
     { writeId, batchPart, conditions }: RequestOptions,
   ): Promise<CommitResult> {
     if (!writeId || writeId.isRetry || conditions?.idempotencyKey !== undefined) throw new UnknownWrite();
+    const entry = this.#find(writeId, checkOf(namespace, writeId, operations, batchPart));
+    const slot = batchPart === undefined ? entry : entry?.parts?.get(partName(batchPart, operations));
+    if (!slot?.result) throw new UnknownWrite();
+    return slot.result;
+  }
+
+  /** @throws ReusedWriteId */
+  #find({ client, sequence, fingerprint }: WriteId, check: number): Entry | undefined {
     this.#rotateIfDue();
-    const { client, sequence, nonce } = writeId;
-    const name = nameOf(sequence, batchPart, operations);
-    const known = this.#newer.get(client)?.get(name) ?? this.#older?.get(client)?.get(name);
-    if (!known?.result || known.check !== checkOf(namespace, nonce, operations)) throw new UnknownWrite();
-    return known.result;
+    const entry =
+      entryIn(this.#newer.get(client), sequence, check) ?? entryIn(this.#older?.get(client), sequence, check);
+    if (entry && entry.fingerprint !== fingerprint) throw new ReusedWriteId();
+    return entry;
+  }
+
+  /** Also renews an entry of the older generation, because a write that is sent again after a rejection needs the full time. */
+  #keep({ client, sequence }: WriteId, entry: Entry): void {
+    const entries = this.#newer.get(client) ?? new Map<number | string, Entry>();
+    if (entryIn(entries, sequence, entry.check)) return;
+    if (entries.size === 0) this.#newer.set(client, entries);
+    entries.set(entries.has(sequence) ? `${sequence} ${entry.check}` : sequence, entry);
+    this.#newerCount += 1;
+  }
+
+  #slotOfPart(entry: Entry, batchPart: number, operations: readonly KeyMutation[]): Slot {
+    const name = partName(batchPart, operations);
+    entry.parts ??= new Map();
+    const known = entry.parts.get(name);
+    if (known) return known;
+    // The entry has counted as the batch's first write.
+    this.#newerCount += operations.length - (entry.parts.size === 0 ? 1 : 0);
+    const slot = { result: undefined };
+    entry.parts.set(name, slot);
+    return slot;
   }
 
   #rotateIfDue(): void {
@@ -88,9 +126,9 @@ export class RecentWrites {
   }
 
   /** `isStored`: the key's register stores any success of this write, so memory need not. */
-  #onResult(entry: Entry, result: CommitResult, isStored: boolean): CommitResult {
+  #onResult(slot: Slot, result: CommitResult, isStored: boolean): CommitResult {
     const { outcomes } = result;
-    if (outcomes.every(invitesRetry) || (isStored && !(outcomes[0] instanceof Error))) entry.result = undefined;
+    if (outcomes.every(invitesRetry) || (isStored && !(outcomes[0] instanceof Error))) slot.result = undefined;
     for (const outcome of outcomes) {
       // Until its stack is read, an error keeps the closures of its request alive, and with them the value.
       const text = outcome instanceof Error ? outcome.stack : outcome.counter;
@@ -100,12 +138,25 @@ export class RecentWrites {
   }
 }
 
-function nameOf(sequence: number, batchPart: number | undefined, { length }: readonly KeyMutation[]): number | string {
-  return batchPart === undefined ? sequence : `${sequence} ${batchPart} ${length}`;
+/** Writes share a sequence if their processes were started from one memory snapshot, or if a request was copied for another key. */
+function entryIn(entries: Entries | undefined, sequence: number, check: number): Entry | undefined {
+  const first = entries?.get(sequence);
+  return !first || first.check === check ? first : entries?.get(`${sequence} ${check}`);
 }
 
-function checkOf(namespace: string, nonce: number, operations: readonly KeyMutation[]): number {
-  return hashOfKey(operations[0]?.key ?? '', hashOfKey(namespace, nonce));
+/** The keys of a batch are in its fingerprint instead. */
+function checkOf(
+  namespace: string,
+  { nonce }: WriteId,
+  operations: readonly KeyMutation[],
+  batchPart: number | undefined,
+): number {
+  const key = batchPart === undefined ? operations[0]?.key : undefined;
+  return hashOfKey(key ?? '', hashOfKey(namespace, nonce));
+}
+
+function partName(batchPart: number, { length }: readonly KeyMutation[]): string {
+  return `${batchPart} ${length}`;
 }
 
 /** Such a write had no effect, and its client sends it again under the same id. */

@@ -9,6 +9,7 @@ import { inTimeSlices } from '../../../admission/time-slices.ts';
 import {
   type KeyMutation,
   type PutValue,
+  ReusedWriteId,
   UnknownWrite,
   type WithSession,
   type WriteAnswer,
@@ -188,6 +189,7 @@ async function performRun(
   results: Result[],
 ): Promise<void> {
   const { http, writes, namespace, writeId } = batch;
+  if (batch.failure) return;
   try {
     checkTime(batch);
     // A duplicate of the batch is divided into the same runs.
@@ -199,6 +201,7 @@ async function performRun(
         outcome instanceof Error ? failed(http, outcome, options) : resultOfWrite(planned, outcome, options);
     });
   } catch (thrown) {
+    if (thrown instanceof ReusedWriteId) batch.failure = thrown;
     // An error of a lookup says nothing about the write, so it must not appear as the write's result.
     if (writes instanceof ResultLookup) batch.failure ??= new UnknownWrite();
     for (const { at } of run) results[at] ??= failed(http, thrown, options);
