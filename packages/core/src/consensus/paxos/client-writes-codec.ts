@@ -40,11 +40,18 @@ const COUNTERS_LENGTH_MAX = 32_768;
 /** Sums are stored as short texts of this length. A shorter one is the last. */
 const PIECE_LENGTH = 255;
 
+/**
+ * Times are stored relative to the newest, which is rounded up to a multiple of this. Otherwise each write would change the bytes of all
+ * results, and the delta that goes to other regions would contain them all.
+ */
+const NEWEST_STEP_MS = 10_000;
+
 const sharedWriter = new ByteWriter();
 
 export function encodeClientWrites({ writes, droppedUpToMs, droppedRetriesUpToMs }: StoredWrites): Uint8Array {
   const bytes = sharedWriter;
-  const newestMs = writes.reduce((newest, { sentAtMs }) => Math.max(newest, sentAtMs), droppedUpToMs);
+  const exactMs = writes.reduce((newest, { sentAtMs }) => Math.max(newest, sentAtMs), droppedUpToMs);
+  const newestMs = Math.ceil(exactMs / NEWEST_STEP_MS) * NEWEST_STEP_MS;
   for (const number of [newestMs, droppedUpToMs, droppedRetriesUpToMs, writes.length]) bytes.varint(number);
   let countersLength = writes.reduce((sum, { result }) => sum + (result.counter?.length ?? 0), 0);
   let lastWriter: StoreId | null = null;
@@ -111,7 +118,7 @@ function readCounter(bytes: ByteReader): string {
   return piece.length < PIECE_LENGTH ? piece : piece + readCounter(bytes);
 }
 
-/** The highest `sentAtMs`, also of dropped writes. @throws MalformedBytes */
+/** The highest `sentAtMs`, also of dropped writes, or up to `NEWEST_STEP_MS` more. @throws MalformedBytes */
 export function newestSentAtMs(encoded: Uint8Array): number {
   return new ByteReader(encoded).varint();
 }

@@ -3,6 +3,7 @@ import type { StoreId } from '../../base/ids.ts';
 import {
   type ClientWrite,
   ClientWrites,
+  keptUntilMs,
   RESULT_KEEP_MS,
   RESULTS_MAX,
   RESULTS_WITHOUT_TICKET_MAX,
@@ -56,6 +57,19 @@ it('keeps a delayed first copy out, however many clients have written since its 
 it('keeps few results of one-shot clients, which displace no others', () => {
   const stored = storing([FIRST, ...others({ ...FIRST, hasTicket: false })]);
   expect([countIn(stored), stored.resultOf(RETRY)]).toEqual([RESULTS_WITHOUT_TICKET_MAX + 1, RESULT]);
+});
+
+it('a later write leaves the bytes of earlier results as they are, so that a delta is small', () => {
+  const earlier = others({ ...FIRST, sentAtMs: NOW + 1 }).slice(0, 20);
+  const bytesOf = (writes: readonly ClientWrite[]) => storing(writes).encode().join();
+  const results = bytesOf(earlier).split(',').slice(10).join();
+  expect(bytesOf([...earlier, { ...FIRST, sentAtMs: NOW + 9_000 }])).toContain(results);
+});
+
+it('keeps exact times, and a tombstone at least as long as its results', () => {
+  const encoded = storing([{ ...FIRST, sentAtMs: NOW + 1 }]).encode();
+  expect(decodeClientWrites(encoded).writes[0]?.sentAtMs).toBe(NOW + 1);
+  expect(keptUntilMs(encoded)).toBeGreaterThanOrEqual(NOW + 1 + RESULT_KEEP_MS);
 });
 
 it('drops old results, and applies no write that old', () => {
