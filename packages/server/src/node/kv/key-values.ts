@@ -101,14 +101,32 @@ export class KeyValues implements KeyValueService {
 
   #commit(namespace: string, operations: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
     const { writes, recent, locks } = this.#parts;
-    const commit = { kind: 'each', operations } as const;
-    if (options.writeId)
-      return recent.once(namespace, operations, options, () => writes.commit(namespace, commit, options));
-    if (!options.isOrderedWithUpdates) return writes.commit(namespace, commit, options);
+    const commit = (): Promise<CommitResult> => {
+      const committing = writes.commit(namespace, { kind: 'each', operations }, options);
+      return operations.some(countsFields)
+        ? committing.then((result) => withNamedSums(operations, result))
+        : committing;
+    };
+    if (options.writeId) return recent.once(namespace, operations, options, commit);
+    if (!options.isOrderedWithUpdates) return commit();
     const wanted = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
     const keys = operations.map(({ key }) => key);
-    return locks.hold(wanted, keys, () => writes.commit(namespace, commit, options));
+    return locks.hold(wanted, keys, commit);
   }
+}
+
+function countsFields({ action }: KeyMutation): boolean {
+  return action.kind === 'edit' && action.edit.kind === 'increment-fields';
+}
+
+/** Sums come in the order of the request's fields. They get their names before they are remembered, because a copy may have another order. */
+function withNamedSums(operations: readonly KeyMutation[], result: CommitResult): CommitResult {
+  const outcomes = result.outcomes.map((answer, at) => {
+    const { action } = operations[at] as KeyMutation;
+    if (answer instanceof Error || action.kind !== 'edit' || action.edit.kind !== 'increment-fields') return answer;
+    return { ...answer, counter: countedJsonOf(action.edit, answer.counter) };
+  });
+  return { ...result, outcomes };
 }
 
 function allForClient(
@@ -132,7 +150,5 @@ function forClient(
     return new RefusedError('KEY_EXISTS', detail, { key, level }, answer.head);
   }
   if (mutation.kind !== 'edit') return answer;
-  const { edit } = mutation;
-  if (!answer.existed && !createsKey(edit)) return refusedEdit('absent', key);
-  return edit.kind === 'increment-fields' ? { ...answer, counter: countedJsonOf(edit, answer.counter) } : answer;
+  return answer.existed || createsKey(mutation.edit) ? answer : refusedEdit('absent', key);
 }
