@@ -64,7 +64,7 @@ async function ended(call: Promise<unknown>): Promise<string> {
     () => 'succeeds',
     (error) => (mayBeApplied(error) ? 'fails in doubt' : 'fails'),
   );
-  await vi.advanceTimersByTimeAsync(15_000);
+  await vi.advanceTimersByTimeAsync(45_000);
   return end;
 }
 const route = () =>
