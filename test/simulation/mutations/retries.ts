@@ -72,7 +72,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/kv/recent-writes.ts',
-        find: 'if (slot.result && !writeId.isRetry) return slot.result;',
+        find: 'if (entry.result && !writeId.isRetry) return entry.result;',
         replacement: '',
       },
     ],

@@ -10,8 +10,9 @@ const RULES: AccessRules = {
   tokens: [
     { name: 'shop', sha256: sha256('mrd_shop'), roles: ['writer'] },
     { name: 'operator', sha256: sha256('mrd_operator'), roles: ['admin'] },
+    { name: 'cart', sha256: sha256('mrd_cart'), roles: ['cart'] },
   ],
-  roles: new Map(),
+  roles: new Map([['cart', [{ namespace: 'default', prefix: 'cart', verbs: ['write'] }]]]),
   anonymous: [],
 };
 
@@ -66,6 +67,14 @@ describe('a request to a closed cluster', () => {
       undefined,
       undefined,
     ]);
+  });
+
+  it('gets no result of a batch with a write that it may not make', async () => {
+    const headers = { accept: 'write-id=abcdefgh.0.1.7', 'content-type': 'application/json', ...as('mrd_cart') };
+    const payload = JSON.stringify({ operations: ['cart', 'other'].map((key) => ({ op: 'put', key, value: 1 })) });
+    const { results } = (await closed.call('POST', '/kv/batch', { headers, payload })).json();
+    expect(results).toMatchObject([{ status: 201 }, { status: 403 }]);
+    expect((await closed.call('POST', '/result-of/kv/batch', { headers, payload })).statusCode).toBe(504);
   });
 
   it.each([undefined, 'Bearer mrd_shoq', 'Bearer', 'Bearer mrd_shop mrd_shop', 'Basic mrd_shop', 'mrd_shop', ''])(

@@ -87,6 +87,18 @@ it.each([
   expect((await send(base, putWith({ 'meridian-session': String(session) }), id + flag)).statusCode).toBe(201);
 });
 
+it('a large batch is applied once, although white space divides its copy into other runs', async () => {
+  const operations = ['a', 'b', 'c'].flatMap((key) => [
+    { op: 'increment', key },
+    { op: 'put', key: `${key}2`, value: [0] },
+  ]);
+  const compact = JSON.stringify({ operations });
+  const padded = compact.replaceAll('[0]', `[${' '.repeat(17_000)}0]`);
+  const first = await send('', ['POST', '/kv/batch', padded]);
+  for (const prefix of ['/result-of', ''])
+    expect((await send(prefix, ['POST', '/kv/batch', compact])).body).toBe(first.body);
+});
+
 it('a write whose ticket was rejected is applied without it', async () => {
   expect((await send('/namespaces/exact', PUT, `${ID}.5.old`)).json().parameter).toBe('write-id');
   expect((await send('/namespaces/exact', PUT)).statusCode).toBe(201);

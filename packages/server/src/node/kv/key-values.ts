@@ -99,19 +99,19 @@ export class KeyValues implements KeyValueService {
     );
   }
 
-  #commit(namespace: string, operations: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
+  #commit(namespace: string, all: readonly KeyMutation[], options: RequestOptions): Promise<CommitResult> {
     const { writes, recent, locks } = this.#parts;
-    const commit = (): Promise<CommitResult> => {
+    const commit = (operations = all): Promise<CommitResult> => {
       const committing = writes.commit(namespace, { kind: 'each', operations }, options);
       return operations.some(countsFields)
         ? committing.then((result) => withNamedSums(operations, result))
         : committing;
     };
-    if (options.writeId) return recent.once(namespace, operations, options, commit);
+    if (options.writeId) return recent.once(namespace, all, options, commit);
     if (!options.isOrderedWithUpdates) return commit();
     const wanted = { namespace, isExclusive: false, timeoutMs: options.timeoutMs };
-    const keys = operations.map(({ key }) => key);
-    return locks.hold(wanted, keys, commit);
+    const keys = all.map(({ key }) => key);
+    return locks.hold(wanted, keys, () => commit());
   }
 }
 

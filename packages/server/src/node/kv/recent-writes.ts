@@ -1,4 +1,5 @@
 import { ERRORS, MeridianError } from '@meridian/core/base/errors';
+import { invariant } from '@meridian/core/base/invariant';
 import { hashOfKey } from '@meridian/core/base/key-map';
 import { WRITE_ID, type WriteId } from '@meridian/core/base/write-id';
 import { WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
@@ -21,9 +22,16 @@ interface Entry extends Slot {
   /** Of the nonce, the namespace and the key. The texts themselves could keep the whole request in memory. */
   readonly check: number;
   readonly fingerprint: number | undefined;
-  /** The results of a batch, by `partName`. */
-  parts: Map<string, Slot> | undefined;
+  /** The results of a batch, by the place of each write. */
+  parts: (Part | undefined)[] | undefined;
 }
+
+/** The writes of a batch that were committed together. */
+interface Part extends Slot {
+  readonly places: readonly number[];
+}
+
+type Commit = (operations: readonly KeyMutation[]) => Promise<CommitResult>;
 
 /** By sequence. */
 type Entries = Map<number | string, Entry>;
@@ -51,9 +59,9 @@ export class RecentWrites {
     namespace: string,
     operations: readonly KeyMutation[],
     { writeId, batchPart }: RequestOptions,
-    commit: () => Promise<CommitResult>,
+    commit: Commit,
   ): Promise<CommitResult> {
-    if (!writeId) return commit();
+    if (!writeId) return commit(operations);
     const check = checkOf(namespace, writeId, operations, batchPart);
     const entry = this.#find(writeId, check) ?? {
       check,
@@ -61,14 +69,14 @@ export class RecentWrites {
       result: undefined,
       parts: undefined,
     };
-    const slot = batchPart === undefined ? entry : this.#slotOfPart(entry, batchPart, operations);
     // A retry asks the key's register, which can settle what the first copy has left unknown.
-    if (slot.result && !writeId.isRetry) return slot.result;
+    if (entry.result && !writeId.isRetry) return entry.result;
     this.#keep(writeId, entry);
-    if (writeId.isRetry) return commit();
-    const isStored = writeId.ticket !== undefined && batchPart === undefined && operations[0]?.action.kind !== 'delete';
-    slot.result = commit().then((result) => this.#onResult(slot, result, isStored));
-    return slot.result;
+    if (writeId.isRetry) return commit(operations);
+    if (batchPart !== undefined) return this.#onceEach(entry, operations, commit);
+    const isStored = writeId.ticket !== undefined && operations[0]?.action.kind !== 'delete';
+    entry.result = commit(operations).then((result) => this.#onResult(entry, result, isStored));
+    return entry.result;
   }
 
   /**
@@ -82,9 +90,9 @@ export class RecentWrites {
   ): Promise<CommitResult> {
     if (!writeId || writeId.isRetry || conditions?.idempotencyKey !== undefined) throw new UnknownWrite();
     const entry = this.#find(writeId, checkOf(namespace, writeId, operations, batchPart));
-    const slot = batchPart === undefined ? entry : entry?.parts?.get(partName(batchPart, operations));
-    if (!slot?.result) throw new UnknownWrite();
-    return slot.result;
+    if (entry?.parts) return gathered(entry.parts, operations);
+    if (!entry?.result) throw new UnknownWrite();
+    return entry.result;
   }
 
   /** @throws ReusedWriteId */
@@ -105,16 +113,18 @@ export class RecentWrites {
     this.#newerCount += 1;
   }
 
-  #slotOfPart(entry: Entry, batchPart: number, operations: readonly KeyMutation[]): Slot {
-    const name = partName(batchPart, operations);
-    entry.parts ??= new Map();
-    const known = entry.parts.get(name);
-    if (known) return known;
+  /** Commits the writes of a batch that have no result yet. */
+  #onceEach(entry: Entry, operations: readonly KeyMutation[], commit: Commit): Promise<CommitResult> {
+    entry.parts ??= [];
+    const { parts } = entry;
+    const fresh = operations.filter((operation) => !parts[placeOf(operation)]?.result);
+    if (fresh.length === 0) return gathered(parts, operations);
+    const part: Part = { places: fresh.map(placeOf), result: undefined };
     // The entry has counted as the batch's first write.
-    this.#newerCount += operations.length - (entry.parts.size === 0 ? 1 : 0);
-    const slot = { result: undefined };
-    entry.parts.set(name, slot);
-    return slot;
+    this.#newerCount += fresh.length - (parts.length === 0 ? 1 : 0);
+    for (const place of part.places) parts[place] = part;
+    part.result = commit(fresh).then((result) => this.#onResult(part, result, false));
+    return fresh.length === operations.length ? part.result : gathered(parts, operations);
   }
 
   #rotateIfDue(): void {
@@ -155,8 +165,22 @@ function checkOf(
   return hashOfKey(key ?? '', hashOfKey(namespace, nonce));
 }
 
-function partName(batchPart: number, { length }: readonly KeyMutation[]): string {
-  return `${batchPart} ${length}`;
+function placeOf({ at }: KeyMutation): number {
+  invariant(at !== undefined, 'a write of a batch has its place');
+  return at;
+}
+
+/** The outcomes of some writes of a batch, from the parts that carried them out. @throws UnknownWrite */
+async function gathered(
+  parts: readonly (Part | undefined)[],
+  operations: readonly KeyMutation[],
+): Promise<CommitResult> {
+  const outcomes = operations.map(placeOf).map(async (place) => {
+    const part = parts[place];
+    if (!part?.result) throw new UnknownWrite();
+    return (await part.result).outcomes[part.places.indexOf(place)] as CommitResult['outcomes'][number];
+  });
+  return { outcomes: await Promise.all(outcomes) };
 }
 
 /** Such a write had no effect, and its client sends it again under the same id. */

@@ -192,7 +192,6 @@ async function performRun(
   if (batch.failure) return;
   try {
     checkTime(batch);
-    // A duplicate of the batch is divided into the same runs.
     const identified = writeId ? { ...options, writeId, batchPart: run[0]?.at } : options;
     const outcomes = await writes.writeEach(namespace, run, identified);
     run.forEach((planned, place) => {

@@ -77,8 +77,9 @@ export class ResultLookup implements WriteCalls {
 
   async writeEach(namespace: string, mutations: readonly KeyMutation[], options: RequestOptions) {
     const outcomes = await this.#service.resultsOf(namespace, mutations, options);
-    // Nothing was looked up, and the client may have had the permission when it sent the write.
-    if (outcomes.every(isDenial)) throw outcomes[0];
+    // That write was not looked up, and the client may have had the permission when it sent it.
+    const denial = outcomes.find(isDenial);
+    if (denial) throw denial;
     this.#hasFound = true;
     if (options.batchPart === undefined) this.markReplayed();
     return outcomes;
