@@ -57,9 +57,9 @@ bug-seeds: setup
 ## Check real processes under faults. Options: SHAPE, MIX, REGIONS, SECONDS_EACH, SEED
 chaos: setup
 	@npm run --silent chaos -- $(if $(SHAPE),--shape $(SHAPE)) $(if $(MIX),--mix $(MIX)) $(if $(REGIONS),--regions $(REGIONS)) $(if $(SECONDS_EACH),--seconds $(SECONDS_EACH)) $(if $(SEED),--seed $(SEED))
-## Measure latency and throughput
+## Measure latency and throughput. Options: ONLY (one part), ROUNDS
 bench: setup
-	@npm run --silent bench
+	@npm run --silent bench -- $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS))
 ## Compare CPU time with the last release. Options: OLD (a built checkout), ONLY, ROUNDS
 duel: setup
 	@exec npm run --silent duel -- $(if $(OLD),--old $(OLD)) $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS)) $(if $(LENGTH),--length $(LENGTH))

@@ -2,6 +2,7 @@ import type { PartName } from './options.ts';
 
 export type Unit =
   | 'requests/s'
+  | 'calls/s'
   | 'transfers/s'
   | 'keys/s'
   | 'keys'

@@ -7,6 +7,7 @@ import { accessPart } from './parts/access.ts';
 import { backupPart } from './parts/backup.ts';
 import { bytesPart } from './parts/bytes.ts';
 import { catchUpPart } from './parts/catch-up.ts';
+import { clientPart } from './parts/client.ts';
 import { clusterSizePart } from './parts/cluster-size.ts';
 import { comparePart } from './parts/compare.ts';
 import { compressionPart } from './parts/compression.ts';
@@ -45,6 +46,7 @@ import { Session } from './session.ts';
 const RUN_MS_MAX = 300 * 60_000;
 const EXIT = { done: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const PART: Readonly<Record<PartName, Part>> = {
+  client: clientPart,
   get: getPart,
   put: putPart,
   redis: redisPart,

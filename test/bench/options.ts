@@ -2,6 +2,7 @@ import { parseArgs } from 'node:util';
 import { type Shape, shapeOf, storesIn } from './cluster-size/shape.ts';
 
 export const PARTS = [
+  'client',
   'get',
   'put',
   'redis',

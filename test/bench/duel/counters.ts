@@ -2,9 +2,19 @@ import pg from 'pg';
 
 /**
  * The processor time of all threads, rows written, syncs of the commit log, messages to other nodes, bytes allocated on V8's heap, system
- * calls that read or write, and promises.
+ * calls that read or write, and promises. These are of the nodes. An application adds its CPU time, and the time that its calls took.
  */
-const COUNTERS = ['micros', 'rows', 'syncs', 'messages', 'bytes', 'calls', 'promises'] as const;
+const COUNTERS = [
+  'micros',
+  'rows',
+  'syncs',
+  'messages',
+  'bytes',
+  'calls',
+  'promises',
+  'applicationMicros',
+  'elapsedMicros',
+] as const;
 export type Counters = Readonly<Record<(typeof COUNTERS)[number], number>>;
 
 export function countersBy(countOf: (name: keyof Counters) => number): Counters {
@@ -13,6 +23,11 @@ export function countersBy(countOf: (name: keyof Counters) => number): Counters 
 
 export function sumOf(all: readonly Partial<Counters>[]): Counters {
   return countersBy((name) => all.reduce((sum, one) => sum + (one[name] ?? 0), 0));
+}
+
+/** The CPU time of the nodes and the application. */
+export function totalMicros({ micros, applicationMicros }: Counters): number {
+  return micros + applicationMicros;
 }
 
 /** Each row that a store writes gets its next sequence number. */

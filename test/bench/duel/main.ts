@@ -4,12 +4,15 @@ import { join, resolve } from 'node:path';
 import { releasedProgram } from '../../released/program.ts';
 import { NEWEST, RELEASES } from '../../released/releases.ts';
 import { readOptions, refuse, wholeNumber } from '../../simulation/arguments.ts';
+import { clientOfCheckout, clientOfRelease, type PackagedClient } from '../client/packaged.ts';
 import { ROOT, Session } from '../session.ts';
-import { type Counters, countersBy } from './counters.ts';
+import { CLIENT_WORKLOADS } from './client-workloads.ts';
+import { type Counters, countersBy, totalMicros } from './counters.ts';
 import { playRound, type Round } from './round.ts';
 import type { Build } from './side.ts';
-import { WORKLOADS } from './workloads.ts';
+import { WORKLOADS as REQUEST_WORKLOADS } from './workloads.ts';
 
+const WORKLOADS = { ...REQUEST_WORKLOADS, ...CLIENT_WORKLOADS };
 const BUNDLE = 'packages/server/dist/main.js';
 const FLAGS_OF_RELEASES = ['--max-semi-space-size=32'];
 const HELP = `Compares what a request costs in this checkout and in another build. It needs Linux.
@@ -23,6 +26,9 @@ const HELP = `Compares what a request costs in this checkout and in another buil
 The workloads: ${Object.keys(WORKLOADS).join(', ')}.
 The names that begin with "stores" and "copies" have four stores in one region, with one and with three copies of a key.
 Those that begin with "paced" send one request at a time, at a fixed rate. The others keep the nodes busy.
+Those that begin with "client" run an application with each build's packaged client, and their ratio includes its CPU time.
+They have 32 calls in flight, except "single" (one get) and "update" (one field of 100 kB). "unbatched" is put with
+autoBatch: false, and "tls" adds TLS and a token.
 On PostgreSQL, the processor time is that of the node alone, and the syncs are the transactions that write.`;
 
 const options = readOptions({
@@ -43,12 +49,17 @@ const length = Number(options.length);
 if (!(length > 0 && Number.isFinite(length))) refuse('--length must be a number above 0.');
 if (process.platform !== 'linux')
   refuse('The duel needs Linux, for its counters and to keep all processes on one core.');
-const isRelease = RELEASES.some((release) => release === options.old);
-const old = isRelease ? join(await releasedProgram(options.old), '../dist/main.js') : resolve(options.old, BUNDLE);
+const release = RELEASES.find((one) => one === options.old);
+const old = release ? join(await releasedProgram(release), '../dist/main.js') : resolve(options.old, BUNDLE);
 if (!existsSync(old)) refuse(`${options.old} is neither a release nor a checkout in which \`npm run build\` has run.`);
+let oldClient: PackagedClient | undefined;
 const builds: readonly Build[] = [
-  { program: old, nodeFlags: isRelease ? FLAGS_OF_RELEASES : nodeFlagsIn(options.old) },
-  { program: join(ROOT, BUNDLE), nodeFlags: nodeFlagsIn(ROOT) },
+  {
+    program: old,
+    nodeFlags: release ? FLAGS_OF_RELEASES : nodeFlagsIn(options.old),
+    client: () => (oldClient ??= release ? clientOfRelease(session, release) : clientOfCheckout(resolve(options.old))),
+  },
+  { program: join(ROOT, BUNDLE), nodeFlags: nodeFlagsIn(ROOT), client: () => clientOfCheckout(ROOT) },
 ];
 
 // The load and the nodes share one core, and do not interrupt each other. So the size of a commit does not depend on a race between them.
@@ -81,15 +92,19 @@ function nodeFlagsIn(checkout: string): readonly string[] {
 function report(workload: string, rounds: readonly Round[]): void {
   const meanOf = (side: number) => countersBy((name) => mean(rounds.map(({ costs }) => costs[side]![name])));
   const [before, now] = [meanOf(0), meanOf(1)];
-  const ratios = rounds.map(({ costs }) => costs[1]!.micros / costs[0]!.micros);
+  const ratios = rounds.map(({ costs }) => totalMicros(costs[1]!) / totalMicros(costs[0]!));
   const ratio = mean(ratios);
   const standardError = Math.sqrt(mean(ratios.map((one) => (one - ratio) ** 2)) / (ratios.length - 1));
   const both = (name: keyof Counters, digits: number) =>
     `${before[name].toFixed(digits)} → ${now[name].toFixed(digits)}`;
   const spread = ratios.length > 1 ? ` ± ${standardError.toFixed(2)}` : '';
   const isWarm = rounds.every((round) => round.isWarm);
+  const rates = [before, now].map(({ elapsedMicros }) => (1e6 / elapsedMicros).toFixed(0)).join(' → ');
+  const shares = `  application ${both('applicationMicros', 1)} µs, node ${both('micros', 1)} µs, ${rates} calls/s on one core`;
+  const total = [before, now].map((costs) => totalMicros(costs).toFixed(1)).join(' → ');
   const lines = [
-    `${workload.padEnd(17)}${ratio.toFixed(2)}${spread}   ${both('micros', 1)} µs${isWarm ? '' : ', and still falling: raise --length'}`,
+    `${workload.padEnd(21)}${ratio.toFixed(2)}${spread}   ${total} µs${isWarm ? '' : ', and still falling: raise --length'}`,
+    ...(workload in CLIENT_WORKLOADS ? [shares] : []),
     `  ${both('rows', 2)} rows, ${both('syncs', 3)} syncs, ${both('messages', 3)} messages`,
     `  ${both('bytes', 0)} allocated bytes, ${both('promises', 1)} promises, ${both('calls', 2)} system calls`,
   ];

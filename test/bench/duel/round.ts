@@ -3,10 +3,11 @@ import { startPostgres } from '../databases.ts';
 import { type HeldKeys, keysHeldBy } from '../held-keys.ts';
 import type { Session } from '../session.ts';
 import { isSteady } from '../statistics.ts';
-import { type Counters, countersBy, sumOf } from './counters.ts';
+import type { ClientWorkload } from './client-workloads.ts';
+import { type Counters, countersBy, sumOf, totalMicros } from './counters.ts';
 import { type Build, type Side, startSide } from './side.ts';
 import { connectTo, type Waves } from './waves.ts';
-import { CONNECTIONS, type Load, PLACED_NAMESPACE, times, type Workload } from './workloads.ts';
+import { CONNECTIONS, type Load, PLACED_NAMESPACE, type Shape, times, type Workload } from './workloads.ts';
 
 /** A round has a fixed number of laps. It measures those that the warm-up leaves. */
 const LAPS = { all: 18, warmUpMax: 11 };
@@ -26,11 +27,17 @@ export interface Round {
   readonly isWarm: boolean;
 }
 
+/** Gives all sides the same work in short turns, so that a slow second of the machine hits all. */
+interface Turns {
+  /** Returns the number of operations of each side. */
+  play(turns: number): Promise<number>;
+}
+
 /** Starts each build anew, because the compiler's luck lasts as long as a process. `length` multiplies the number of requests. */
 export async function playRound(
   session: Session,
   builds: readonly Build[],
-  workload: Workload,
+  workload: Workload | ClientWorkload,
   length: number,
 ): Promise<Round> {
   await using running = new AsyncDisposableStack();
@@ -42,18 +49,37 @@ export async function playRound(
     sides.push(running.adopt(await startSide(session, build, workload, database?.url), (side) => side.stop()));
   }
   await sleep(FIRST_SCAN_MS);
-  for (const earlier of [workload.fill, workload.rehearsal]) {
-    using load = earlier && (await inTimeSlices(sides, earlier));
-    await load?.play(1);
-  }
-  const held = workload.copies === undefined ? [] : await keysHeldBy(sides[0]!.urls, PLACED_NAMESPACE);
-  using load = await inTimeSlices(sides, workload, held);
+  const load = 'client' in workload ? await callsOf(sides, workload) : running.use(await requestsOf(sides, workload));
   const turns = Math.ceil(length * (workload.turns ?? TURNS.ofLap));
   const { laps, isWarm } = await warmUp(sides, () => load.play(turns));
   const costs = await costsOf(sides, workload, () => load.play(turns * (LAPS.all - laps)));
   await Promise.all(sides.map((side) => side.counters(true)));
   const withPromises = await costsOf(sides, workload, () => load.play(TURNS.ofPromises));
   return { costs: costs.map((cost, at) => ({ ...cost, promises: withPromises[at]!.promises })), isWarm };
+}
+
+async function requestsOf(sides: readonly Side[], workload: Workload): Promise<Turns & Disposable> {
+  for (const earlier of [workload.fill, workload.rehearsal]) {
+    using load = earlier && (await inTimeSlices(sides, earlier));
+    await load?.play(1);
+  }
+  const held = workload.copies === undefined ? [] : await keysHeldBy(sides[0]!.urls, PLACED_NAMESPACE);
+  return inTimeSlices(sides, workload, held);
+}
+
+async function callsOf(sides: readonly Side[], { client, calls }: ClientWorkload): Promise<Turns> {
+  const applications = await Promise.all(sides.map((side) => side.startApplication(client)));
+  return {
+    async play(turns) {
+      for (let turn = 0; turn < turns; turn++)
+        for (const application of inRandomOrder(applications)) await application.run({ calls });
+      return turns * calls;
+    },
+  };
+}
+
+function inRandomOrder<Item>(pair: readonly Item[]): readonly Item[] {
+  return Math.random() < 0.5 ? pair : pair.toReversed();
 }
 
 /** Plays laps until no side does more operations in a second of processor time than it did before. */
@@ -63,8 +89,8 @@ async function warmUp(sides: readonly Side[], playLap: () => Promise<number>) {
   for (; laps < LAPS.warmUpMax && !rates.every(isSteady); laps++) {
     const before = await countersOf(sides);
     const operations = await playLap();
-    for (const [at, { micros }] of (await countersOf(sides)).entries())
-      rates[at]!.push(operations / (micros - before[at]!.micros));
+    for (const [at, now] of (await countersOf(sides)).entries())
+      rates[at]!.push(operations / (totalMicros(now) - totalMicros(before[at]!)));
   }
   return { laps, isWarm: rates.every(isSteady) };
 }
@@ -72,7 +98,7 @@ async function warmUp(sides: readonly Side[], playLap: () => Promise<number>) {
 /** The nodes are asked for their reports outside the time that the probes measure. */
 async function costsOf(
   sides: readonly Side[],
-  workload: Workload,
+  workload: Shape,
   play: () => Promise<number>,
 ): Promise<readonly Counters[]> {
   await untilQuiet(sides, workload);
@@ -87,8 +113,7 @@ function countersOf(sides: readonly Side[]): Promise<readonly Counters[]> {
   return Promise.all(sides.map((side) => side.counters()));
 }
 
-/** Gives all sides the same requests in short turns, so that a slow second of the machine hits all. `play` returns the operations of each. */
-async function inTimeSlices(sides: readonly Side[], load: Load, held: HeldKeys = []) {
+async function inTimeSlices(sides: readonly Side[], load: Load, held: HeldKeys = []): Promise<Turns & Disposable> {
   const { connections = CONNECTIONS, operations = 1, waves, wavesPerSecond, request } = load;
   const clients = await Promise.all(sides.map((side) => connectTo(side, load)));
   let index = 0;
@@ -99,8 +124,7 @@ async function inTimeSlices(sides: readonly Side[], load: Load, held: HeldKeys =
         // A node closes connections that wait long for their first request.
         const first = index === waves * connections ? all.shift() : undefined;
         if (first) await Promise.all(clients.map((client) => client.send(first)));
-        for (const client of Math.random() < 0.5 ? clients : clients.toReversed())
-          await sendAll(client, all, wavesPerSecond);
+        for (const client of inRandomOrder(clients)) await sendAll(client, all, wavesPerSecond);
       }
       return turns * waves * connections * operations;
     },
@@ -121,7 +145,7 @@ async function sendAll(client: Waves, all: readonly Buffer[][], perSecond = Numb
 }
 
 /** Work that is put off is not free, so the counters are read only when the nodes have come to rest. */
-async function untilQuiet(sides: readonly Side[], { restMs = 0, regions = 1, stores = 1 }: Workload): Promise<void> {
+async function untilQuiet(sides: readonly Side[], { restMs = 0, regions = 1, stores = 1 }: Shape): Promise<void> {
   await sleep(restMs);
   for (let before = await countersOf(sides), pauses = 0; pauses < QUIET.pausesMax; pauses++) {
     await sleep(QUIET.pauseMs);

@@ -5,6 +5,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type Application, startApplication } from '../client/application.ts';
+import type { ClientLoad } from '../client/loads.ts';
+import type { PackagedClient } from '../client/packaged.ts';
+import { newSecurity } from '../client/security.ts';
 import { HttpClient } from '../http-client.ts';
 import { freeBasePort } from '../ports.ts';
 import type { Session } from '../session.ts';
@@ -18,6 +22,7 @@ export interface Build {
   /** The main file of its bundle. */
   readonly program: string;
   readonly nodeFlags: readonly string[];
+  readonly client: () => PackagedClient;
 }
 
 /** A running cluster of one build. */
@@ -25,7 +30,9 @@ export interface Side {
   /** The nodes of the first region, which get the requests. */
   readonly urls: readonly string[];
   readonly redisPort: number;
-  /** What the probes in its nodes count. Promises are counted from the first call with `countsPromises` on. */
+  /** Starts the application, which from then on is part of the side. */
+  startApplication(load: ClientLoad): Promise<Application>;
+  /** What the probes in its nodes and its application count. Promises are counted from the first call with `countsPromises` on. */
   counters(countsPromises?: boolean): Promise<Counters>;
   /** What the nodes and their database count themselves. Asking for it is work that the probes see. */
   reported(): Promise<Counters>;
@@ -34,7 +41,7 @@ export interface Side {
 
 export async function startSide(
   session: Session,
-  { program, nodeFlags }: Build,
+  { program, nodeFlags, client }: Build,
   shape: Shape,
   databaseUrl?: string,
 ): Promise<Side> {
@@ -55,8 +62,14 @@ export async function startSide(
     longitude: 30 * region,
     nodes: times(stores, (at) => nodeOf(region * stores + at)),
   }));
+  const security = shape.isSecure ? newSecurity(session) : undefined;
+  // The duel's own requests have no token.
+  const access = security && { ...security.access, anonymous: ['admin'] };
   writeFileSync(join(folder, 'secret'), randomUUID(), { mode: 0o600 });
-  writeFileSync(join(folder, 'cluster.yaml'), JSON.stringify({ cluster: 'duel', secretFile: './secret', regions }));
+  writeFileSync(
+    join(folder, 'cluster.yaml'),
+    JSON.stringify({ cluster: 'duel', secretFile: './secret', regions, access }),
+  );
   const command = [
     ...nodeFlags,
     '--import',
@@ -65,6 +78,7 @@ export async function startSide(
     'serve',
     '--cluster',
     'cluster.yaml',
+    ...(security?.args ?? []),
   ];
   const log = openSync(join(folder, 'log'), 'a');
   const nodes = times(count, (at) => {
@@ -86,9 +100,15 @@ export async function startSide(
     http.close();
   }
 
+  let application: Application | undefined;
   return {
     urls: urls.slice(0, stores),
     redisPort: port + count,
+    async startApplication(load) {
+      const options = security?.clientOptions(urls[0]!) ?? { endpoint: urls[0] };
+      application = await startApplication(session, client()(options, load), load);
+      return application;
+    },
     async counters(countsPromises) {
       const all = await Promise.all(
         nodes.map(async ({ probe, lines }): Promise<Partial<Counters>> => {
@@ -96,7 +116,8 @@ export async function startSide(
           return JSON.parse((await once(lines, 'line', { signal: AbortSignal.timeout(READY_MS_MAX) }))[0]);
         }),
       );
-      return sumOf(all);
+      const { applicationMicros = 0, elapsedMicros = 0 } = (await application?.totals()) ?? {};
+      return sumOf([...all, { applicationMicros, elapsedMicros }]);
     },
     async reported() {
       return sumOf(
@@ -104,6 +125,7 @@ export async function startSide(
       );
     },
     async stop() {
+      await application?.[Symbol.asyncDispose]();
       for (const { probe } of nodes) probe.destroy();
       await Promise.all(nodes.map(({ child }) => session.stop(child)));
       rmSync(folder, { recursive: true });

@@ -36,6 +36,10 @@ export interface Shape {
   /** How many replicas `PLACED_NAMESPACE` has. */
   readonly copies?: number;
   readonly hasPostgres?: boolean;
+  /** Its application uses TLS and a token. */
+  readonly isSecure?: boolean;
+  /** For how long the nodes put work off. */
+  readonly restMs?: number;
 }
 
 export interface Workload extends Load, Shape {
@@ -45,8 +49,6 @@ export interface Workload extends Load, Shape {
   readonly fill?: Load;
   /** One turn of it follows the fill, for a workload that has too few requests to warm up the compiler. */
   readonly rehearsal?: Load;
-  /** For how long the nodes put work off. */
-  readonly restMs?: number;
 }
 
 export function times<Item>(count: number, make: (at: number) => Item): Item[] {

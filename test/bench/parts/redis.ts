@@ -1,15 +1,13 @@
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { eventually } from '../../support/eventually.ts';
-import { RespClient } from '../../support/redis/resp-client.ts';
 import { condaProgram } from '../../support/system-packages.ts';
 import { type Figure, figure } from '../figure.ts';
 import { freeBasePort } from '../ports.ts';
 import { startNode } from '../servers.ts';
 import type { Session } from '../session.ts';
 import { interleave, median, spreadOf } from '../statistics.ts';
+import { startValkey } from '../valkey.ts';
 import { warmUp } from '../warm-up.ts';
 import { KEYS } from '../workload.ts';
 import type { Part } from './part.ts';
@@ -27,15 +25,10 @@ type Load = (typeof LOADS)[number];
 export const redisPart: Part = async ({ session, options, say }) => {
   const program = condaProgram('valkey-server', 'valkey-server');
   const own = await freeBasePort(2);
-  const [other, folder] = [own + 1, join(session.folder, 'valkey')];
-  mkdirSync(folder);
-  const settings = ['--port', `${other}`, '--bind', '127.0.0.1', '--dir', folder, '--save', ''];
-  const valkey = session.start(program, [...settings, '--appendonly', 'yes', '--appendfsync', 'always'], {
-    stdio: 'ignore',
-  });
+  const other = own + 1;
+  const valkey = await startValkey(session, other);
   const node = await startNode(session, undefined, ['--redis-listen', `127.0.0.1:${own}`]);
   try {
-    await eventually(async () => (await new RespClient(other).send('QUIT')) === '+OK', { what: 'Valkey' });
     const figures: Figure[] = [];
     for (const load of LOADS) {
       const what = `Redis ${load.command.toUpperCase()}, 50 connections, ${load.depth} at a time`;
@@ -58,7 +51,7 @@ export const redisPart: Part = async ({ session, options, say }) => {
     }
     return figures;
   } finally {
-    await Promise.all([node.stop(), session.stop(valkey)]);
+    await Promise.all([node.stop(), valkey.stop()]);
   }
 };
 

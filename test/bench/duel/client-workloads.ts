@@ -1,0 +1,23 @@
+import { CLIENT_LOADS, type ClientLoad } from '../client/loads.ts';
+import type { Shape, Workload } from './workloads.ts';
+
+/** Calls of an application, which on each side uses the packaged client of that build. */
+export interface ClientWorkload extends Shape, Pick<Workload, 'turns'> {
+  readonly client: ClientLoad;
+  /** The calls of one turn. */
+  readonly calls: number;
+}
+
+const { get, put, unbatchedPut, singleGet, update } = CLIENT_LOADS;
+const SMALL_VALUES = {
+  get: { client: get, calls: 640 },
+  put: { client: put, calls: 320 },
+  unbatched: { client: unbatchedPut, calls: 192 },
+  single: { client: singleGet, calls: 200 },
+};
+
+export const CLIENT_WORKLOADS: Readonly<Record<string, ClientWorkload>> = Object.fromEntries([
+  ...Object.entries(SMALL_VALUES).map(([name, workload]) => [`client-${name}`, workload]),
+  ['client-update', { client: update, calls: 4, turns: 4 }],
+  ...Object.entries(SMALL_VALUES).map(([name, workload]) => [`client-tls-${name}`, { ...workload, isSecure: true }]),
+]);

@@ -1,0 +1,104 @@
+import { type Contender, etcdContender, meridianContender, valkeyContender } from '../client/contenders.ts';
+import { CLIENT_LOADS, type ClientLoad, titleOf } from '../client/loads.ts';
+import { measureLoad, measureStarts, type Rounds, roundSeconds, type Sample } from '../client/measure.ts';
+import { newSecurity } from '../client/security.ts';
+import { type Figure, figure, type Target, type Unit } from '../figure.ts';
+import { median, spreadOf } from '../statistics.ts';
+import type { Part, PartContext } from './part.ts';
+
+/** The release that the targets refer to. */
+const BASELINE = '0.9.0';
+
+interface Comparison {
+  readonly load: ClientLoad;
+  /** Whether the clients of other stores run it too. */
+  readonly hasOthers?: boolean;
+  readonly targets?: Partial<Record<keyof Sample, Target>>;
+}
+
+const { get, put, unbatchedPut, singleGet, update } = CLIENT_LOADS;
+const PLAIN: readonly Comparison[] = [
+  { load: get, hasOthers: true, targets: { callsPerSecond: { atLeast: 10 } } },
+  { load: put, hasOthers: true, targets: { callsPerSecond: { atLeast: 6 } } },
+  { load: unbatchedPut, targets: { callsPerSecond: { atLeast: 2.5 } } },
+  { load: singleGet, hasOthers: true, targets: { callsPerSecond: { atLeast: 2.2 } } },
+  { load: update, targets: { applicationMicros: { atMost: 0.5 } } },
+];
+const SECURE = [get, put, unbatchedPut, singleGet];
+
+const MEASURES = [
+  { field: 'callsPerSecond', suffix: '', unit: 'calls/s' },
+  { field: 'applicationMicros', suffix: ': application CPU', unit: 'µs' },
+  { field: 'serverMicros', suffix: ': server CPU', unit: 'µs' },
+] as const;
+
+const DURABILITY =
+  'Each store is one process that syncs a write to disk before it responds: Valkey with `appendfsync always`, and etcd by default';
+
+/** What one application process gets from one node through the packaged client, versus an earlier release and other stores. */
+export const clientPart: Part = async (context) => {
+  const figures = [...(await plainFigures(context)), ...(await secureFigures(context))];
+  const note = `This part has rounds of ${roundSeconds(context)} s, and CPU times are per call. ${DURABILITY}.`;
+  return figures.map((one, at) => (at === 0 ? { ...one, note } : one));
+};
+
+async function plainFigures(context: PartContext): Promise<readonly Figure[]> {
+  await using current = await meridianContender(context.session);
+  await using baseline = await meridianContender(context.session, BASELINE);
+  await using valkey = await valkeyContender(context.session);
+  await using etcd = await etcdContender(context.session);
+  const all = [current, baseline, valkey, etcd];
+  const figures: Figure[] = [];
+  for (const comparison of PLAIN)
+    figures.push(...(await compare(context, comparison.hasOthers ? all : [current, baseline], comparison)));
+  const what = 'from import to the first result';
+  context.say(what);
+  return [...figures, ...figuresOf(what, 'ms', all, await measureStarts(context, all))];
+}
+
+async function secureFigures(context: PartContext): Promise<readonly Figure[]> {
+  const security = newSecurity(context.session);
+  await using current = await meridianContender(context.session, undefined, security);
+  await using baseline = await meridianContender(context.session, BASELINE, security);
+  const figures: Figure[] = [];
+  for (const load of SECURE)
+    figures.push(...(await compare(context, [current, baseline], { load }, ', TLS and token')));
+  return figures;
+}
+
+async function compare(
+  context: PartContext,
+  contenders: readonly Contender[],
+  { load, targets }: Comparison,
+  setting = '',
+): Promise<readonly Figure[]> {
+  const what = titleOf(load) + setting;
+  context.say(what);
+  const samples = Object.entries(await measureLoad(context, contenders, load));
+  return MEASURES.flatMap(({ field, suffix, unit }) => {
+    const rounds = Object.fromEntries(samples.map(([name, all]) => [name, all.map((one) => one[field])]));
+    return figuresOf(what + suffix, unit, contenders, rounds, targets?.[field]);
+  });
+}
+
+/** Compares the first contender with each of the others. */
+function figuresOf(
+  what: string,
+  unit: Unit,
+  [current, ...others]: readonly Contender[],
+  rounds: Rounds<number>,
+  target?: Target,
+): readonly Figure[] {
+  const own = rounds[current!.name]!;
+  return others.map(({ name }) =>
+    figure({
+      part: 'client',
+      what,
+      unit,
+      measured: median(own),
+      spread: spreadOf(own),
+      beside: { what: name, value: median(rounds[name]!) },
+      target: name === BASELINE ? target : undefined,
+    }),
+  );
+}
