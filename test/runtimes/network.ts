@@ -7,20 +7,24 @@ import {
   type Server,
   type ServerResponse,
 } from 'node:http';
+import { RESULT_OF } from '@meridian/core/base/write-id';
 import { freeBasePort } from '../support/free-ports.ts';
 
 /**
  * - `lost-response`: the next write is applied, and its connection closes without a response.
  * - `crash`: the same, and the endpoint accepts no more connections.
  * - `down`: the endpoint closes now.
+ * - `hang`: the endpoint accepts requests, but holds them.
  */
-export type Fault = 'lost-response' | 'crash' | 'down';
+export type Fault = 'lost-response' | 'crash' | 'down' | 'hang';
 
 export interface GatewayRules {
   /** They replace the node's response headers. */
   readonly headers?: Readonly<Record<string, string>>;
   /** Rejects `?method=`, as nodes before 0.8.0 do, so that the client sends `PUT` and `DELETE`. */
   readonly needsPlainMethods?: boolean;
+  /** Has no route for the requests that ask for the result of a write. */
+  readonly rejectsLookups?: boolean;
 }
 
 /** A gateway in front of each node. It resends nothing, and rejects chunked requests as some real ones do. */
@@ -29,8 +33,12 @@ export class Network implements Disposable {
   /** Serves an empty page, and takes the parameters `fault` and `endpoint`. */
   control = '';
   forwardedWrites = 0;
+  /** Requests for the result of a write. They do not count as writes. */
+  forwardedLookups = 0;
   lostResponses = 0;
   readonly #servers = new Map<string, Server>();
+  readonly #held: (() => void)[] = [];
+  #hanging: string | undefined;
   #nextFault: string | null = null;
 
   static async before(nodes: readonly string[], rules: GatewayRules): Promise<Network> {
@@ -42,10 +50,25 @@ export class Network implements Disposable {
     network.control = await network.#listen((request, response) => {
       const query = new URL(request.url ?? '', network.control).searchParams;
       if (query.get('fault') === 'down') network.#close(query.get('endpoint') ?? '');
+      else if (query.get('fault') === 'hang') network.hang(query.get('endpoint') ?? '');
       else network.#nextFault ??= query.get('fault');
       response.writeHead(200, { 'content-type': 'text/html', 'cache-control': 'no-store' }).end('<!doctype html>');
     });
     return network;
+  }
+
+  get heldRequests(): number {
+    return this.#held.length;
+  }
+
+  hang(endpoint: string): void {
+    this.#hanging = endpoint;
+  }
+
+  /** Ends the hang, and forwards the requests that were held. */
+  resume(): void {
+    this.#hanging = undefined;
+    for (const relay of this.#held.splice(0)) relay();
   }
 
   async #listen(listener: RequestListener): Promise<string> {
@@ -60,13 +83,17 @@ export class Network implements Disposable {
   #relay(node: string, rules: GatewayRules, request: IncomingMessage, response: ServerResponse): void {
     const { method, url = '', headers } = request;
     const reject = (status: number) => void response.writeHead(status, { 'access-control-allow-origin': '*' }).end();
-    const isWrite = method !== 'GET' && method !== 'OPTIONS';
-    if (headers['transfer-encoding']) reject(411);
+    const isLookup = method !== 'OPTIONS' && url.startsWith(RESULT_OF);
+    const isWrite = method !== 'GET' && method !== 'OPTIONS' && !isLookup;
+    if (this.#hanging === `http://${headers.host}`) this.#held.push(() => this.#relay(node, rules, request, response));
+    else if (headers['transfer-encoding']) reject(411);
+    else if (isLookup && rules.rejectsLookups) reject(404);
     else if (isWrite && rules.needsPlainMethods && url.includes('method=')) reject(405);
     else {
       const fault = isWrite && this.#nextFault;
       if (fault) this.#nextFault = null;
       if (isWrite) this.forwardedWrites += 1;
+      if (isLookup) this.forwardedLookups += 1;
       const forwarded = forward(node + url, { method, headers }, (reply) => {
         if (!fault)
           return void reply.pipe(

@@ -48,7 +48,13 @@ describe.each(['node', 'deno@2.9.6', 'bun@1.3.11', 'bun@1.4.0', 'bun@1.5.0', 'ch
       const key = crypto.randomUUID();
       const results = await runtime.run(scenario, { ...setup, endpoints, control, namespace, key });
       const stored = async () => (await cluster.client('us-1').get(key, { namespace }))?.value;
-      return { results, stored, lost: network.lostResponses, sent: network.forwardedWrites };
+      return {
+        results,
+        stored,
+        lost: network.lostResponses,
+        sent: network.forwardedWrites,
+        lookups: network.forwardedLookups,
+      };
     }
 
     it('returns the true result of each strong write whose response is lost', async () => {
@@ -61,8 +67,17 @@ describe.each(['node', 'deno@2.9.6', 'bun@1.3.11', 'bun@1.4.0', 'bun@1.5.0', 'ch
       expect([results, await stored()]).toEqual([[1, 2], 2]);
     });
 
-    it('applies eventual writes and batches once if their responses are lost', async () => {
+    it('returns the true result of each eventual write and batch whose response is lost', async () => {
       const outcome = await run({ nodes: 1, fault: 'lost-response', writes: ['delete', 'increment', 'batch'] });
+      // A browser has resent the write before the client could ask for its result.
+      const requests = isBrowser ? { sent: 6, lookups: 0 } : { sent: 3, lookups: 3 };
+      expect(outcome).toMatchObject({ results: [false, 1, 200], lost: 3, ...requests });
+      expect(await outcome.stored()).toBe(2);
+    });
+
+    it('applies them once if a gateway rejects the requests for their results', async () => {
+      const writes = ['delete', 'increment', 'batch'] as const;
+      const outcome = await run({ nodes: 1, fault: 'lost-response', writes, rejectsLookups: true });
       expect(outcome).toMatchObject(
         isBrowser ? { results: [false, 1, 200], sent: 6 } : { results: [UNKNOWN, UNKNOWN, UNKNOWN], sent: 3 },
       );
