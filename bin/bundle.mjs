@@ -1,6 +1,6 @@
 // Builds what the npm package contains: the server, the client as JavaScript with its types, and `meridian/testing`.
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { linkNode } from './link-node.mjs';
@@ -19,17 +19,48 @@ linkNode(root);
 const server = join(root, 'packages/server');
 await writeTesting(join(server, 'dist/testing'));
 
-rmSync(join(root, 'packages/client/dist'), { recursive: true, force: true });
+const clientDist = join(root, 'packages/client/dist');
+rmSync(clientDist, { recursive: true, force: true });
 const tsc = join(root, 'node_modules/.bin/tsc');
 if (existsSync(tsc)) {
   // `make lint` checks the types. Here a mistake in them must not keep a checkout from running.
-  execFileSync(tsc, ['-p', 'packages/client/tsconfig.build.json', '--noCheck'], { cwd: root, stdio: 'inherit' });
+  execFileSync(tsc, ['-p', 'packages/client/tsconfig.build.json', '--noCheck', '--emitDeclarationOnly'], {
+    cwd: root,
+    stdio: 'inherit',
+  });
 } else {
   console.error('The development packages are not installed, so the client is built without type declarations.');
-  await bundleInto('packages/client/src/index.ts', join(root, 'packages/client/dist/client/src/index.js'), 'esm');
 }
+await bundleClient('client/src', {});
+await bundleClient('portable', { './node-network.ts': './no-node-network.ts' });
 // Jest loads only CommonJS by default.
 await bundleInto('packages/client/src/index.ts', join(root, 'packages/client/dist/client.cjs'), 'cjs');
+
+/**
+ * All code goes into one file, which loads several times faster than a file per module. Each module that programs can import only
+ * re-exports from it, so a class is the same by every path.
+ */
+async function bundleClient(directory, alias) {
+  const sources = join(root, 'packages/client/src');
+  const modules = readdirSync(sources, { recursive: true }).filter(
+    (file) => file.endsWith('.ts') && !/^internal\/|\.test(?:ing)?\.ts$/.test(file),
+  );
+  const one = await rolldown({
+    input: Object.fromEntries(modules.map((file) => [file.slice(0, -'.ts'.length), join(sources, file)])),
+    platform: 'neutral',
+    resolve: { alias },
+    transform: { target: 'es2022' },
+    preserveEntrySignatures: 'strict',
+  });
+  await one.write({
+    dir: join(clientDist, directory),
+    format: 'esm',
+    chunkFileNames: 'internal/[name].js',
+    minifyInternalExports: false,
+    codeSplitting: { groups: [{ name: 'all', test: /./ }] },
+  });
+  await one.close();
+}
 
 /** `meridian/testing` imports the client of the package, so that its errors are of the classes that the application knows. */
 async function writeTesting(folder) {

@@ -20,6 +20,9 @@ const whole = pack(root, '--ignore-scripts');
 
 const compiled = join(client, 'dist');
 const { name, version, license, type } = JSON.parse(readFileSync(join(client, 'package.json'), 'utf8'));
+/** Bundlers for browsers and edge runtimes get the build without Node's transport. */
+const portable = (name) =>
+  Object.fromEntries(['browser', 'workerd', 'edge-light'].map((key) => [key, { import: `./portable/${name}.js` }]));
 const manifest = {
   name,
   version,
@@ -34,11 +37,12 @@ const manifest = {
   exports: {
     '.': {
       types: './client/src/index.d.ts',
+      ...portable('index'),
       'module-sync': './client/src/index.js',
       require: './client.cjs',
       default: './client/src/index.js',
     },
-    './*': './client/src/*.js',
+    './*': { types: './client/src/*.d.ts', ...portable('*'), default: './client/src/*.js' },
     './internal/*': null,
   },
 };

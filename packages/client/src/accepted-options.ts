@@ -97,6 +97,7 @@ export const CLIENT = reading(
     consistency: true,
     timeoutMs: true,
     maxInFlight: true,
+    autoBatch: true,
     retryUnsent: true,
     session: true,
     receipt: true,

@@ -1,5 +1,6 @@
 import type { HttpAnswer } from './connection.ts';
 import { problemOf } from './errors.ts';
+import { textOf } from './internal/utf8.ts';
 import type { AnswerHead, Receipt, ValueHead } from './types.ts';
 
 /** @throws MeridianRequestError for statuses of 400 and above */
@@ -14,26 +15,45 @@ export function ensureSuccess(answer: HttpAnswer): HttpAnswer {
  */
 export function unlessNotFound(answer: HttpAnswer): HttpAnswer | undefined {
   if (answer.status < 400) return answer;
-  const problem = problemOf(answer);
-  if (problem.code === 'KEY_NOT_FOUND') return undefined;
-  throw problem;
+  if (answer.status === 404 && codeOf(answer) === 'KEY_NOT_FOUND') return undefined;
+  throw problemOf(answer);
+}
+
+/** Unlike `problemOf`, it creates no error, whose stack would cost more than the rest of a read. */
+function codeOf(answer: HttpAnswer): unknown {
+  try {
+    return ((answer.json ?? JSON.parse(textOf(answer))) as { readonly code?: unknown }).code;
+  } catch {
+    return undefined;
+  }
 }
 
 export function headOf(answer: HttpAnswer): AnswerHead {
-  const text = (name: string) => answer.headers.get(name) ?? undefined;
-  const entries = {
-    context: text('meridian-context'),
-    etag: text('etag'),
-    version: versionOf(text('etag')),
-    region: text('meridian-region'),
-    receipt: receiptOf(answer),
-  };
-  return Object.fromEntries(Object.entries(entries).filter(([, value]) => value !== undefined));
+  return filled({}, answer);
+}
+
+function filled<Head extends { -readonly [Name in keyof AnswerHead]: AnswerHead[Name] }>(
+  head: Head,
+  answer: HttpAnswer,
+): Head {
+  const { headers } = answer;
+  const [context, etag, region] = [
+    headers.get('meridian-context'),
+    headers.get('etag'),
+    headers.get('meridian-region'),
+  ];
+  const [version, receipt] = [versionOf(etag ?? undefined), receiptOf(answer)];
+  if (context !== null) head.context = context;
+  if (etag !== null) head.etag = etag;
+  if (version !== undefined) head.version = version;
+  if (region !== null) head.region = region;
+  if (receipt !== undefined) head.receipt = receipt;
+  return head;
 }
 
 /** The head of an answer about a value. A proxy may have removed the tag; an empty one matches no version. */
 export function valueHeadOf(answer: HttpAnswer): ValueHead {
-  return { context: '', etag: '""', ...headOf(answer) };
+  return filled({ context: '', etag: '""' }, answer);
 }
 
 /** `false` also if a proxy has removed the tag, which alone shows the mode. */

@@ -8,6 +8,7 @@ import {
 import { allFailed, MeridianUnreachableError, problemOf } from './errors.ts';
 import { endingOfAnswer, endingOfError, kindOf } from './internal/endings.ts';
 import { type Attempt, type Call, type Ending, leavesDoubt, nextStep, sendsCopies } from './internal/retry-policy.ts';
+import { isFrameworkSignal } from './runtimes.ts';
 import type { Slot } from './slots.ts';
 
 export interface Pace {
@@ -87,7 +88,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     clearTimeout(this.#timer);
     const nowMs = performance.now();
     const step = nextStep(this.#call, this.#attempts, nowMs, this.#keyServedAtMs);
-    if (step.action === 'send') this.#send(step.attempt, this.#call.deadlineMs - nowMs);
+    if (step.action === 'send') this.#send(step.attempt, nowMs);
     else if (step.action === 'fail') this.#end(undefined);
     else if (step.action === 'return') {
       if (step.isInDoubt) this.#request.onDoubt?.();
@@ -99,9 +100,11 @@ export class Attempts<Node extends Receiver = HttpConnection> {
   readonly #keyServedAtMs = (node: number): number | undefined =>
     this.#request.keyServedAtMs?.get((this.#nodes[node] as Node).endpoint);
 
-  #send(made: Made, timeoutMs: number): void {
+  #send(made: Made, nowMs: number): void {
     const { isRetry, isLookup } = made;
-    const slot = this.#attempts.push(made) === 1 ? this.#firstSlot : undefined;
+    const isFirst = this.#attempts.push(made) === 1;
+    const slot = isFirst ? this.#firstSlot : undefined;
+    const timeoutMs = isFirst ? this.#call.timeoutMs : this.#call.deadlineMs - nowMs;
     const node = this.#nodes[made.node] as Node;
     const request = { ...this.#request, timeoutMs, isRetry, isLookup };
     const waitFrom = (sinceMs: number | undefined): void => {
@@ -123,7 +126,10 @@ export class Attempts<Node extends Receiver = HttpConnection> {
       },
       (error: unknown) => {
         made.error = error;
-        this.#onEnded(made, endingOfError(error, this.#call.kind));
+        made.ending = endingOfError(error, this.#call.kind);
+        // A framework has stopped the call, so another node would not help.
+        if (isFrameworkSignal(error)) this.#end(undefined);
+        else this.#onEnded(made, made.ending);
       },
     );
   }

@@ -3,6 +3,7 @@
 import { hasFields } from './edits.ts';
 import { type Digits, parseExact } from './exact-json.ts';
 import { jsonText } from './json-text.ts';
+import { parseJson } from './parse-json.ts';
 import { randomHex } from './runtimes.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -11,7 +12,10 @@ export type Fields = Readonly<Record<string, unknown>>;
 export function storedFields(value: unknown, digits: Digits | undefined): Fields | undefined {
   if (!hasFields(value)) return undefined;
   try {
-    const stored = parseExact(jsonText(value, digits, true));
+    const text = jsonText(value, digits, true);
+    // `parseExact` is several times slower, and only differs if the text has a number that JavaScript would write differently.
+    const plain = parseJson(text);
+    const stored = JSON.stringify(plain) === text ? plain : parseExact(text);
     return hasFields(stored) ? stored : undefined;
   } catch {
     // A whole write of it says what JSON cannot hold.
@@ -29,7 +33,8 @@ export interface FieldChanges {
 export function changesBetween(before: Fields, after: Fields): FieldChanges {
   const removeWith = randomHex(12);
   const merge = difference(before, after, removeWith);
-  return setsNull(merge) ? { merge, removeWith } : { merge: difference(before, after, null) };
+  if (setsNull(merge)) return { merge, removeWith };
+  return { merge: JSON.stringify(merge).includes(removeWith) ? difference(before, after, null) : merge };
 }
 
 function difference(before: Fields, after: Fields, removal: string | null): Fields {
@@ -63,11 +68,13 @@ function fieldOf(value: unknown, name: string): unknown {
 /** The order of fields does not count. */
 function isSame(one: unknown, other: unknown): boolean {
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return one === other;
-  if (Array.isArray(one) !== Array.isArray(other) || hasFields(one) !== hasFields(other)) return false;
-  const members = Object.entries(one);
+  if (Array.isArray(one))
+    return Array.isArray(other) && one.length === other.length && one.every((item, at) => isSame(item, other[at]));
+  if (Array.isArray(other) || ('rawJSON' in one && hasFields(one) !== hasFields(other))) return false;
+  const names = Object.keys(one);
   return (
-    members.length === Object.keys(other).length &&
-    members.every(([name, member]) => Object.hasOwn(other, name) && isSame(member, (other as Fields)[name]))
+    names.length === Object.keys(other).length &&
+    names.every((name) => Object.hasOwn(other, name) && isSame((one as Fields)[name], (other as Fields)[name]))
   );
 }
 

@@ -1,11 +1,11 @@
+import { RESULT_OF } from '../../core/src/base/write-id.ts';
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
-import { failureOf } from './fetch-failures.ts';
-import { recordConnectErrorsOfFetch } from './internal/connect-errors.ts';
 import { endingOfError } from './internal/endings.ts';
 import { Liveness } from './internal/liveness.ts';
-import { resendGuardFor } from './internal/resends.ts';
+import { fetchNetwork } from './internal/transport/network.ts';
+import { type Network, NoResponse, type Transport } from './internal/transport/transport.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
-import { isFrameworkSignal, uncachedRequests } from './runtimes.ts';
+import { isFrameworkSignal } from './runtimes.ts';
 import { type Claim, type Slot, Slots } from './slots.ts';
 
 /**
@@ -19,6 +19,8 @@ export type RepeatedEffect = 'none' | 'same' | 'again';
 export interface HttpRequest extends Target {
   /** The path of the key, for a request that names it only in its body. */
   readonly keyPath?: string | undefined;
+  /** For an automatic batch: the path of one of its keys, which all have the same holder. */
+  readonly routedLike?: string | undefined;
   readonly headers?: Readonly<Record<string, string | undefined>>;
   readonly body?: string | Uint8Array;
   /** How long the server may take for an operation. */
@@ -37,8 +39,6 @@ export interface HttpRequest extends Target {
   readonly onSent?: (() => void) | undefined;
   /** Called when an answer begins. The rest of a long answer may take a while. */
   readonly onHead?: (() => void) | undefined;
-  /** Called with the length that an answer announces. */
-  readonly onLength?: (bytes: number) => void;
   /** The effect of sending the request twice. By default, the method and the idempotency key decide. */
   readonly repeated?: RepeatedEffect;
   /**
@@ -64,8 +64,11 @@ export interface HttpRequest extends Target {
 
 export interface HttpAnswer {
   readonly status: number;
-  readonly headers: Headers;
+  /** Takes names in lower case. */
+  readonly headers: Pick<Headers, 'get' | 'has'>;
   readonly bytes: Uint8Array;
+  /** The body, if it has been parsed already and has no rounded numbers. */
+  readonly json?: unknown;
   /** See `isStream`. Whoever gets it must read it to its end, or cancel it. */
   readonly stream?: ReadableStream<Uint8Array>;
   /** Of the node that sends `stream`. */
@@ -81,11 +84,11 @@ export const TRAVEL_MS = 2_000;
 /** Large bodies take longer. This is a link of 1 Mbit/s. */
 export const BODY_BYTES_PER_MS = 125;
 
+/** A shorter response is not worth a later deadline. */
+const LONG_FROM_BYTES = 8_192;
+
 /** After a node has refused the new form of a request, its endpoint gets the older one for this long. It may be upgraded at any time. */
 const OLDER_FORM_MS = 10_000;
-
-/** Nodes apply nothing under this path, and those before 0.10.0 do not know it. */
-const LOOKUP_PREFIX = '/result-of';
 
 /** The longest timeout that timers support. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -103,16 +106,13 @@ export interface Sender {
   send(request: HttpRequest): Promise<HttpAnswer>;
 }
 
-/** Sends requests to one endpoint over the platform's `fetch`, which keeps connections open between them. */
+/** Sends requests to one endpoint, within its bound on the requests in flight. */
 export class HttpConnection implements Sender {
   readonly endpoint: string;
   readonly slots: Slots;
   readonly liveness = new Liveness();
   readonly #timeoutMs: number;
-  readonly #fetch: typeof fetch;
-  readonly #isPlatformFetch: boolean;
-  readonly #headers: Readonly<Record<string, string>>;
-  readonly #uncached = uncachedRequests();
+  readonly #transport: Transport;
   #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   /**
@@ -121,18 +121,13 @@ export class HttpConnection implements Sender {
   constructor(
     endpoint: string,
     timeoutMs: number,
-    fetchFunction: typeof fetch,
+    network: Network | typeof fetch,
     maxInFlight = Number.POSITIVE_INFINITY,
   ) {
     this.endpoint = urlOf(endpoint).href.replace(/\/+$/, '');
-    if (this.endpoint.startsWith('https:')) recordConnectErrorsOfFetch();
     this.slots = new Slots(this.endpoint, maxInFlight);
     this.#timeoutMs = timeoutMs;
-    this.#isPlatformFetch = fetchFunction === globalThis.fetch;
-    const codings = this.#isPlatformFetch && readsZstd() && { 'accept-encoding': 'zstd, gzip' };
-    this.#headers = { accept: 'application/json', ...codings };
-    // Browsers refuse to call `fetch` as a method of another object.
-    this.#fetch = (input, init) => fetchFunction(input, init);
+    this.#transport = (typeof network === 'function' ? fetchNetwork(network) : network).transportTo(this.endpoint);
   }
 
   /** Like `attempt`, but a read whose connection breaks is sent once more, in the time that is left. */
@@ -161,26 +156,26 @@ export class HttpConnection implements Sender {
     try {
       request.signal?.throwIfAborted();
       request.onSent?.();
-      const onLength = (bytes: number) => slot?.prolong(bytes / BODY_BYTES_PER_MS);
-      return await this.#inAcceptedForm(
-        { ...request, onLength },
-        slot === atOnce ? timeoutMs : timeoutMs - (performance.now() - startedMs),
-      );
+      return await this.#inAcceptedForm(request, startedMs + timeoutMs, slot === atOnce ? timeoutMs : undefined, slot);
     } finally {
       slot?.release();
     }
   }
 
-  async #inAcceptedForm(request: HttpRequest, leftMs: number): Promise<HttpAnswer> {
-    const endMs = performance.now() + leftMs;
-    const isOlder = performance.now() < this.#olderUntilMs;
-    const target = isOlder ? olderForm(request) : proxySafeForm(request);
-    let answer = await this.#exchange({ ...request, ...target }, leftMs);
-    if (target.isNew && refusesNewForm(answer)) {
+  async #inAcceptedForm(
+    request: HttpRequest,
+    endMs: number,
+    firstTimeoutMs: number | undefined,
+    slot: Slot | undefined,
+  ): Promise<HttpAnswer> {
+    const send = (form: Target, leftMs = endMs - performance.now()) => this.#exchange(request, form, leftMs, slot);
+    const form = performance.now() < this.#olderUntilMs ? olderForm(request) : proxySafeForm(request);
+    let answer = await send(form, firstTimeoutMs);
+    if (form.isNew && refusesNewForm(answer)) {
       this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
-      answer = await this.#exchange({ ...request, ...olderForm(request) }, endMs - performance.now());
-    } else if (target.isNew && isForbiddenByGateway(answer)) {
-      answer = await this.#exchange({ ...request, ...olderForm(request) }, endMs - performance.now());
+      answer = await send(olderForm(request));
+    } else if (form.isNew && isForbiddenByGateway(answer)) {
+      answer = await send(olderForm(request));
       // The gateway may forbid this request in any form. That must not expose other writes to a proxy's retries.
       if (answer.status >= 200 && answer.status < 300) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
     }
@@ -188,75 +183,48 @@ export class HttpConnection implements Sender {
     return answer;
   }
 
-  async #exchange(request: HttpRequest, leftMs: number): Promise<HttpAnswer> {
-    request.signal?.throwIfAborted();
+  async #exchange(request: HttpRequest, form: Target, leftMs: number, slot: Slot | undefined): Promise<HttpAnswer> {
+    const { signal, body, isStream = false } = request;
+    signal?.throwIfAborted();
     // Round up, because nodes accept whole milliseconds only.
     const timeoutMs = Math.max(1, Math.ceil(leftMs));
-    const uncached = this.#uncached();
-    const guard = resendGuardFor(request, this.#isPlatformFetch);
     const startedMs = performance.now();
     let waitedMs = timeoutMs + overtimeOf(request);
-    const end = new AbortController();
     let isLate = false;
-    const giveUpAfter = (ms: number) =>
-      setTimeout(() => {
-        isLate = true;
-        end.abort();
-      }, timerDelayMs(ms));
-    let timer = giveUpAfter(waitedMs);
-    const abort = () => end.abort();
-    request.signal?.addEventListener('abort', abort);
-    try {
-      const response = await this.#fetch(this.#url(request), {
-        ...uncached.options,
-        method: request.method,
-        headers: headersOf({ ...this.#headers, ...uncached.headers }, request, timeoutMs),
-        signal: end.signal,
-        redirect: 'manual',
-        ...(request.body === undefined ? {} : { body: request.body as string | Uint8Array<ArrayBuffer> }),
-        ...guard.options,
-      });
+    const giveUp = (): void => {
+      isLate = true;
+      exchange.abort();
+    };
+    const onHead = (bytes: number): void => {
       this.liveness.onHeard();
       request.onHead?.();
-      if (request.isStream && response.status === 200 && response.body)
-        return {
-          status: 200,
-          headers: response.headers,
-          bytes: new Uint8Array(),
-          stream: response.body,
-          liveness: this.liveness,
-        };
+      if (bytes < LONG_FROM_BYTES || isStream) return;
+      slot?.prolong(bytes / BODY_BYTES_PER_MS);
+      waitedMs += bytes / BODY_BYTES_PER_MS;
       clearTimeout(timer);
-      const length = Number(response.headers.get('content-length') ?? 0);
-      request.onLength?.(length);
-      waitedMs += length / BODY_BYTES_PER_MS;
-      timer = giveUpAfter(waitedMs - (performance.now() - startedMs));
-      return {
-        status: response.status,
-        headers: response.headers,
-        bytes: new Uint8Array(await response.arrayBuffer()),
-      };
+      timer = setTimeout(giveUp, timerDelayMs(waitedMs - (performance.now() - startedMs)));
+    };
+    const target = (request.isLookup ? RESULT_OF : '') + form.path + queryText(form.query);
+    const headers = headersOf(request, timeoutMs);
+    const exchange = this.#transport.send({ method: form.method, target, headers, body, isStream, onHead });
+    let timer = setTimeout(giveUp, timerDelayMs(waitedMs));
+    const abort = (): void => exchange.abort();
+    signal?.addEventListener('abort', abort);
+    try {
+      const answer = await exchange.response;
+      return answer.stream ? { ...answer, liveness: this.liveness } : answer;
     } catch (error) {
-      request.signal?.throwIfAborted();
-      if (isFrameworkSignal(error)) throw error;
-      throw isLate ? this.#late(error, Math.round(waitedMs)) : this.#unreachable(error, guard.mayResend);
+      signal?.throwIfAborted();
+      if (!(error instanceof NoResponse)) throw error;
+      if (isFrameworkSignal(error.thrown)) throw error.thrown;
+      const { cause, reason, wasSent } = error.failure;
+      if (!isLate) throw new MeridianUnreachableError(this.endpoint, reason, { isTimeout: false, wasSent, cause });
+      const late = { isTimeout: true, wasSent: true, cause: error.thrown };
+      throw new MeridianUnreachableError(this.endpoint, `no answer within ${Math.round(waitedMs)} ms`, late);
     } finally {
       clearTimeout(timer);
-      request.signal?.removeEventListener('abort', abort);
+      signal?.removeEventListener('abort', abort);
     }
-  }
-
-  #url(request: HttpRequest): string {
-    const query = new URLSearchParams();
-    for (const [name, value] of Object.entries(request.query ?? {})) {
-      if (value !== undefined) query.set(name, String(value));
-    }
-    return (
-      this.endpoint +
-      (request.isLookup ? LOOKUP_PREFIX : '') +
-      request.path +
-      (query.size > 0 ? `?${query.toString()}` : '')
-    );
   }
 
   /** Only the origin: the rest of a redirect's URL often contains a secret. */
@@ -265,20 +233,6 @@ export class HttpConnection implements Sender {
     const target =
       location !== null && URL.canParse(location, this.endpoint) && new URL(location, this.endpoint).origin;
     return target && target !== new URL(this.endpoint).origin ? target : 'another page';
-  }
-
-  #late(cause: unknown, waitedMs: number): MeridianUnreachableError {
-    const reason = `no answer within ${waitedMs} ms`;
-    return new MeridianUnreachableError(this.endpoint, reason, { isTimeout: true, wasSent: true, cause });
-  }
-
-  #unreachable(error: unknown, mayResend = false): MeridianUnreachableError {
-    const { cause, reason, wasSent } = failureOf(error);
-    return new MeridianUnreachableError(this.endpoint, reason, {
-      isTimeout: false,
-      wasSent: wasSent || mayResend,
-      cause,
-    });
   }
 }
 
@@ -318,20 +272,26 @@ function isRedirect({ status }: HttpAnswer): boolean {
   return status === 0 || (status >= 300 && status < 400 && status !== 304);
 }
 
-/** Node's `fetch` reads zstd from undici 7.11 on, but does not always ask for it. Browsers ask for what they can read. */
-function readsZstd(): boolean {
-  const { undici = '', zstd } = globalThis.process?.versions ?? {};
-  const [major = 0, minor = 0] = undici.split('.').map(Number);
-  return zstd !== undefined && (major > 7 || (major === 7 && minor >= 11));
+function queryText(query: Target['query']): string {
+  let text = '';
+  for (const name in query) {
+    const value = query[name];
+    if (value === undefined) continue;
+    const pair =
+      PLAIN.test(String(value)) && PLAIN.test(name)
+        ? `${name}=${value}`
+        : new URLSearchParams([[name, String(value)]]).toString();
+    text += `${text === '' ? '?' : '&'}${pair}`;
+  }
+  return text;
 }
 
-function headersOf(
-  common: Readonly<Record<string, string>>,
-  request: HttpRequest,
-  timeoutMs: number,
-): Record<string, string> {
-  const headers: Record<string, string> = { ...common, 'meridian-timeout': String(timeoutMs) };
-  for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers[name] = value;
-  if (request.identify) headers.accept = request.identify(request.isRetry === true);
+/** What a query holds unchanged. */
+const PLAIN = /^[\w.-]*$/;
+
+function headersOf({ headers: given, identify, isRetry }: HttpRequest, timeoutMs: number): Record<string, string> {
+  const headers: Record<string, string> = { accept: 'application/json', 'meridian-timeout': String(timeoutMs) };
+  for (const name in given) if (given[name] !== undefined) headers[name] = given[name];
+  if (identify) headers.accept = identify(isRetry === true);
   return headers;
 }

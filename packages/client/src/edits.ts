@@ -1,7 +1,7 @@
 import type { HttpAnswer } from './connection.ts';
 import { exactTextOf, parseExact } from './exact-json.ts';
 import { refusal } from './given-options.ts';
-import { TextDecoder } from './platform.ts';
+import { textOf } from './internal/utf8.ts';
 
 type Parse = (text: string) => unknown;
 type Fields = Readonly<Record<string, unknown>>;
@@ -31,14 +31,16 @@ export function refuseOptionsAsStep(step: Fields, optionNames: readonly string[]
 }
 
 /** The number after an increment: a `bigint` if it is whole and a `number` could not hold it. `undefined` if the answer has none. */
-export function counterIn({ bytes }: HttpAnswer, parse: Parse): unknown {
-  const text = COUNTER.exec(new TextDecoder().decode(bytes))?.[1];
+export function counterIn(answer: HttpAnswer, parse: Parse): unknown {
+  const parsed = (answer.json as { readonly value?: unknown } | undefined)?.value;
+  if (Number.isSafeInteger(parsed)) return parsed;
+  const text = COUNTER.exec(textOf(answer))?.[1];
   return text === undefined ? undefined : exactSum(text, parse);
 }
 
 /** The `value` of an answer, with the digits of its numbers. */
-export function exactValueIn({ bytes }: HttpAnswer): unknown {
-  return (parseExact(new TextDecoder().decode(bytes)) as { readonly value?: unknown } | null)?.value;
+export function exactValueIn(answer: HttpAnswer): unknown {
+  return (parseExact(textOf(answer)) as { readonly value?: unknown } | null)?.value;
 }
 
 /** What the fields that `steps` names hold in `value`, which comes from `exactValueIn`. A missing field counts as 0. */

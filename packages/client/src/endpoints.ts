@@ -2,7 +2,9 @@ import { Attempts, type Pace } from './attempts.ts';
 import { claimOf, type HttpAnswer, HttpConnection, type HttpRequest, type Sender } from './connection.ts';
 import { Holders } from './holders.ts';
 import { patienceMsOf, SLOW_MS } from './internal/retry-policy.ts';
+import type { Network } from './internal/transport/transport.ts';
 import { pause } from './patience.ts';
+import { lot } from './runtimes.ts';
 
 /** A node that answers this fast is near enough, and is not compared with others. */
 const NEAR_MS = 10;
@@ -32,11 +34,11 @@ function defaultBound(nodeCount: number): number {
 export function senderTo(
   endpoints: readonly string[],
   timeoutMs: number,
-  fetchFunction: typeof fetch,
+  network: Network | typeof fetch,
   maxInFlight = defaultBound(new Set(endpoints).size),
   retryUnsent = false,
 ): Sender {
-  const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, fetchFunction, maxInFlight));
+  const nodes = endpoints.map((endpoint) => new HttpConnection(endpoint, timeoutMs, network, maxInFlight));
   const [first, ...others] = shuffled([...new Map(nodes.map((node) => [node.endpoint, node])).values()]);
   if (!first) throw new TypeError("Name a node: new MeridianClient({ endpoint: 'http://127.0.0.1:8001' }).");
   return others.length === 0
@@ -58,7 +60,8 @@ function onlyEndpoint(node: HttpConnection, defaultTimeoutMs: number, retryUnsen
 
 /** Spreads clients over nodes that are equally near. */
 function shuffled<Item>(items: readonly Item[]): readonly Item[] {
-  const drawn = items.map((item) => ({ item, lot: Math.random() }));
+  if (items.length < 2) return items;
+  const drawn = items.map((item) => ({ item, lot: lot() }));
   return drawn.sort((one, other) => one.lot - other.lot).map(({ item }) => item);
 }
 
@@ -96,13 +99,20 @@ export class Endpoints implements Sender {
     return this.#nodes[0]?.endpoint ?? '';
   }
 
+  /** The endpoint that gets the requests about this key, unless that is the preferred one. */
+  holderOf(keyPath: string): string | undefined {
+    const ordered = this.#holders.inOrder(this.#nodes, { method: 'GET', path: keyPath });
+    return ordered === this.#nodes ? undefined : ordered[0]?.endpoint;
+  }
+
   /** @throws like `HttpConnection.send`; if no node answered, one error that names all that were asked */
   async send(request: HttpRequest): Promise<HttpAnswer> {
     const { timeoutMs = this.#timeoutMs, waitMs = 0, holdMs = 0 } = request;
     const startedMs = performance.now();
     if (startedMs >= this.#isDueAtMs)
       await this.#untilCompared(Math.min(COMPARE_MS_MAX, timeoutMs / 2), request.signal);
-    const patienceMs = patienceMsOf(request.method === 'GET', timeoutMs + waitMs, holdMs);
+    const isQuick = request.method === 'GET' || (request.routedLike !== undefined && request.repeated === 'none');
+    const patienceMs = patienceMsOf(isQuick, timeoutMs + waitMs, holdMs);
     const claim = claimOf(request, startedMs, timeoutMs);
     for (;;) {
       const ordered = this.#holders.inOrder(this.#nodes, request);

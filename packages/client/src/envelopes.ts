@@ -23,7 +23,7 @@ export async function contentOf(value: unknown, options: PutOptions = {}, digits
 }
 
 /** Bytes are stored as bytes, all else as JSON or text. @throws MeridianRequestError INVALID_BODY like `jsonText` */
-function valueFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
+export function valueFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
   const bytes = bytesIn(value);
   if (bytes) return bytesFields(bytes, contentType ?? BYTES_MEDIA);
   // Nodes of earlier releases accept text as base64 only.
@@ -34,7 +34,10 @@ function valueFields(value: unknown, { contentType, encoding }: PutOptions, digi
     valueForm(contentType) === 'text'
   )
     return bytesFields(utf8Of(value), contentType);
-  return { value: jsonText(value, digits, true), ...argumentTexts({ encoding, contentType }) };
+  const text = jsonText(value, digits, true);
+  return (encoding ?? contentType) === undefined
+    ? { value: text }
+    : { value: text, ...argumentTexts({ encoding, contentType }) };
 }
 
 export function ttlFields(options: WriteOptions): JsonMembers {
@@ -119,7 +122,7 @@ export function warnOfBytes(value: unknown): void {
   if (bytesIn(value) || isBlob(value)) warnOnce(BYTES_WARNING, BYTES_WARNING);
 }
 
-function isBlob(value: unknown): value is Blob {
+export function isBlob(value: unknown): value is Blob {
   return typeof Blob !== 'undefined' && value instanceof Blob;
 }
 

@@ -61,7 +61,8 @@ const BROWSER_HINT = ": the node is down, or its setting --cors-origins lacks th
 /** Deno has no error codes. Its messages name the failed step, then the reason. */
 const DENO_CONNECT = 'client error (Connect): ';
 
-export function failureOf(error: unknown): FetchFailure {
+/** @param hasConnected whether the request has got a connection, if the transport knows that */
+export function failureOf(error: unknown, hasConnected?: boolean): FetchFailure {
   const cause = isError(error) && isError(error.cause) ? error.cause : error;
   const { code, syscall } = cause as SystemError;
   const message = isError(cause) ? cause.message : String(cause);
@@ -71,7 +72,8 @@ export function failureOf(error: unknown): FetchFailure {
   // An open connection can fail with `EHOSTUNREACH` too.
   const wasConnected = syscall === 'read' || syscall === 'write';
   const wasConnecting = syscall === 'connect' || connectReason !== undefined;
-  const wasSent = !isConnectError(cause) && (wasConnected || (!NEVER_SENT.has(name) && !wasConnecting));
+  const wasSent =
+    hasConnected ?? (!isConnectError(cause) && (wasConnected || (!NEVER_SENT.has(name) && !wasConnecting)));
   if (NOT_TLS.has(name))
     return { cause, reason: wasSent ? 'its response is not valid TLS' : 'the server speaks http, not https', wasSent };
   return {

@@ -121,7 +121,7 @@ describe('an option that nobody knows', () => {
     const calls = [...ABOUT_KEYS, ...LASTING, ...ABOUT_THE_CLUSTER];
     const methods = [MeridianClient, ClusterClient].flatMap(({ prototype }) => Object.getOwnPropertyNames(prototype));
     expect(calls.map(([method]) => method).sort()).toEqual(
-      methods.filter((name) => !['constructor', 'endpoint', 'session'].includes(name)).sort(),
+      methods.filter((name) => !['constructor', 'endpoint', 'session', 'withSession', 'close'].includes(name)).sort(),
     );
     for (const [at, [method, ...before]] of calls.entries()) {
       for (let times = 0; times < 2; times++) {

@@ -96,8 +96,10 @@ function keyOf({
   method,
   path,
   keyPath,
+  routedLike,
 }: HttpRequest): { readonly namespace: string; readonly key: string } | undefined {
-  const [, namespace = DEFAULT_NAMESPACE, key] = KEY_PATH.exec(keyPath ?? (method === 'POST' ? '' : path)) ?? [];
+  const [, namespace = DEFAULT_NAMESPACE, key] =
+    KEY_PATH.exec(keyPath ?? routedLike ?? (method === 'POST' ? '' : path)) ?? [];
   return key === undefined ? undefined : { namespace, key };
 }
 

@@ -20,9 +20,18 @@ const BOXES: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigI
 /** Leaves out the members that are `undefined`. */
 export function jsonObject(members: JsonMembers): Json {
   let text = '';
-  for (const [name, member] of Object.entries(members))
-    if (member !== undefined) text += `${text && ','}${JSON.stringify(name)}:${member}`;
+  for (const name of Object.keys(members))
+    if (members[name] !== undefined) text += `${text && ','}${JSON.stringify(name)}:${members[name]}`;
   return `{${text}}` as Json;
+}
+
+/** One object with the members of two objects, which have different names and are not empty. */
+export function jsonJoined(one: Json, other: Json): Json {
+  return `${one.slice(0, -1)},${other.slice(1)}` as Json;
+}
+
+export function jsonString(text: string): Json {
+  return JSON.stringify(text) as Json;
 }
 
 export function jsonArray(items: readonly Json[]): Json {

@@ -56,7 +56,7 @@ const OPTIONS: Arguments = {
     'forUpdate',
     'readOnly',
   ),
-  ...each(orNone(FLAG, null), 'purge', 'replace', 'repeated', 'takeOver', 'retryUnsent'),
+  ...each(orNone(FLAG, null), 'purge', 'replace', 'repeated', 'takeOver', 'retryUnsent', 'autoBatch'),
   ...each(orNone(WORK, null, false), 'merge', 'onProgress', 'onError'),
   maxInFlight: orNone(LIMIT, null),
   expiresAt: orNone(Odd.TIME),
@@ -308,7 +308,7 @@ it('covers every call', async () => {
   const ofTransaction = (await client.transaction?.((tx: object) =>
     Object.keys(tx).map((name) => `tx.${name}`),
   )) as string[];
-  expect(new Set([...CALLS.map(([method]) => method), 'endpoint', 'session'])).toEqual(
+  expect(new Set([...CALLS.map(([method]) => method), 'endpoint', 'session', 'withSession', 'close'])).toEqual(
     new Set([...ofClient, ...ofTransaction]),
   );
 });

@@ -45,6 +45,7 @@ const KINDS = {
   token: CHECKED_IN_USE,
   session: optional(SESSION),
   maxInFlight: optional(LIMIT),
+  autoBatch: optional(BOOLEAN),
   retryUnsent: optional(BOOLEAN),
   receipt: optional(RECEIPT),
   parse: optional(FUNCTION),

@@ -27,6 +27,11 @@ export interface ClientOptions {
    */
   readonly maxInFlight?: number | undefined;
   /**
+   * Sends concurrent calls of `get`, `put`, `delete` and `increment` in eventual namespaces as batches, with the same results. By default
+   * it does so in Node, unless `fetch` or its dispatcher is replaced. `true` batches through any `fetch`, and `false` never.
+   */
+  readonly autoBatch?: boolean | undefined;
+  /**
    * While no node can be reached, or all say that they did nothing, a call keeps trying until its timeout. That bridges the restart of
    * the only endpoint. By default the call fails at once.
    */
@@ -48,6 +53,7 @@ export interface ClientOptions {
   readonly parse?: ((text: string) => unknown) | undefined;
   /** The default for the option `whole` of `update`. */
   readonly whole?: boolean | undefined;
+  /** Gets all requests. Without it, a global `fetch` that a framework or a mock has replaced does. */
   readonly fetch?: typeof fetch | undefined;
   /**
    * Root certificates in the PEM format. The nodes' certificates must come from one of them, instead of those that the platform

@@ -25,9 +25,12 @@ export function segment(name: string, given: unknown): Path {
   return encodeURIComponent(text) as Path;
 }
 
+let lastKeys: { readonly namespace: string; readonly path: Path } | undefined;
+
 /** The path of a namespace's keys, with its trailing slash. */
 export function keysPath(namespace: string): Path {
-  return path`${basePath(namespace)}/kv/`;
+  if (lastKeys?.namespace !== namespace || !lastKeys) lastKeys = { namespace, path: path`${basePath(namespace)}/kv/` };
+  return lastKeys.path;
 }
 
 export function watchPath(namespace: string): Path {
@@ -54,7 +57,7 @@ export function namespacePath(namespace: string): Path {
 /** The path of one key. Refuses invalid keys before they are sent, with the server's error code. */
 export function keyPath(namespace: string, key: string): Path {
   checkKey(key);
-  return path`${keysPath(namespace)}${segment('key', key)}`;
+  return (keysPath(namespace) + encodeURIComponent(key)) as Path;
 }
 
 /** @throws MeridianRequestError INVALID_KEY */
@@ -68,6 +71,8 @@ function keyProblem(key: string): string | undefined {
   if (key === '') return 'A key must have at least one byte.';
   if (key === '.' || key === '..') return `"${key}" cannot be a key, because URLs use it for folders.`;
   if (!key.isWellFormed()) return 'The key is not valid Unicode.';
+  // A code unit takes at most three bytes.
+  if (3 * key.length <= KEY_BYTES_MAX) return undefined;
   const bytes = new TextEncoder().encode(key).length;
   return bytes > KEY_BYTES_MAX ? `The key has ${bytes} bytes, but only ${KEY_BYTES_MAX} are allowed.` : undefined;
 }

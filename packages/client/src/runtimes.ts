@@ -14,7 +14,26 @@ export interface Uncached {
 export function uncachedRequests(): () => Uncached {
   if (isBrowser()) return () => ({ options: {}, headers: {} });
   const options = acceptsCacheOption() ? ({ cache: 'no-store' } as const) : {};
-  return () => ({ options, headers: { 'meridian-nonce': randomHex(8) } });
+  return () => ({ options, headers: { 'meridian-nonce': nonce() } });
+}
+
+let nonces = 0;
+
+/** With `cacheComponents`, Next.js fails a page that uses randomness or `Date` before its first request. */
+function nonce(): string {
+  if (!isInNextJs()) return randomHex(8);
+  nonces += 1;
+  return `${performance.timeOrigin}-${performance.now()}-${nonces}`;
+}
+
+export function isInNextJs(): boolean {
+  // Deno would ask for the permission to read the environment.
+  return typeof process !== 'undefined' && process.versions?.deno === undefined && Boolean(process.env?.NEXT_RUNTIME);
+}
+
+/** A number from 0 to 1 that spreads clients, and need not be unpredictable. See `nonce` for Next.js. */
+export function lot(): number {
+  return isInNextJs() ? (performance.now() * 7_919.317) % 1 : Math.random();
 }
 
 function isBrowser(): boolean {
@@ -42,7 +61,7 @@ export function isFrameworkSignal(error: unknown): boolean {
 
 /** Avoids `crypto.randomUUID`, because browsers offer that function only in secure contexts. */
 export function randomHex(bytes: number): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(bytes)), (byte) => byte.toString(16).padStart(2, '0')).join(
-    '',
-  );
+  let text = '';
+  for (const byte of crypto.getRandomValues(new Uint8Array(bytes))) text += byte.toString(16).padStart(2, '0');
+  return text;
 }

@@ -38,11 +38,11 @@ export async function checkReadBack(schema: Schema<unknown>, value: unknown, key
 }
 
 /** Checks the value of an entry, and its siblings. */
-export async function checkedEntry<Value>(
+export async function checkedEntry<Value, Found extends Entry<Value> = Entry<Value>>(
   schema: Schema<Value>,
-  entry: Entry<Value>,
+  entry: Found,
   key: string,
-): Promise<Entry<Value>> {
+): Promise<Found> {
   const check = async <Seen extends { readonly value: unknown }>(seen: Seen) => ({
     ...seen,
     value: await checked(schema, seen.value, key, false),

@@ -9,15 +9,23 @@ export type Token = string | (() => string | Promise<string>);
 /** Sends the token with each request. A function is called for each request, so that it can renew the token. */
 export function withToken(sender: Sender, token: Token | undefined): Sender {
   if (token === undefined) return sender;
-  const fixed = typeof token === 'function' ? undefined : bearer(token);
-  const authorization = async (): Promise<string> => fixed ?? bearer(await (token as () => string | Promise<string>)());
+  const authorization = authorizationOf(token);
   return {
     get endpoint() {
       return sender.endpoint;
     },
-    send: async (request) =>
-      sender.send({ ...request, headers: { ...request.headers, authorization: await authorization() } }),
+    send: (request) => {
+      if (request.headers?.authorization !== undefined) return sender.send(request);
+      const send = (header: string) =>
+        sender.send({ ...request, headers: { ...request.headers, authorization: header } });
+      return typeof authorization === 'string' ? send(authorization) : authorization().then(send);
+    },
   };
+}
+
+/** The header `Authorization`, or a function that asks the application for it. @throws TypeError */
+export function authorizationOf(token: Token): string | (() => Promise<string>) {
+  return typeof token === 'function' ? async () => bearer(await token()) : bearer(token);
 }
 
 /** Checks the token here, because `fetch` would quote it in its error. */

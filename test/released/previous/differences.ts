@@ -13,11 +13,17 @@ const ODD_VALUES = 'packages/client/src/odd-values.property.test.ts';
 /** Differences from `NEWEST`. Empty the list when that changes. */
 export const DIFFERENCES: readonly Difference[] = [
   {
-    reason: 'The method refillStore is new, and the tests list all methods.',
+    reason: 'The methods refillStore, withSession and close are new, and the tests list all methods.',
     failingTest: [ODD_VALUES, 'covers every call'],
     edits: [
       [ODD_VALUES, "['retireStore',", "['refillStore', { store: TEXT }], ['retireStore',"],
       ['packages/client/src/given-options.test.ts', "['retireStore',", "['refillStore', 'retireStore',"],
+      [ODD_VALUES, "'endpoint', 'session'", "'endpoint', 'session', 'withSession', 'close'"],
+      [
+        'packages/client/src/given-options.test.ts',
+        "'endpoint', 'session'",
+        "'endpoint', 'session', 'withSession', 'close'",
+      ],
     ],
   },
   {
@@ -70,7 +76,7 @@ export const DIFFERENCES: readonly Difference[] = [
       [
         'packages/client/src/odd-values.property.test.ts',
         "'repeated', 'takeOver'),",
-        "'repeated', 'takeOver', 'retryUnsent'),",
+        "'repeated', 'takeOver', 'retryUnsent', 'autoBatch'),",
       ],
     ],
   },

@@ -4,20 +4,29 @@
 import type { ClientRequest } from 'node:http';
 
 const connectErrors = new WeakSet<Error>();
-let isWatchingFetch = false;
+const CHANNEL = 'undici:client:connectError';
+let fetches = 0;
 
 /** Whether `error` certainly occurred before the connection was ready for a request. */
 export function isConnectError(error: unknown): boolean {
   return connectErrors.has(error as Error);
 }
 
-/** Records the connection errors of Node's `fetch` from now on. It passes the same objects on as the `cause` of its errors. */
-export function recordConnectErrorsOfFetch(): void {
-  if (isWatchingFetch || !isNode()) return;
-  isWatchingFetch = true;
-  globalThis.process
-    .getBuiltinModule?.('node:diagnostics_channel')
-    .subscribe('undici:client:connectError', (message) => record((message as { readonly error: unknown }).error));
+/**
+ * Records the connection errors of Node's `fetch`, which passes the same objects on as the `cause` of its errors. Returns the function that
+ * ends this, because a subscription would keep a test's whole context alive in Jest.
+ */
+export function recordConnectErrorsOfFetch(): (() => void) | undefined {
+  const channels = isNode() ? process.getBuiltinModule?.('node:diagnostics_channel') : undefined;
+  if (!channels) return undefined;
+  if (fetches++ === 0) channels.subscribe(CHANNEL, onMessage);
+  return () => {
+    if (--fetches === 0) channels.unsubscribe(CHANNEL, onMessage);
+  };
+}
+
+function onMessage(message: unknown): void {
+  record((message as { readonly error: unknown }).error);
 }
 
 /** Records the error of an HTTPS request if it occurs before the end of the handshake. */
@@ -34,7 +43,7 @@ function record(error: unknown): void {
   if (typeof error === 'object' && error !== null) connectErrors.add(error as Error);
 }
 
-function isNode(): boolean {
+export function isNode(): boolean {
   const { undici, bun, deno } = globalThis.process?.versions ?? {};
   return Boolean(undici) && bun === undefined && deno === undefined;
 }

@@ -15,7 +15,7 @@ export function kindOf(request: HttpRequest): CallKind {
   return request.headers?.['idempotency-key'] === undefined || request.onDoubt ? 'repeatable' : 'keyed';
 }
 
-export function endingOfAnswer(answer: HttpAnswer, { isLookup, isRetry }: Attempt): Ending {
+export function endingOfAnswer(answer: HttpAnswer, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
   const { status, headers } = answer;
   if (isLookup) {
     // A gateway may have removed the header, but a node responds to a lookup with a success only if it has the result.
@@ -24,10 +24,14 @@ export function endingOfAnswer(answer: HttpAnswer, { isLookup, isRetry }: Attemp
   // The key has stored the result of this retry.
   const hasTicket = headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
-  if (status < 500 && status !== 408) return status === 429 || hasTicket ? 'postponed' : 'rejected';
-  const { code } = problemOf(answer);
-  if (!isErrorCode(code)) return 'gateway';
-  return ENDINGS[outcomeOfCode(code)];
+  if (status < 500 && hasTicket) return 'postponed';
+  return endingOfStatus(status, status < 500 && status !== 408 ? undefined : problemOf(answer).code);
+}
+
+/** For an error. */
+export function endingOfStatus(status: number, code = ''): Ending {
+  if (status < 500 && status !== 408) return status === 429 ? 'postponed' : 'rejected';
+  return isErrorCode(code) ? ENDINGS[outcomeOfCode(code)] : 'gateway';
 }
 
 const ENDINGS = { decided: 'rejected', 'not-applied': 'declined', unknown: 'unknown' } as const;

@@ -1,7 +1,7 @@
 // Some runtimes resend a request when a reused connection closes without a response. If the second connection is refused, their error
 // looks as if nothing had been sent, and a failover would apply the write twice (docs/internals/retries.md).
 
-import type { Target } from '../proxy-safe-form.ts';
+import type { Outgoing } from './transport/transport.ts';
 
 interface ResendGuard {
   /** They override the request's options of `fetch`. */
@@ -10,10 +10,10 @@ interface ResendGuard {
   readonly mayResend?: true;
 }
 
-type Outgoing = Target & { readonly body?: string | Uint8Array };
+type Request = Pick<Outgoing, 'method' | 'target' | 'body'>;
 
 /** Browsers resend too. That cannot be prevented, but their errors never claim that nothing was sent. */
-export function resendGuardFor(request: Outgoing, isPlatformFetch: boolean): ResendGuard {
+export function resendGuardFor(request: Request, isPlatformFetch: boolean): ResendGuard {
   const { method } = request;
   if (method === 'GET') return {};
   // An application's own `fetch` may read or sign the body, so it gets that unchanged.
@@ -25,9 +25,10 @@ export function resendGuardFor(request: Outgoing, isPlatformFetch: boolean): Res
 }
 
 /** Deno cannot resend a `Blob`. It sends a stream or an empty `Blob` without `Content-Length`, which some gateways reject. */
-function guardInDeno({ body, query }: Outgoing): ResendGuard {
+function guardInDeno({ body, target }: Request): ResendGuard {
   if (body?.length) return { options: { body: new Blob([body as string | Uint8Array<ArrayBuffer>]) } };
   // Nodes ignore this body. A plain `DELETE` gets none, because some gateways reject that too.
-  if (query?.method === 'DELETE') return { options: { body: new Blob(['{}'], { type: 'application/json' }) } };
+  if (/[?&]method=DELETE(?:&|$)/.test(target))
+    return { options: { body: new Blob(['{}'], { type: 'application/json' }) } };
   return { mayResend: true };
 }

@@ -82,8 +82,8 @@ const WAIT: Step = { action: 'wait' };
 const FAIL: Step = { action: 'fail' };
 
 /** See `Call.patienceMs`. `holdMs` is the time for which the node may hold a read back on purpose. */
-export function patienceMsOf(isGet: boolean, timeoutMs: number, holdMs = 0): number {
-  return isGet ? holdMs + Math.min(SLOW_MS, timeoutMs / 3) : timeoutMs / 3;
+export function patienceMsOf(isQuickRead: boolean, timeoutMs: number, holdMs = 0): number {
+  return isQuickRead ? holdMs + Math.min(SLOW_MS, timeoutMs / 3) : timeoutMs / 3;
 }
 
 /** Whether an attempt with this ending may have been applied, or may still be. */
@@ -195,4 +195,31 @@ export function afterRejectedId(
   if (rejections >= ID_REJECTIONS_MAX) return 'give-up';
   if (ageMs > RESULT_KEPT_MS_MIN) return 'in-doubt';
   return hasTicket ? 'drop-ticket' : 'new-id';
+}
+
+/**
+ * What follows when an automatic batch ends without results. Its calls go on singly if that is safe, and so get their own errors.
+ * `pauses`: the cause may be the batch itself, such as a gateway's rule or a rate limit, which admits a batch only as a whole.
+ */
+export function afterBatch(
+  isRead: boolean,
+  ending: Ending,
+  leftMs: number,
+): { readonly goesAlone: boolean; readonly pauses: boolean } {
+  const isAway = ending === 'unsent' || ending === 'declined';
+  const isUnapplied = ending === 'rejected' || ending === 'postponed';
+  return { goesAlone: !isAway && (isRead || isUnapplied) && leftMs > 0, pauses: !isAway };
+}
+
+/** What follows when one call of an automatic batch has an error as its result. */
+export function afterBatchedCall(
+  isRead: boolean,
+  ending: Ending,
+  code: string | undefined,
+  leftMs: number,
+): 'alone' | 'in-doubt' | 'return' {
+  if (!isRead && leavesDoubt(ending)) return 'in-doubt';
+  // A single call would renew its session, or find room for its value.
+  const isOfBatch = code === 'INVALID_SESSION' || (isRead && code === 'VALUE_TOO_LARGE');
+  return (ending !== 'rejected' || isOfBatch) && leftMs > 0 ? 'alone' : 'return';
 }

@@ -47,15 +47,23 @@ export class Mirrors {
     this.#requests = requests;
   }
 
+  get isEmpty(): boolean {
+    return this.#open.size === 0;
+  }
+
   async open<Value>(watched: Watched, options: MirrorOptions): Promise<Mirror<Value>> {
     const copy = new WatchedCopy<unknown>(this.#requests, watched, options);
+    const forget = this.#requests.lifetime.whenClosing(() => copy.close());
     this.#open.add(copy);
     await new Promise<void>(
       (resolve, reject) =>
         void copy
           .follow(resolve)
           .catch(reject)
-          .finally(() => this.#open.delete(copy)),
+          .finally(() => {
+            forget();
+            this.#open.delete(copy);
+          }),
     );
     return copy as Mirror<Value>;
   }

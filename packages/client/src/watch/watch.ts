@@ -46,12 +46,15 @@ export function watch<Value>(requests: Requests, watched: Watched, options: Watc
   const cursor = options.cursor;
   async function* events(): AsyncGenerator<WatchEvent<Value>, undefined> {
     const order = new EventOrder<Value>(requests.parse, cursor);
+    const forget = requests.lifetime.whenClosing(() => closing.abort());
     try {
       for await (const sent of sentEvents(requests, watched, { ...options, cursor, signal }))
         for (const event of order.take(sent))
           if (event.type !== 'progress' || options.progressMs !== undefined) yield event;
     } catch (error) {
       if (!closing.signal.aborted) throw error;
+    } finally {
+      forget();
     }
   }
   const generator = events();

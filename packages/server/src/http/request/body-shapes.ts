@@ -38,7 +38,12 @@ const EDIT_MEMBERS = new Map<string, JsonShape>([
 export const EDIT: Parts = { members: EDIT_MEMBERS };
 
 const OPERATION: Parts = { members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op')]) };
-export const BATCH: Parts = { members: new Map([['operations', { items: OPERATION, max: BATCH_OPERATIONS_MAX }]]) };
+export const BATCH: Parts = {
+  members: new Map<string, JsonShape>([
+    ...plain('automatic'),
+    ['operations', { items: OPERATION, max: BATCH_OPERATIONS_MAX }],
+  ]),
+};
 
 const CONDITIONAL: Parts = {
   members: new Map([...ENVELOPE_MEMBERS, ...EDIT_MEMBERS, ...plain('op', 'ifMatch', 'ifNoneMatch')]),

@@ -9,6 +9,7 @@ import { inTimeSlices } from '../../../admission/time-slices.ts';
 import {
   type KeyMutation,
   type PutValue,
+  type ReadAnswer,
   ReusedWriteId,
   UnknownWrite,
   type WithSession,
@@ -18,6 +19,7 @@ import type { Outcome } from '../../../node/service/outcome.ts';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
 import type { HttpContext } from '../../http-context.ts';
+import type { JsonWriter } from '../../json/writer.ts';
 import { contextOfEnvelope, valueOfEnvelope } from '../../request/envelope.ts';
 import { writeEnvelope } from '../../response/envelope.ts';
 import { finishInTimeSlices } from '../../response/send.ts';
@@ -36,6 +38,8 @@ export interface BatchContext {
   readonly reads: BatchReads;
   /** No operation begins later, in terms of `performance.now()`. */
   readonly beginsUntilMs: number;
+  /** The same, from the start of the batch. */
+  readonly beginsWithinMs: number;
   /** Set if the batch fails as a whole. Its results then do not count. */
   failure?: MeridianError;
 }
@@ -48,8 +52,8 @@ export async function performAll(
   batch: BatchContext,
   operations: readonly SentOperation[],
   options: RequestOptions,
+  results = new Array<Result>(operations.length),
 ): Promise<readonly Result[]> {
-  const results = new Array<Result>(operations.length);
   await Promise.all(await inTimeSlices(beginAll(batch, operations, options, results)));
   return results;
 }
@@ -143,9 +147,7 @@ function plan(
   try {
     const key = checkKey(operation.key);
     const planned =
-      operation.op === 'get'
-        ? performGet(batch, key, options).then((result) => ({ at, result }))
-        : plannedWrite(batch, key, operation, at);
+      operation.op === 'get' ? performGet(batch, key, options, at) : plannedWrite(batch, key, operation, at);
     if (!(planned instanceof Promise)) return planned;
     return planned.catch((thrown: unknown) => ({ at, result: failed(batch.http, thrown, options) }));
   } catch (thrown) {
@@ -211,10 +213,9 @@ async function performRun(
  * Refuses to begin an operation too late. The client may have given up on the batch and written the key again, and a delayed
  * write would replace the newer value. @throws SHUTTING_DOWN, RATE_LIMITED
  */
-function checkTime({ http, beginsUntilMs }: BatchContext): void {
+function checkTime({ http, beginsUntilMs, beginsWithinMs: batchTimeoutMs }: BatchContext): void {
   if (http.isStopping) throw new MeridianError('SHUTTING_DOWN', 'This node is stopping. Nothing was done.');
   if (performance.now() <= beginsUntilMs) return;
-  const { batchTimeoutMs } = http.limits;
   throw new MeridianError(
     'RATE_LIMITED',
     `This operation could not begin within ${batchTimeoutMs} ms, because earlier operations of the batch took too long. Nothing was done. Send it again.`,
@@ -222,16 +223,21 @@ function checkTime({ http, beginsUntilMs }: BatchContext): void {
   );
 }
 
-async function performGet(batch: BatchContext, key: string, options: RequestOptions): Promise<Result> {
+function performGet(batch: BatchContext, key: string, options: RequestOptions, at: number): Ended | Promise<Ended> {
   const { http, service, namespace, reads } = batch;
-  const answer = await reads.get((hooks) => {
+  const ended = (answer: ReadAnswer | undefined): Ended | Promise<Ended> => {
+    if (!answer) return { at, result: noRoom(http, key, options) };
+    const { head, values } = answer;
+    if (values.length === 0) return { at, result: notFound(key, head, options) };
+    const unfinished = statusText(200);
+    writeEnvelope(unfinished, { key, context: head.context, version: head.version, values });
+    const withBody = (body: JsonWriter): Ended => ({ at, result: { body, seen: head, head, hasTag: true } });
+    const body = finishInTimeSlices(unfinished);
+    return body instanceof Promise ? body.then(withBody) : withBody(body);
+  };
+  const answer = reads.get(({ onDecompress, onSmallRead }) => {
     checkTime(batch);
-    return service.keyValues.get(namespace, key, { ...options, ...hooks });
+    return service.keyValues.get(namespace, key, { ...options, onDecompress, onSmallRead });
   });
-  if (!answer) return noRoom(http, key, options);
-  if (answer.values.length === 0) return notFound(key, answer.head, options);
-  const body = statusText(200);
-  const { context, version } = answer.head;
-  writeEnvelope(body, { key, context, version, values: answer.values });
-  return { body: await finishInTimeSlices(body), seen: answer.head };
+  return answer instanceof Promise ? answer.then(ended) : ended(answer);
 }

@@ -11,6 +11,9 @@ const READS_MIN = 8;
 const READS_MAX = 32;
 const QUOTES = 2;
 
+type Read = (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => ReadAnswer | Promise<ReadAnswer>;
+type Found = ReadAnswer | undefined;
+
 /**
  * Runs the reads of one batch, whose values share the space in the answer. When a value does not fit any more, no further
  * ones are read. The size of a value is unknown until it is read, so few reads run at first, and more after each small
@@ -18,7 +21,7 @@ const QUOTES = 2;
  */
 export class BatchReads {
   readonly #bytesMax: number;
-  readonly #admit: (bytes: number) => void;
+  #admit: (bytes: number) => void;
   /** Reads of the node's own store do not wait, so other requests need a turn between them. */
   readonly #queue = new WorkQueue();
   #bytes = 0;
@@ -36,12 +39,10 @@ export class BatchReads {
   }
 
   /** The result of `read`, or `undefined` if it does not fit into the answer of the batch. Then `read` may never be called. */
-  async get(
-    read: (hooks: Pick<RequestOptions, 'onDecompress' | 'onSmallRead'>) => ReadAnswer | Promise<ReadAnswer>,
-  ): Promise<ReadAnswer | undefined> {
-    while (this.#running >= this.#runningMax && !this.#isFull)
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  get(read: Read): Found | Promise<Found> {
     if (this.#isFull) return undefined;
+    if (this.#running >= this.#runningMax)
+      return new Promise<void>((resolve) => this.#waiting.push(resolve)).then(() => this.get(read));
     this.#running++;
     let isCounted = true;
     const leave = (): void => {
@@ -56,18 +57,38 @@ export class BatchReads {
       this.#heldBytes += bytes - heldBytes;
       heldBytes = bytes;
     };
-    try {
-      const answer = await this.#queue.call(() =>
-        this.#isFull ? undefined : read({ onDecompress: hold, onSmallRead: leave }),
-      );
-      if (!answer) return undefined;
-      hold(plainBytesOf(answer.values));
-      const bytes = await this.#queue.run(bytesInEnvelope(answer.values, this.#bytesMax - this.#bytes));
-      return this.#admits(bytes) ? answer : undefined;
-    } finally {
+    const end = (): void => {
       this.#heldBytes -= heldBytes;
       leave();
+    };
+    const measure = (answer: Found): Found | Promise<Found> => {
+      if (!answer) return undefined;
+      hold(plainBytesOf(answer.values));
+      const bytes = this.#queue.run(bytesInEnvelope(answer.values, this.#bytesMax - this.#bytes));
+      const admitted = (known: number): Found => (this.#admits(known) ? answer : undefined);
+      return bytes instanceof Promise ? bytes.then(admitted) : admitted(bytes);
+    };
+    // Reads of the node's own store need no promise, which would cost as much as the read.
+    let found: Found | Promise<Found>;
+    try {
+      const answer = this.#queue.call(() =>
+        this.#isFull ? undefined : read({ onDecompress: hold, onSmallRead: leave }),
+      );
+      found = answer instanceof Promise ? answer.then(measure) : measure(answer);
+    } catch (error) {
+      end();
+      throw error;
     }
+    if (found instanceof Promise) return found.finally(end);
+    end();
+    return found;
+  }
+
+  /** For a response that does not wait for all reads. No further one begins or takes memory. */
+  close(): void {
+    this.#isFull = true;
+    this.#admit = () => undefined;
+    this.#wake();
   }
 
   #admits(bytes: number): boolean {

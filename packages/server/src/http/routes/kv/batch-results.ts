@@ -4,7 +4,7 @@ import type { RequestOptions } from '../../../node/service/request.ts';
 import type { HttpContext } from '../../http-context.ts';
 import { binaryText, JsonWriter } from '../../json/writer.ts';
 import { batchAnswerBytesMax } from '../../limits.ts';
-import { versionText, writtenText } from '../../response/envelope.ts';
+import { keyNotFound, versionText, writtenText } from '../../response/envelope.ts';
 import { publicError, renderProblem } from '../../response/problem.ts';
 import { statusText } from './operations.ts';
 
@@ -12,6 +12,9 @@ import { statusText } from './operations.ts';
 export interface Result {
   readonly body: JsonWriter;
   readonly seen?: WithSession | undefined;
+  /** What the headers of a single request's response would be made of, and whether they would include `ETag`. */
+  readonly head?: AnswerHead;
+  readonly hasTag?: boolean;
 }
 
 export function resultOfWrite({ key, action }: KeyMutation, answer: WriteAnswer, options: RequestOptions): Result {
@@ -21,19 +24,18 @@ export function resultOfWrite({ key, action }: KeyMutation, answer: WriteAnswer,
   body.ascii(`"key":`);
   body.string(key);
   body.ascii(`,"context":"${answer.head.context}"${versionText(answer.head.version)}}`);
-  return { body, seen: answer.head };
+  return { body, seen: answer.head, head: answer.head, hasTag: true };
 }
 
 function written(key: string, answer: WriteAnswer): Result {
   const body = statusText(answer.existed ? 200 : 201);
   body.ascii(writtenText(key, answer));
-  return { body, seen: answer.head };
+  return { body, seen: answer.head, head: answer.head, hasTag: true };
 }
 
 /** Has the context of the deletion, which the next write needs to replace it. */
 export function notFound(key: string, head: AnswerHead, options: RequestOptions): Result {
-  const error = new MeridianError('KEY_NOT_FOUND', 'The key has no value here.', { key, context: head.context });
-  return { body: problemText(error, options.requestId), seen: head };
+  return { body: problemText(keyNotFound({ key, context: head.context }), options.requestId), seen: head, head };
 }
 
 /** Returns the old session token: the client has not seen this value. */
@@ -72,6 +74,21 @@ export function bodyOf(results: readonly Result[]): JsonWriter {
   results.forEach((result, index) => {
     if (index > 0) whole.ascii(',');
     whole.append(result.body);
+  });
+  whole.ascii(']}');
+  return whole;
+}
+
+/** For an automatic batch, whose results also say what the headers of single responses would. */
+export function bodyWithHeads(results: readonly Result[], ownRegion: string): JsonWriter {
+  const whole = new JsonWriter();
+  whole.ascii('{"results":[');
+  results.forEach(({ body, head, hasTag }, index) => {
+    const region = head?.receipt.region ?? ownRegion;
+    const members =
+      (head && hasTag ? `"etag":"${head.etag}",` : '') + (region === ownRegion ? '' : `"servedIn":"${region}",`);
+    whole.ascii(index > 0 ? `,{${members}` : `{${members}`);
+    whole.append(body, 1);
   });
   whole.ascii(']}');
   return whole;

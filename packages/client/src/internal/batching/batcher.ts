@@ -1,0 +1,186 @@
+// Sends the concurrent calls of a client as batches. docs/internals/client.md has the rules.
+
+import { BoundedMap } from '../../../../core/src/base/bounded-map.ts';
+import type { HttpAnswer, HttpRequest } from '../../connection.ts';
+import { MeridianUnreachableError } from '../../errors.ts';
+import { type Json, jsonArray, jsonObject } from '../../json-text.ts';
+import { keysPath, type Path, path } from '../../paths.ts';
+import { endingOfAnswer, endingOfError, endingOfStatus } from '../endings.ts';
+import { afterBatch, afterBatchedCall } from '../retry-policy.ts';
+import { atTurnEnd } from '../turn-end.ts';
+import { answersIn, type BatchedAnswer } from './results.ts';
+
+const CALLS_MAX = 100;
+/** Far below the body limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
+const BATCH_LENGTH_MAX = 128 * 1024;
+/** After a gateway or an older node has rejected a batch, calls go singly for this long. */
+const PAUSE_MS = 10_000;
+const NAMESPACES_MAX = 1_000;
+
+type BatchRequest = HttpRequest & { readonly path: Path; readonly body: Json };
+
+/** What the calls of one batch have in common. */
+interface Terms {
+  readonly namespace: string;
+  readonly timeoutMs: number;
+  readonly authorization: string | undefined;
+  /** The endpoint that holds the key, if that is not the preferred one. */
+  readonly holder: string | undefined;
+  /** Sends a batch within the session of its calls. */
+  readonly send: (request: BatchRequest, timeoutMs: number) => Promise<HttpAnswer>;
+}
+
+export interface Candidate extends Terms {
+  readonly isRead: boolean;
+  readonly keyPath: Path;
+  /** Only called if the call gets into a batch. */
+  readonly operation: () => Json;
+}
+
+/** The call has had no effect. Its caller sends it, so that traces see the caller's context. */
+interface Alone {
+  readonly leftMs: number;
+}
+
+export type Fate = HttpAnswer | Alone | { readonly error: unknown };
+
+interface Waiting {
+  readonly call: Candidate;
+  readonly resolve: (fate: Fate) => void;
+}
+
+export class Batcher {
+  /** The namespaces whose last response has offered batching. */
+  readonly #offered = new BoundedMap<string, true>(NAMESPACES_MAX);
+  #waiting: Waiting[] = [];
+  #hasWrites = false;
+  #pausedUntilMs: number | undefined;
+
+  takes(namespace: string): boolean {
+    if (this.#pausedUntilMs !== undefined && performance.now() < this.#pausedUntilMs) return false;
+    this.#pausedUntilMs = undefined;
+    return this.#offered.has(namespace);
+  }
+
+  /** For each response to a single call. */
+  onAnswer(namespace: string, { headers }: HttpAnswer): void {
+    if (headers.has('meridian-ticket')) this.#offered.delete(namespace);
+    else if (headers.has('meridian-batching') && !this.#offered.has(namespace)) this.#offered.set(namespace, true);
+  }
+
+  add(call: Candidate): Promise<Fate> {
+    if (this.#waiting.length === 0) atTurnEnd(this.#flush);
+    this.#hasWrites ||= !call.isRead;
+    return new Promise((resolve) => this.#waiting.push({ call, resolve }));
+  }
+
+  /** Keeps another request from overtaking the calls that wait, unless they and it only read. Returns whether it has to yield to them. */
+  flushBefore(isRead: boolean): boolean {
+    if (this.#waiting.length === 0 || (isRead && !this.#hasWrites)) return false;
+    this.#flush();
+    return true;
+  }
+
+  readonly #flush = (): void => {
+    const [waiting, hasWrites] = [this.#waiting, this.#hasWrites];
+    [this.#waiting, this.#hasWrites] = [[], false];
+    const contested = hasWrites && waiting.length > 1 ? contestedKeysOf(waiting) : undefined;
+    const groups: Waiting[][] = [];
+    for (const one of waiting) {
+      // Such calls leave in their order. In a batch, each would wait for the disk sync of the one before.
+      if (contested?.has(one.call.keyPath)) one.resolve({ leftMs: one.call.timeoutMs });
+      else {
+        const group = groups.findLast(([first]) => fitTogether((first as Waiting).call, one.call));
+        if (group && group.length < CALLS_MAX) group.push(one);
+        else groups.push([one]);
+      }
+    }
+    for (const group of groups) this.#sendGroup(group);
+  };
+
+  #sendGroup(group: readonly Waiting[]): void {
+    let [from, length] = [0, 0];
+    const texts = group.length > 1 ? group.map(({ call }) => call.operation()) : [];
+    for (const [at, text] of texts.entries()) {
+      length += text.length;
+      if (length <= BATCH_LENGTH_MAX) continue;
+      void this.#send(group.slice(from, at), texts.slice(from, at));
+      [from, length] = [at, text.length];
+    }
+    void this.#send(group.slice(from), texts.slice(from));
+  }
+
+  async #send(group: readonly Waiting[], texts: readonly Json[]): Promise<void> {
+    const { call, resolve } = group[0] as Waiting;
+    const { isRead, timeoutMs } = call;
+    if (group.length === 1) return resolve({ leftMs: timeoutMs });
+    const deadlineMs = performance.now() + timeoutMs;
+    const whole = await call.send(requestOf(call, texts), timeoutMs).catch((error: unknown) => ({ error }));
+    const leftMs = deadlineMs - performance.now();
+    const answers = 'status' in whole ? answersIn(whole, group.length) : undefined;
+    if (answers) {
+      for (const [at, answer] of answers.entries()) (group[at] as Waiting).resolve(fateOf(answer, isRead, leftMs));
+      return;
+    }
+    const ending = 'status' in whole ? endingOfAnswer(whole) : endingOfError(whole.error, 'plain');
+    const { goesAlone, pauses } = afterBatch(isRead, ending, leftMs);
+    if (pauses) this.#pausedUntilMs = performance.now() + PAUSE_MS;
+    for (const one of group) one.resolve(goesAlone ? { leftMs } : failureOf(whole));
+  }
+}
+
+function fitTogether(one: Candidate, other: Candidate): boolean {
+  return (
+    one.isRead === other.isRead &&
+    one.send === other.send &&
+    one.namespace === other.namespace &&
+    one.timeoutMs === other.timeoutMs &&
+    one.authorization === other.authorization &&
+    one.holder === other.holder
+  );
+}
+
+/** The keys that one call writes while another reads or writes them. */
+function contestedKeysOf(waiting: readonly Waiting[]): ReadonlySet<string> {
+  const isOnlyRead = new Map<string, boolean>();
+  const contested = new Set<string>();
+  for (const { call } of waiting) {
+    const before = isOnlyRead.get(call.keyPath);
+    if (before === undefined) isOnlyRead.set(call.keyPath, call.isRead);
+    else if (!before || !call.isRead) contested.add(call.keyPath);
+  }
+  return contested;
+}
+
+/** Nodes before 0.10.0 reject the member `automatic`. No gateway can drop it unnoticed, as it could a header. */
+function requestOf({ namespace, isRead, keyPath, authorization }: Candidate, texts: readonly Json[]): BatchRequest {
+  return {
+    method: 'POST',
+    path: path`${keysPath(namespace)}batch`,
+    headers: { 'content-type': 'application/json', authorization },
+    body: jsonObject({ automatic: 'true' as Json, operations: jsonArray(texts) }),
+    repeated: isRead ? 'none' : 'again',
+    routedLike: keyPath,
+  };
+}
+
+function fateOf(answer: BatchedAnswer, isRead: boolean, leftMs: number): Fate {
+  if (answer.status < 300) return answer;
+  const { status, code } = answer;
+  const step = afterBatchedCall(isRead, endingOfStatus(status, code), code, leftMs);
+  if (step === 'alone') return { leftMs };
+  return step === 'in-doubt' ? Object.assign(answer, { doubt: {} }) : answer;
+}
+
+/** A success without results has come from another server, and must not pass for the success of each call. */
+function failureOf(whole: HttpAnswer | { readonly error: unknown }): Fate {
+  if (!('status' in whole) || whole.status >= 300) return whole;
+  return { status: whole.status, headers: { get: () => null, has: () => false }, bytes: whole.bytes };
+}
+
+/** Each call gets an error of its own, whose stack shows its caller. */
+export function copyOf(error: unknown): unknown {
+  if (!(error instanceof MeridianUnreachableError)) return error;
+  const { endpoint, reason, isTimeout, wasSent, cause, message } = error;
+  return new MeridianUnreachableError(endpoint, reason, { isTimeout, wasSent, cause, message });
+}

@@ -1,0 +1,39 @@
+import type { HttpRequest } from '../../connection.ts';
+import { GUESS, type WithGuess } from '../../guess.ts';
+import { type Json, jsonJoined, jsonObject, jsonString } from '../../json-text.ts';
+import type { RequestOptions } from '../../options.ts';
+import { SKIPS_QUEUE, type WithSkipsQueue } from '../../slots.ts';
+import { TURN, type WithTurn } from '../../turn.ts';
+
+/** The call behind a request, if it is of a kind that can be batched. */
+export interface Operation {
+  readonly op: 'get' | 'put' | 'delete' | 'increment';
+  readonly key: string;
+}
+
+/** A larger value gains little from a batch, and would delay the other calls. */
+const BODY_LENGTH_MAX = 8 * 1024;
+/** An operation of a batch can say the same. Any other header or parameter keeps a call out. */
+const HEADERS: ReadonlySet<string> = new Set(['accept', 'content-type', 'meridian-context']);
+
+export function fitsInBatch(
+  { headers, query, body = '' }: HttpRequest,
+  options: RequestOptions & WithTurn & WithGuess & WithSkipsQueue,
+): boolean {
+  if (typeof body !== 'string' || body.length > BODY_LENGTH_MAX) return false;
+  if (options.signal || options[TURN] !== undefined || options[GUESS] || options[SKIPS_QUEUE]) return false;
+  for (const name in headers) if (headers[name] !== undefined && !HEADERS.has(name)) return false;
+  for (const name in query) if (query[name] !== undefined) return false;
+  return true;
+}
+
+/** The body of a single request has the same members as its operation. */
+export function operationOf({ op, key }: Operation, { headers, body }: HttpRequest): Json {
+  const context = headers?.['meridian-context'];
+  const head = jsonObject({
+    op: jsonString(op),
+    key: jsonString(key),
+    context: context === undefined ? undefined : jsonString(context),
+  });
+  return body === undefined ? head : jsonJoined(head, body as Json);
+}

@@ -1,0 +1,82 @@
+import type { HttpAnswer } from '../../connection.ts';
+import { digitsIn, parseExact } from '../../exact-json.ts';
+import { jsonText } from '../../json-text.ts';
+import { parseJson } from '../../parse-json.ts';
+import { TextEncoder } from '../../platform.ts';
+import { textOf } from '../utf8.ts';
+
+interface Result {
+  readonly status: number;
+  readonly etag?: string;
+  readonly servedIn?: string;
+  readonly context?: string;
+  readonly code?: string;
+}
+
+interface Batch {
+  readonly region: string | null;
+  /** The results with all digits of their numbers. */
+  readonly exact: () => readonly Result[];
+}
+
+/** The responses that the calls of an automatic batch would have got on their own. `undefined` if it is not a response to such a batch. */
+export function answersIn(whole: HttpAnswer, count: number): readonly BatchedAnswer[] | undefined {
+  const region = whole.headers.get('meridian-region');
+  const text = textOf(whole);
+  const results = whole.status === 200 && region !== null ? resultsIn(text) : undefined;
+  if (results?.length !== count) return undefined;
+  let exact: readonly Result[] | undefined;
+  const batch = { region, exact: () => (exact ??= (parseExact(text) as { results: Result[] }).results) };
+  const isRounded = digitsIn(text) !== undefined;
+  return results.map((result, at) => new BatchedAnswer(batch, at, result, isRounded));
+}
+
+function resultsIn(text: string): readonly Result[] | undefined {
+  try {
+    const { results } = parseJson(text) as { readonly results: readonly Result[] };
+    return results.every(({ status }) => typeof status === 'number') ? results : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export class BatchedAnswer implements HttpAnswer {
+  readonly status: number;
+  readonly json: unknown;
+  /** Of an error. */
+  readonly code: string | undefined;
+  readonly #batch: Batch;
+  readonly #at: number;
+  readonly #result: Result;
+
+  constructor(batch: Batch, at: number, result: Result, isRounded: boolean) {
+    this.status = result.status;
+    this.json = isRounded ? undefined : bodyOf(result);
+    this.code = result.code;
+    this.#batch = batch;
+    this.#at = at;
+    this.#result = result;
+  }
+
+  get headers(): HttpAnswer['headers'] {
+    return this;
+  }
+
+  get bytes(): Uint8Array {
+    return new TextEncoder().encode(jsonText(bodyOf(this.#batch.exact()[this.#at] as Result)));
+  }
+
+  get(name: string): string | null {
+    if (name === 'meridian-context') return this.#result.context ?? null;
+    if (name === 'etag') return this.#result.etag === undefined ? null : `"${this.#result.etag}"`;
+    return name === 'meridian-region' ? (this.#result.servedIn ?? this.#batch.region) : null;
+  }
+
+  has(name: string): boolean {
+    return this.get(name) !== null;
+  }
+}
+
+function bodyOf({ status: _status, etag: _etag, servedIn: _servedIn, ...body }: Result): object {
+  return body;
+}

@@ -1,0 +1,77 @@
+import type { Agent } from 'node:https';
+import type { SecureContext } from 'node:tls';
+import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
+import { IDLE_MS_MAX } from './transport/transport.ts';
+
+const CERTIFICATE = '-----BEGIN CERTIFICATE-----';
+
+export interface TlsOptions {
+  readonly ca?: string | readonly string[] | undefined;
+  readonly clientCertificate?: ClientCertificate | undefined;
+}
+
+export interface ClientCertificate {
+  /** The certificate, then those between it and a root. */
+  readonly certificate: string;
+  readonly key: string;
+}
+
+/** Clients with identical certificates get the same object, and so share their connections. */
+export interface Certificates {
+  readonly id: number;
+  readonly secureContext: SecureContext;
+  /** For the requests that go through `node:https`. */
+  agent(): Agent;
+}
+
+const known = new BoundedMap<string, Certificates>(256);
+let lastId = 0;
+
+/** @throws TypeError on platforms without `node:tls`, and if a certificate or key cannot be used */
+export function certificatesOf({ ca, clientCertificate }: TlsOptions): Certificates {
+  // Not an import, so that tools that pack this file for browsers do not look for the module.
+  const tls = globalThis.process?.getBuiltinModule?.('node:tls');
+  if (!tls)
+    throw new TypeError(
+      '`ca` and `clientCertificate` need Node 20.16 or newer. Browsers only trust the certificates that they know themselves, and ask their user which one to show.',
+    );
+  const roots = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
+  if (roots?.every((text) => String(text).includes(CERTIFICATE)) === false)
+    throw new TypeError('`ca` must be the text of a certificate in the PEM format, not the path of a file.');
+  const own = clientCertificate && [clientCertificate.certificate, clientCertificate.key];
+  const identity = JSON.stringify([roots?.map(String), own?.map(String)]);
+  const certificates = known.get(identity) ?? created(contextOf(tls, roots, clientCertificate));
+  known.set(identity, certificates);
+  return certificates;
+}
+
+function created(secureContext: SecureContext): Certificates {
+  let agent: Agent | undefined;
+  const options = { secureContext, keepAlive: true, timeout: IDLE_MS_MAX };
+  const newAgent = (): Agent => new (process.getBuiltinModule('node:https').Agent)(options);
+  return { id: ++lastId, secureContext, agent: () => (agent ??= newAgent()) };
+}
+
+function contextOf(
+  { createSecureContext }: typeof import('node:tls'),
+  roots: readonly string[] | undefined,
+  own: ClientCertificate | undefined,
+): SecureContext {
+  try {
+    return createSecureContext({ ...(roots && { ca: [...roots] }), ...(own && checked(own)) });
+  } catch (error) {
+    if (error instanceof TypeError) throw error;
+    const [option, problem] = own
+      ? ['clientCertificate', 'Its key may be of another certificate, or need a passphrase']
+      : ['ca', 'It may be damaged'];
+    throw new TypeError(`\`${option}\` cannot be used. ${problem}. (${(error as Error).message})`, { cause: error });
+  }
+}
+
+function checked({ certificate, key }: ClientCertificate): { readonly cert: string; readonly key: string } {
+  if (!String(certificate).includes(CERTIFICATE) || !String(key).includes('PRIVATE KEY-----'))
+    throw new TypeError(
+      '`clientCertificate` needs the texts of a certificate and its key in the PEM format, not paths.',
+    );
+  return { cert: certificate, key };
+}

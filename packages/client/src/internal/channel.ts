@@ -1,0 +1,59 @@
+import type { Sender } from '../connection.ts';
+import { Endpoints, senderTo } from '../endpoints.ts';
+import { withDoubtsNamed } from '../lost-answers.ts';
+import type { ClientOptions, ClusterOptions } from '../options.ts';
+import { withPatience } from '../patience.ts';
+import { withToken } from '../token.ts';
+import { Batcher } from './batching/batcher.ts';
+import { networkFor } from './transport/network.ts';
+import type { Network } from './transport/transport.ts';
+import { WriteIds } from './write-ids.ts';
+
+const TIMEOUT_MS_DEFAULT = 10_000;
+
+/** The way from a client to its nodes, without a session. The clients that `withSession` returns share it. */
+export class Channel {
+  readonly sender: Sender;
+  readonly timeoutMs: number;
+  readonly network: Network;
+  /** `undefined` if the options rule batching out. */
+  readonly batcher: Batcher | undefined;
+  readonly #endpoints: Sender;
+  readonly #batchesAlways: boolean;
+
+  /** @throws TypeError for a wrong option */
+  constructor(options: ClientOptions | ClusterOptions) {
+    const { endpoint, endpoints = [], timeoutMs, maxInFlight, autoBatch, ...rest }: Partial<ClusterOptions> = options;
+    this.timeoutMs = timeoutMs ?? TIMEOUT_MS_DEFAULT;
+    this.network = networkFor(rest);
+    this.#endpoints = senderTo(
+      endpoint === undefined ? endpoints : [endpoint, ...endpoints],
+      this.timeoutMs,
+      this.network,
+      checkedBound(maxInFlight),
+      rest.retryUnsent,
+    );
+    const patient = withPatience(withToken(withDoubtsNamed(this.#endpoints), rest.token), this.timeoutMs);
+    this.sender = new WriteIds(patient, this.timeoutMs);
+    // A receipt and the text for `parse` are those of one response.
+    const isSingle = autoBatch === false || maxInFlight === 1 || Boolean(rest.receipt) || rest.parse !== undefined;
+    this.batcher = isSingle ? undefined : new Batcher();
+    this.#batchesAlways = autoBatch === true;
+  }
+
+  /** Whoever has replaced `fetch` expects a request for each call, and edge runtimes drop the work of a request that has ended. */
+  batches(namespace: string): boolean {
+    return this.batcher?.takes(namespace) === true && (this.#batchesAlways || this.network.isDirect);
+  }
+
+  holderOf(keyPath: string): string | undefined {
+    return this.#endpoints instanceof Endpoints ? this.#endpoints.holderOf(keyPath) : undefined;
+  }
+}
+
+/** @throws TypeError */
+function checkedBound(maxInFlight: number | undefined): number | undefined {
+  if (maxInFlight === undefined || maxInFlight === Number.POSITIVE_INFINITY) return maxInFlight;
+  if (Number.isInteger(maxInFlight) && maxInFlight >= 1) return maxInFlight;
+  throw new TypeError('The option `maxInFlight` must be a whole number, 1 or more.');
+}

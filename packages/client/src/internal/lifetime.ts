@@ -1,0 +1,78 @@
+import { MeridianUnreachableError } from '../errors.ts';
+import { atTurnEnd } from './turn-end.ts';
+
+/** Counts the unfinished work of a client, so that `close` can wait for it. */
+export class Lifetime {
+  readonly #endpoint: () => string;
+  /** That of the client whose connections this one uses. */
+  readonly #parent: Lifetime | undefined;
+  readonly #watches = new Set<() => void>();
+  #running = 0;
+  /** The calls of several requests. They may go on after `close`. */
+  #longCalls = 0;
+  #isClosing = false;
+  #onIdle: (() => void) | undefined;
+  #closed: Promise<void> | undefined;
+
+  constructor(endpoint: () => string, parent?: Lifetime) {
+    this.#endpoint = endpoint;
+    this.#parent = parent;
+  }
+
+  /** For each request. Call `leave` when it has ended. @throws MeridianUnreachableError if the client is closed */
+  enter(isLongCall = false): void {
+    if (this.#isClosing && (isLongCall || this.#longCalls === 0)) throw this.#closedError();
+    this.#parent?.enter(isLongCall);
+    this.#running += 1;
+    if (isLongCall) this.#longCalls += 1;
+  }
+
+  leave(isLongCall = false): void {
+    this.#parent?.leave(isLongCall);
+    this.#running -= 1;
+    if (isLongCall) this.#longCalls -= 1;
+    if (this.#running === 0) this.#onIdle?.();
+  }
+
+  async during<Result>(call: () => Promise<Result>, isLongCall = true): Promise<Result> {
+    this.enter(isLongCall);
+    try {
+      return await call();
+    } finally {
+      this.leave(isLongCall);
+    }
+  }
+
+  /** Calls `end` when the client is closed. Returns the function that cancels this. @throws like `enter` */
+  whenClosing(end: () => void): () => void {
+    if (this.#isClosing) throw this.#closedError();
+    const cancelAtParent = this.#parent?.whenClosing(end);
+    this.#watches.add(end);
+    return () => {
+      cancelAtParent?.();
+      this.#watches.delete(end);
+    };
+  }
+
+  close(release: () => Promise<void>): Promise<void> {
+    this.#closed ??= this.#untilIdle().then(release);
+    return this.#closed;
+  }
+
+  async #untilIdle(): Promise<void> {
+    // A call that has just begun may not have reached its request yet.
+    await new Promise<void>(atTurnEnd);
+    this.#isClosing = true;
+    for (const end of this.#watches) end();
+    if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+  }
+
+  #closedError(): MeridianUnreachableError {
+    const message = 'The client is closed, so this call was not sent. Create a new client.';
+    return new MeridianUnreachableError(this.#endpoint(), 'the client is closed', {
+      isTimeout: false,
+      wasSent: false,
+      message,
+    });
+  }
+}

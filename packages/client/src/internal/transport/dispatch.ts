@@ -1,0 +1,138 @@
+import type { HttpAnswer } from '../../connection.ts';
+import { failureOf } from '../../fetch-failures.ts';
+import { readsZstd } from './fetch-transport.ts';
+import { type Exchange, NoResponse, type Outgoing } from './transport.ts';
+import type { Dispatcher } from './undici.ts';
+
+type Fields = Record<string, string | readonly string[] | undefined>;
+
+const DECODERS = { zstd: 'zstdDecompress', gzip: 'gunzip', br: 'brotliDecompress', deflate: 'inflate' } as const;
+/** A longer body is decompressed in another thread. */
+const SYNC_BYTES_MAX = 64 * 1024;
+
+let codings: string | undefined;
+
+/** Sends a request that is no stream through undici's `dispatch`. `prefix` is the path of the endpoint. */
+export function dispatch(dispatcher: Dispatcher, origin: string, prefix: string, request: Outgoing): Exchange {
+  const { method, target, headers, body = null } = request;
+  codings ??= readsZstd() ? 'zstd, gzip' : 'gzip';
+  headers['accept-encoding'] = codings;
+  // As `fetch` does. Some firewalls reject a request without it.
+  headers['user-agent'] = 'node';
+  const handler = new Handler(request.onHead);
+  dispatcher.dispatch({ origin, path: prefix + target, method, headers, body, idempotent: false }, handler);
+  return handler;
+}
+
+class ResponseHeaders {
+  readonly #fields: Fields;
+
+  constructor(fields: Fields) {
+    this.#fields = fields;
+  }
+
+  get(name: string): string | null {
+    const value = this.#fields[name];
+    return typeof value === 'object' ? value.join(', ') : (value ?? null);
+  }
+
+  has(name: string): boolean {
+    return this.#fields[name] !== undefined;
+  }
+}
+
+/** Has the handler interfaces of undici 6 and of later versions, which each use one of them. */
+class Handler implements Exchange {
+  readonly response: Promise<HttpAnswer>;
+  readonly #onHead: Outgoing['onHead'];
+  readonly #parts: Uint8Array[] = [];
+  #resolve: (answer: HttpAnswer) => void = () => {};
+  #reject: (failure: NoResponse) => void = () => {};
+  /** Set just before the request is written to a connection. */
+  #connection: { abort(reason: Error): void } | undefined;
+  #aborted: Error | undefined;
+  #status = 0;
+  #headers: ResponseHeaders | undefined;
+
+  constructor(onHead: Outgoing['onHead']) {
+    this.#onHead = onHead;
+    this.response = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+  }
+
+  abort(): void {
+    this.#aborted = new Error('The request was aborted.');
+    this.onError(this.#aborted);
+    this.#connection?.abort(this.#aborted);
+  }
+
+  onRequestStart(controller: { abort(reason: Error): void }): void {
+    if (this.#aborted) controller.abort(this.#aborted);
+    else this.#connection = controller;
+  }
+
+  onResponseStart(_controller: unknown, status: number, fields: Fields): void {
+    if (status < 200) return;
+    if (status > 599) this.onError(new RangeError(`${status} is not a status of HTTP`));
+    this.#status = status;
+    this.#headers = new ResponseHeaders(fields);
+    this.#onHead(Number(fields['content-length'] ?? 0));
+  }
+
+  onResponseData(_controller: unknown, part: Uint8Array): void {
+    this.#parts.push(part);
+  }
+
+  onResponseEnd(): void {
+    const [status, headers, parts] = [this.#status, this.#headers as ResponseHeaders, this.#parts];
+    const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
+    const coding = bytes.length > 0 ? headers.get('content-encoding')?.toLowerCase() : undefined;
+    if (coding === undefined || !Object.hasOwn(DECODERS, coding)) this.#resolve({ status, headers, bytes });
+    else
+      decoded(bytes, DECODERS[coding as keyof typeof DECODERS]).then(
+        (plain) => this.#resolve({ status, headers, bytes: plain }),
+        (error: unknown) => this.onError(error),
+      );
+  }
+
+  onResponseError(_controller: unknown, error: unknown): void {
+    this.onError(error);
+  }
+
+  onConnect(abort: (reason: Error) => void): void {
+    this.onRequestStart({ abort });
+  }
+
+  onHeaders(status: number, raw: readonly Buffer[]): boolean {
+    const fields: Record<string, string> = Object.create(null);
+    for (let at = 0; at < raw.length; at += 2) {
+      const name = (raw[at] as Buffer).toString('latin1').toLowerCase();
+      const value = (raw[at + 1] as Buffer).toString('latin1');
+      fields[name] = name in fields ? `${fields[name]}, ${value}` : value;
+    }
+    this.onResponseStart(undefined, status, fields);
+    return true;
+  }
+
+  onData(part: Uint8Array): boolean {
+    this.#parts.push(part);
+    return true;
+  }
+
+  onComplete(): void {
+    this.onResponseEnd();
+  }
+
+  onError(error: unknown): void {
+    this.#reject(new NoResponse(failureOf(error, this.#connection !== undefined), error));
+  }
+}
+
+async function decoded(bytes: Uint8Array, decoder: (typeof DECODERS)[keyof typeof DECODERS]): Promise<Uint8Array> {
+  const zlib = process.getBuiltinModule('node:zlib');
+  if (bytes.length <= SYNC_BYTES_MAX) return zlib[`${decoder}Sync`](bytes);
+  const decode = zlib[decoder] as (input: Uint8Array, done: (error: Error | null, plain: Buffer) => void) => void;
+  return new Promise((resolve, reject) => decode(bytes, (error, plain) => (error ? reject(error) : resolve(plain))));
+}

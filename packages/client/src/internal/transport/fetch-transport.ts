@@ -1,0 +1,64 @@
+import type { HttpAnswer } from '../../connection.ts';
+import { failureOf } from '../../fetch-failures.ts';
+import { uncachedRequests } from '../../runtimes.ts';
+import { recordConnectErrorsOfFetch } from '../connect-errors.ts';
+import { resendGuardFor } from '../resends.ts';
+import { type Exchange, NoResponse, type Outgoing, type Transport } from './transport.ts';
+
+/** The transport for every runtime. */
+export class FetchTransport implements Transport {
+  readonly #endpoint: string;
+  readonly #fetch: typeof fetch;
+  readonly #isGlobal: boolean;
+  readonly #uncached = uncachedRequests();
+
+  /** @param isGlobal whether `fetchFunction` is or calls the global `fetch`, and is not an application's option */
+  constructor(endpoint: string, fetchFunction: typeof fetch, isGlobal: boolean) {
+    this.#endpoint = endpoint;
+    // Browsers reject a call of `fetch` as a method of another object.
+    this.#fetch = (input, init) => fetchFunction(input, init);
+    this.#isGlobal = isGlobal;
+  }
+
+  send(request: Outgoing): Exchange {
+    const end = new AbortController();
+    return { response: this.#exchange(request, end.signal), abort: () => end.abort() };
+  }
+
+  async #exchange(request: Outgoing, signal: AbortSignal): Promise<HttpAnswer> {
+    const { method, target, body } = request;
+    const uncached = this.#uncached();
+    const guard = resendGuardFor(request, this.#isGlobal);
+    const stopRecording = this.#endpoint.startsWith('https:') ? recordConnectErrorsOfFetch() : undefined;
+    try {
+      const response = await this.#fetch(this.#endpoint + target, {
+        ...uncached.options,
+        method,
+        headers: { ...(this.#isGlobal && readsZstd() && ACCEPT_ZSTD), ...uncached.headers, ...request.headers },
+        signal,
+        redirect: 'manual',
+        ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
+        ...guard.options,
+      });
+      const { status, headers } = response;
+      request.onHead(Number(headers.get('content-length') ?? 0));
+      if (request.isStream && status === 200 && response.body)
+        return { status, headers, bytes: new Uint8Array(), stream: response.body };
+      return { status, headers, bytes: new Uint8Array(await response.arrayBuffer()) };
+    } catch (error) {
+      const failure = failureOf(error);
+      throw new NoResponse(guard.mayResend ? { ...failure, wasSent: true } : failure, error);
+    } finally {
+      stopRecording?.();
+    }
+  }
+}
+
+const ACCEPT_ZSTD = { 'accept-encoding': 'zstd, gzip' };
+
+/** Node's `fetch` reads zstd from undici 7.11 on, but does not always ask for it. Browsers ask for what they can read. */
+export function readsZstd(): boolean {
+  const { undici = '', zstd } = globalThis.process?.versions ?? {};
+  const [major = 0, minor = 0] = undici.split('.').map(Number);
+  return zstd !== undefined && (major > 7 || (major === 7 && minor >= 11));
+}

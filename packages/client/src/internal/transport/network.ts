@@ -1,0 +1,41 @@
+import { fetchOverTls } from '../../fetch-over-tls.ts';
+import type { ClientOptions } from '../../options.ts';
+import { platformFetch } from '../../platform.ts';
+import { certificatesOf } from '../certificates.ts';
+import { FetchTransport } from './fetch-transport.ts';
+import { type FetchChoice, nodeNetwork } from './node-network.ts';
+import type { Network } from './transport.ts';
+
+type Options = Pick<ClientOptions, 'fetch' | 'ca' | 'clientCertificate'>;
+
+/** @throws TypeError if a certificate cannot be used */
+export function networkFor(options: Options): Network {
+  const choice = choiceOf(options);
+  return nodeNetwork(choice) ?? fetchNetwork(choice.fetch, choice.isGlobal);
+}
+
+export function fetchNetwork(fetchFunction: typeof fetch, isGlobal = fetchFunction === globalThis.fetch): Network {
+  return {
+    transportTo: (endpoint) => new FetchTransport(endpoint, fetchFunction, isGlobal),
+    isDirect: false,
+    close: () => Promise.resolve(),
+  };
+}
+
+/** Looked up for each request, because frameworks and mocks replace it after the client was created. */
+const globalFetch: typeof fetch = (input, init) => platformFetch()(input, init);
+
+function choiceOf({ fetch: given, ca, clientCertificate }: Options): FetchChoice {
+  if (ca === undefined && clientCertificate === undefined)
+    return {
+      fetch: given ?? globalFetch,
+      isGlobal: given === undefined || given === globalThis.fetch,
+      isOption: given !== undefined,
+    };
+  if (given)
+    throw new TypeError(
+      `Pass either \`${ca === undefined ? 'clientCertificate' : 'ca'}\` or \`fetch\`: a \`fetch\` of your own chooses its certificates itself.`,
+    );
+  const tls = { ca, clientCertificate };
+  return { fetch: fetchOverTls(tls), isGlobal: false, isOption: false, certificates: certificatesOf(tls) };
+}

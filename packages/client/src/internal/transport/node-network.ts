@@ -1,0 +1,133 @@
+// The build for browsers and edge runtimes has `no-node-network.ts` in place of this file.
+
+import { BoundedMap } from '../../../../core/src/base/bounded-map.ts';
+import type { HttpAnswer } from '../../connection.ts';
+import { isInNextJs } from '../../runtimes.ts';
+import type { Certificates } from '../certificates.ts';
+import { SLOW_MS } from '../retry-policy.ts';
+import { dispatch } from './dispatch.ts';
+import { FetchTransport } from './fetch-transport.ts';
+import { Pool } from './pool.ts';
+import type { Exchange, Network, NoResponse, Outgoing, Transport } from './transport.ts';
+import {
+  type Dispatcher,
+  dispatcherForOtherVersion,
+  hasUndici,
+  isDispatcherUntouched,
+  isFetchUntouched,
+} from './undici.ts';
+
+/** How a client would send its requests in any other runtime. */
+export interface FetchChoice {
+  readonly fetch: typeof fetch;
+  /** Whether `fetch` is or calls the global function. */
+  readonly isGlobal: boolean;
+  /** Whether it is the application's option, which gets all requests. */
+  readonly isOption: boolean;
+  readonly certificates?: Certificates | undefined;
+}
+
+/** A pool that is dropped here stays with its clients. */
+const pools = new BoundedMap<string, Pool>(1_000);
+
+/** `undefined` outside Node. */
+export function nodeNetwork(choice: FetchChoice): Network | undefined {
+  return hasUndici() ? new NodeNetwork(choice) : undefined;
+}
+
+class NodeNetwork implements Network {
+  readonly #choice: FetchChoice;
+  readonly #transports: NodeTransport[] = [];
+
+  constructor(choice: FetchChoice) {
+    this.#choice = choice;
+  }
+
+  transportTo(endpoint: string): Transport {
+    const transport = new NodeTransport(endpoint, this.#choice);
+    this.#transports.push(transport);
+    return transport;
+  }
+
+  get isDirect(): boolean {
+    return this.#transports.every((transport) => transport.isDirect);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#transports.splice(0).map((transport) => transport.close()));
+  }
+}
+
+/** Chooses for each request between undici's `dispatch` and `fetch`, because frameworks and mocks replace `fetch` at any time. */
+class NodeTransport implements Transport {
+  readonly #origin: string;
+  readonly #prefix: string;
+  readonly #pool: Pool;
+  readonly #overFetch: Transport;
+  readonly #mayBeDirect: boolean;
+  readonly #hasCertificates: boolean;
+
+  constructor(endpoint: string, { fetch: send, isGlobal, isOption, certificates }: FetchChoice) {
+    const { origin, protocol } = new URL(endpoint);
+    const own = protocol === 'https:' ? certificates : undefined;
+    const name = `${own?.id ?? ''} ${origin}`;
+    this.#pool = pools.get(name) ?? new Pool(own?.secureContext);
+    pools.set(name, this.#pool);
+    this.#pool.users += 1;
+    this.#origin = origin;
+    this.#prefix = endpoint.slice(origin.length);
+    this.#hasCertificates = own !== undefined;
+    // A URL with credentials does not begin with its origin, and `fetch` rejects it.
+    this.#mayBeDirect = !isOption && endpoint.startsWith(origin);
+    this.#overFetch = new FetchTransport(endpoint, own ? send : this.#withPool(send), isGlobal);
+  }
+
+  get isDirect(): boolean {
+    if (!this.#mayBeDirect) return false;
+    return (this.#hasCertificates || (isFetchUntouched() && isDispatcherUntouched())) && this.#pool.open();
+  }
+
+  send(request: Outgoing): Exchange {
+    const pool = this.#pool;
+    const exchange =
+      !request.isStream && this.isDirect
+        ? dispatch(pool, this.#origin, this.#prefix, request)
+        : this.#overFetch.send(request);
+    const [{ mark }, sentAtMs] = [pool, performance.now()];
+    let isAborted = false;
+    const onResponse = (answer: HttpAnswer): HttpAnswer => {
+      pool.onResponse();
+      return answer;
+    };
+    const onFailure = (error: NoResponse): never => {
+      if (isAborted ? performance.now() - sentAtMs >= SLOW_MS : error.failure.wasSent) pool.onLost(mark);
+      throw error;
+    };
+    const abort = (): void => {
+      isAborted = true;
+      exchange.abort();
+    };
+    return { response: exchange.response.then(onResponse, onFailure), abort };
+  }
+
+  /**
+   * Offers the pool to `fetch`, for its HTTP version and its bound on idle time. The option is not enumerable, so it cannot override the
+   * dispatcher of a wrapper that copies the options. Next.js copies them, and has no dispatcher.
+   */
+  #withPool(send: typeof fetch): typeof fetch {
+    const pool = this.#pool;
+    const offered: Dispatcher = {
+      dispatch: (options, handler) => {
+        pool.open();
+        return (dispatcherForOtherVersion(handler) ?? pool).dispatch(options, handler);
+      },
+    };
+    const option = { get: () => (isDispatcherUntouched() ? offered : undefined), enumerable: isInNextJs() };
+    return (input, init) => send(input, Object.defineProperty(init ?? {}, 'dispatcher', option));
+  }
+
+  async close(): Promise<void> {
+    this.#pool.users -= 1;
+    if (this.#pool.users === 0) await this.#pool.close();
+  }
+}

@@ -1,0 +1,23 @@
+/** A fake timer would stop the client until the test advances the clock. */
+function realSetImmediate(): typeof setImmediate | undefined {
+  const candidate = globalThis.setImmediate as typeof setImmediate | undefined;
+  if (checked?.candidate !== candidate)
+    checked = { candidate, isReal: candidate !== undefined && String(candidate).includes('new Immediate(') };
+  return checked?.isReal ? candidate : undefined;
+}
+
+let checked: { readonly candidate: unknown; readonly isReal: boolean } | undefined;
+
+/** Enough for the calls that one response has resumed to issue their next calls. */
+const MICROTASKS = 16;
+
+/** Calls `then` at the end of this turn of the event loop. Under fake timers and outside Node, it only lets some promises settle. */
+export function atTurnEnd(then: () => void): void {
+  const defer = realSetImmediate();
+  if (defer) defer(then);
+  else afterMicrotasks(MICROTASKS, then);
+}
+
+function afterMicrotasks(count: number, then: () => void): void {
+  void Promise.resolve().then(count > 1 ? () => afterMicrotasks(count - 1, then) : then);
+}

@@ -1,0 +1,45 @@
+// A batch that the client has made of separate calls. Each result must tell what the response to its call would have.
+
+import { invalidBody } from '@meridian/core/base/errors';
+import type { Namespace } from '@meridian/core/cluster/placement/namespace';
+import type { RequestOptions } from '../../../node/service/request.ts';
+import { type BatchContext, performAll } from './batch-operations.ts';
+import type { Result } from './batch-results.ts';
+import { type SentOperation, statusText } from './operations.ts';
+
+/** Reads are given up once others of their batch have ended, and then none has for this long. */
+const STALLED_MS = 50;
+
+/** The client's strong calls need their own ids and retries. @throws INVALID_BODY */
+export function checkAutomatic({ mode }: Namespace): void {
+  if (mode === 'strong') throw invalidBody('"automatic" needs an eventual namespace. Nothing was done.');
+}
+
+/** Like `performAll`, but a read of a slow key does not hold back the others. It gets the status 408, and the client repeats it. */
+export async function performReads(
+  batch: BatchContext,
+  operations: readonly SentOperation[],
+  options: RequestOptions,
+): Promise<readonly Result[]> {
+  const results = new Array<Result>(operations.length);
+  const stalled = Promise.withResolvers<void>();
+  let endedBefore = 0;
+  const timer = setInterval(() => {
+    const ended = results.filter(Boolean).length;
+    if (ended > 0 && ended === endedBefore) stalled.resolve();
+    endedBefore = ended;
+  }, STALLED_MS);
+  await Promise.race([performAll(batch, operations, options, results), stalled.promise]).finally(() =>
+    clearInterval(timer),
+  );
+  batch.reads.close();
+  return operations.map(({ key }, at) => results[at] ?? unfinished(key));
+}
+
+function unfinished(key: string): Result {
+  const body = statusText(408);
+  body.ascii('"key":');
+  body.string(key);
+  body.ascii('}');
+  return { body };
+}
