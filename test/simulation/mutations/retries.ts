@@ -10,7 +10,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'return undefined;',
       },
     ],
-    foundBy: seeds('duplicates+crashes+two-stores+plain'),
+    foundBy: seeds('client+crashes+two-stores+plain'),
   },
   'rejected-retry-is-not-stored': {
     rule: 'rule 2 of retries: no copy is applied after a retry was rejected',
@@ -43,7 +43,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'false',
       },
     ],
-    foundBy: seeds('duplicates+crashes+two-stores+plain'),
+    foundBy: seeds('client+crashes+two-stores+plain'),
   },
   'forwarded-write-loses-its-id': {
     rule: 'a forwarded write keeps its id',
@@ -54,7 +54,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'if (true) return',
       },
     ],
-    foundBy: seeds('duplicates+crashes+two-stores+plain'),
+    foundBy: seeds('client+crashes+two-stores+plain'),
   },
   'transaction-drops-client-writes': {
     rule: 'a transaction keeps the results that its keys store',
@@ -65,7 +65,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'markers }',
       },
     ],
-    foundBy: seeds('duplicates+crashes+two-stores+plain'),
+    foundBy: seeds('client+crashes+two-stores+plain'),
   },
   'node-applies-duplicate-again': {
     rule: 'a node recognizes a duplicate in an eventual namespace',
@@ -76,7 +76,7 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '',
       },
     ],
-    foundBy: seeds('duplicates+crashes+two-stores+plain'),
+    foundBy: seeds('client+crashes+two-stores+plain'),
   },
   'tombstone-goes-before-its-results': {
     rule: 'rule 4 of retries: a tombstone stays while a copy can be applied',

@@ -1,3 +1,5 @@
+// Not the global one, which a run with the real client replaces.
+import { setImmediate } from 'node:timers';
 import type { CancelTimer, Clock } from '@meridian/server/ports/clock';
 
 interface Event {
@@ -117,6 +119,7 @@ export class ProcessClock implements Clock {
   /** The packets that have not come since the machine fell asleep, in order. */
   #latePackets: (() => void)[] | undefined;
   #isDead = false;
+  readonly #onKill = new Set<() => void>();
   /** What arrived while the process was paused, in order. */
   #held: (() => void)[] | undefined;
 
@@ -201,8 +204,15 @@ export class ProcessClock implements Clock {
     this.#latePackets = undefined;
   }
 
+  /** Calls `listener` when the process ends, unless the returned function is called before. */
+  whenKilled(listener: () => void): () => void {
+    this.#onKill.add(listener);
+    return () => this.#onKill.delete(listener);
+  }
+
   kill(): void {
     this.#isDead = true;
     this.#held = undefined;
+    for (const listener of this.#onKill) listener();
   }
 }

@@ -32,6 +32,8 @@ export interface Run {
 export interface Workload {
   /** The runner creates them. No other workload writes there, so each can judge its keys alone. */
   readonly namespaces: readonly SimulatedNamespace[];
+  /** Calls `play`, in which virtual time runs from start to end. Before and after, it may use real I/O and change globals. */
+  surround?(play: () => Promise<void>): Promise<void>;
   /** Runs before the first fault. */
   prepare?(): Promise<void>;
   /** Sends requests until `Run.isOver`. */

@@ -8,7 +8,8 @@ const plans = (...names: readonly string[]) =>
 
 describe('the plan of a run', () => {
   it('has each part in some seed, and never two that exclude each other', () => {
-    const drawn = [...plans(), ...plans('large-cluster', 'outages'), ...plans('promotions'), ...plans('lost-rows')];
+    const kinds = [[], ['large-cluster', 'outages'], ['promotions'], ['lost-rows'], ['client-availability']];
+    const drawn = kinds.flatMap((names) => plans(...names));
     expect(new Set(drawn.flat())).toEqual(new Set(Object.keys(PARTS)));
     expect(drawn.flatMap((plan) => refusalOf(plan) ?? [])).toEqual([]);
   });
@@ -21,7 +22,7 @@ describe('the plan of a run', () => {
 
   it('has a large cluster only by name, and then draws from all workloads', () => {
     expect(plans().flat()).not.toContain('large-cluster');
-    expect(plans('large-cluster', 'outages').flat()).toEqual(expect.arrayContaining(['bounded-reads', 'duplicates']));
+    expect(plans('large-cluster', 'outages').flat()).toEqual(expect.arrayContaining(['bounded-reads', 'client']));
   });
 
   it('is refused with the reason', () => {

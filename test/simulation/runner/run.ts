@@ -95,12 +95,20 @@ class Runner implements Run {
 
   async play(): Promise<RunResult> {
     setMemoLimits(memoLimitsWith(this.has));
-    let isDone = false;
-    this.#script().then(() => (isDone = true), this.fail);
-    await this.#time.run(() => isDone || this.#error !== undefined).catch(this.fail);
+    const surrounded = this.workloads.reduce(
+      (play, workload) => () => workload.surround?.(play) ?? play(),
+      () => this.#runTime(),
+    );
+    await surrounded().catch(this.fail);
     for (const workload of this.workloads)
       if (this.#error === undefined) await workload.afterwards?.().catch(this.fail);
     return this.#result();
+  }
+
+  #runTime(): Promise<void> {
+    let isDone = false;
+    this.#script().then(() => (isDone = true), this.fail);
+    return this.#time.run(() => isDone || this.#error !== undefined);
   }
 
   async #script(): Promise<void> {

@@ -24,6 +24,8 @@ const KINDS = [
   'large-cluster+outages',
   'promotions',
   'lost-rows',
+  'client',
+  'client-availability',
 ];
 /** These find a fault that one seed in a hundred has, with a probability of 95%. */
 const USUAL_SEEDS = 300;

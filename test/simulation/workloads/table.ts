@@ -2,7 +2,8 @@ import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Spec, Workload } from '../runner/parts.ts';
 import { BoundedReadWorkload } from './bounded-reads.ts';
 import { BurstWorkload } from './bursts.ts';
-import { DuplicateWorkload } from './duplicates.ts';
+import { ClientAvailabilityWorkload } from './client/availability.ts';
+import { ClientWorkload } from './client/workload.ts';
 import { KeyValueWorkload } from './key-values/workload.ts';
 import { LargeValueWorkload } from './large-values.ts';
 import { LostRowsWorkload } from './lost-rows.ts';
@@ -100,14 +101,24 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     // A store that has lost its disk, or is left out, vouches for nothing that it had.
     excludes: ['lost-disks', 'retirements'],
   },
-  duplicates: {
-    about: 'writes that are duplicated, delayed and retried at other nodes',
-    create: (run, random) => new DuplicateWorkload(run, random),
+  client: {
+    about: 'the real client and HTTP server, with requests that are lost, delayed and repeated',
+    create: (run, random) => new ClientWorkload(run, random),
     share: 0.2,
     round: 3,
     faultsMs: 16_000,
     restMs: 3_000,
     needs: ['wide-windows'],
+  },
+  'client-availability': {
+    about: 'the real client must get each result: without faults, when a connection breaks, and when a node is lost',
+    create: (run, random) => new ClientAvailabilityWorkload(run, random),
+    share: 0,
+    faultsMs: 4_000,
+    needs: ['wide-windows'],
+    onlyWith: [],
+    // A majority must be left without any one node.
+    excludes: ['two-regions'],
   },
   bursts: {
     about: 'bursts of MULTI, scripts and updates on one strong key, which share commits',

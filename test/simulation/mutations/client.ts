@@ -1,0 +1,41 @@
+import { type Mutation, scenario, seeds } from './mutation.ts';
+
+const inPolicy = (find: string, replacement: string): Mutation['edits'] => [
+  { file: 'packages/client/src/internal/retry-policy.ts', find, replacement },
+];
+
+const BY_RESULTS = seeds('client+crashes+two-stores+plain');
+const BY_AVAILABILITY = seeds('client-availability+plain');
+
+export const CLIENT_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'client-resends-write-without-ticket': {
+    rule: 'a write without a ticket goes to no other node while it may be applied',
+    edits: inPolicy("isInDoubt && (call.kind === 'identified' || call.kind === 'plain')", 'false'),
+    foundBy: BY_RESULTS,
+  },
+  'client-trusts-bad-gateway': {
+    rule: 'a proxy may have forwarded the request for which it reports an error',
+    edits: inPolicy("ending === 'gateway' || ending === 'unknown';", "ending === 'unknown';"),
+    foundBy: BY_RESULTS,
+  },
+  'client-omits-retry-flag': {
+    rule: 'rule 2 of retries: a copy is marked as a retry, so that its result is stored',
+    edits: inPolicy('isRetry: isInDoubt', 'isRetry: false'),
+    foundBy: BY_AVAILABILITY,
+  },
+  'client-looks-up-no-result': {
+    rule: 'after a broken connection, the client asks the node for the result',
+    edits: inPolicy('lookup(call, attempts, last) ?? idle', 'idle'),
+    foundBy: BY_AVAILABILITY,
+  },
+  'client-waits-for-frozen-node': {
+    rule: 'a read or retryable write without a response goes to the next node',
+    edits: inPolicy('waitsSinceMs === undefined || !sendsCopies(call)', 'true'),
+    foundBy: BY_AVAILABILITY,
+  },
+  'client-copies-to-busy-key': {
+    rule: 'a node that completes other writes of the key is only busy',
+    edits: inPolicy('if (servedAtMs === undefined) return dueMs;', 'return dueMs;'),
+    foundBy: scenario('client-rush', 'eachBuyerOfARushGetsAResult'),
+  },
+};
