@@ -16,7 +16,8 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
     send: async (request) => {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let answer = await sender.send(request);
-      while (answer.status === 429) {
+      // A rate limit admits a batch only as a whole, so the calls of an automatic one wait singly.
+      while (answer.status === 429 && request.routedLike === undefined) {
         const waitMs = pauseAfterRateLimitMs(waitOf(answer), deadlineMs - performance.now(), Math.random());
         if (waitMs === undefined) break;
         await pause(waitMs, request.signal);

@@ -1,0 +1,3 @@
+// @module-tag release/models
+
+import './automatic-batching.property.test.ts';

@@ -1,0 +1,235 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { MeridianClient } from '@meridian/client';
+import { parseExact } from '@meridian/client/exact-json';
+import { ServedNode } from '@meridian/server/cli/served-node.testing';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { batchingClient, isAutomatic, sizesOf } from './automatic-batching.testing.ts';
+
+const node = ServedNode.forEachTest();
+const keys = (count: number) => Array.from({ length: count }, (_, at) => `k${at}`);
+const sizes = () => sizesOf(node).toSorted((one, other) => other - one);
+const values = (client: MeridianClient, count: number) =>
+  Promise.all(keys(count).map(async (key) => (await client.get(key))?.value));
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.useRealTimers();
+});
+
+describe('the calls of one turn', () => {
+  it('go in batches of at most 100, reads apart from writes, and a lone call as it is', async () => {
+    const client = await batchingClient(node);
+    await Promise.all([...keys(130).map((key) => client.put(key, key)), client.get('a'), client.get('b')]);
+    await client.get('k1');
+    expect(sizes()).toEqual([100, 30, 2, 1]);
+    expect(await values(client, 130)).toEqual(keys(130));
+  });
+
+  it('share a batch although they come from different callbacks', async () => {
+    const client = await batchingClient(node);
+    await Promise.all(keys(3).map((key) => new Promise((resolve) => setImmediate(() => resolve(client.get(key))))));
+    expect(sizes()).toEqual([3]);
+  });
+
+  it('are sent although timers are fake', async () => {
+    // The node in this process needs the real ones.
+    const endingFakes: typeof fetch = (url, init) => {
+      vi.useRealTimers();
+      return fetch(url, init);
+    };
+    const client = await batchingClient(node, { autoBatch: true, fetch: endingFakes });
+    vi.useFakeTimers({ toFake: ['setImmediate', 'queueMicrotask', 'setTimeout'] });
+    const reads = values(client, 3);
+    expect([await reads, sizes()]).toEqual([Array(3).fill(undefined), [3]]);
+  });
+
+  it('never make a batch that exceeds the body limit of a proxy', async () => {
+    const client = await batchingClient(node);
+    await Promise.all(keys(40).map((key) => client.put(key, '日'.repeat(8_000))));
+    expect(Math.max(...node.requests.map(({ body }) => Buffer.byteLength(body)))).toBeLessThan(400_000);
+    expect(sizes()).toEqual([16, 16, 8]);
+  });
+
+  it.each<[string, object]>([
+    ['autoBatch: false', { autoBatch: false }],
+    ['maxInFlight: 1', { maxInFlight: 1 }],
+    ['a receipt', { receipt: true }],
+    ['parse', { parse: parseExact }],
+    ["an application's fetch", { fetch: (url: string, init: RequestInit) => fetch(url, init) }],
+    ['the level session', { consistency: 'session' }],
+    ['a strong namespace', { namespace: 'exact' }],
+  ])('go singly with %s', async (_what, options) => {
+    await node.putNamespace('exact', { mode: 'strong' });
+    await values(await batchingClient(node, options), 2);
+    expect(sizes()).toEqual([1, 1]);
+  });
+
+  it.each<[string, (client: MeridianClient, key: string) => Promise<unknown>]>([
+    ['a signal', (client, key) => client.get(key, { signal: new AbortController().signal })],
+    ['a bound on staleness', (client, key) => client.get(key, { maxStalenessMs: 60_000 })],
+    ['a condition', (client, key) => client.put(key, 1, { ifNoneMatch: '*' })],
+    ['an idempotency key', (client, key) => client.increment(key, 1, { idempotencyKey: key })],
+    ['overlap', (client, key) => client.put(key, 1, { overlap: 'refuse', context: '' })],
+    ['large values', (client, key) => client.put(key, 'x'.repeat(9_000))],
+    ['different timeouts', (client, key) => client.get(key, { timeoutMs: key === 'k0' ? 5_000 : 6_000 })],
+    ['different sessions', (client, key) => client.withSession().get(key)],
+    ['one key', (client) => client.increment('hot')],
+  ])('go singly if they have %s', async (_what, call) => {
+    const client = await batchingClient(node);
+    await Promise.allSettled(keys(2).map((key) => call(client, key)));
+    expect(sizes()).toEqual([1, 1]);
+  });
+
+  it('are never sent with the token of another caller', async () => {
+    const user = new AsyncLocalStorage<string>();
+    const client = await batchingClient(node, { token: () => user.getStore() ?? 'nobody' });
+    await Promise.all(['ada', 'bob', 'ada'].map((name) => user.run(name, () => client.get(name))));
+    const sent = node.requests.map(({ headers, body, path }) => [
+      headers.authorization,
+      /ada|bob/.exec(body + path)?.[0],
+    ]);
+    expect([sent.toSorted(), sizes()]).toEqual([['ada', 'bob'].map((name) => [`Bearer ${name}`, name]), [2, 1]]);
+  });
+
+  it('leave in their order if one writes a key that another uses', async () => {
+    const sent: string[] = [];
+    const recording: typeof fetch = (url, init) => {
+      sent.push(`${init?.method} ${new URL(url as string).pathname} ${init?.body ?? ''}`.trim().slice(0, 28));
+      return fetch(url, init);
+    };
+    const client = await batchingClient(node, { autoBatch: true, fetch: recording });
+    sent.length = 0;
+    await Promise.all([
+      client.put('a', 1),
+      client.get('a'),
+      client.put('a', 2),
+      client.put('b', 3),
+      client.getRaw('b'),
+    ]);
+    expect(sent).toEqual([
+      'POST /kv/a {"value":1}',
+      'GET /kv/a',
+      'POST /kv/a {"value":2}',
+      'POST /kv/b {"value":3}',
+      'GET /kv/b',
+    ]);
+  });
+});
+
+describe('each call of a batch', () => {
+  it('has its own result or error, also after another has thrown', async () => {
+    const client = await batchingClient(node);
+    await node.put('text', '"words"');
+    const ends = await Promise.allSettled([
+      client.increment('k0', 5),
+      client.put('k1', Number.NaN),
+      client.increment('text'),
+      client.increment('k2', 2n ** 70n),
+      client.delete('k3'),
+    ]);
+    expect(ends.map((end) => (end.status === 'fulfilled' ? end.value : end.reason.code))).toMatchObject([
+      5,
+      'INVALID_BODY',
+      'WRONG_TYPE',
+      2n ** 70n,
+      { existed: false },
+    ]);
+    expect(sizes()).toEqual([4]);
+  });
+
+  it('keeps the digits of a large integer for its next write', async () => {
+    vi.spyOn(console, 'warn').mockImplementation(() => undefined);
+    const client = await batchingClient(node);
+    await node.put('k0', '{"id":12345678901234567891}');
+    const [read] = await values(client, 2);
+    await client.put('k0', read);
+    expect([sizes(), (await node.values()).get('k0')?.bytes.toString()]).toEqual([
+      [2, 1],
+      '{"id":12345678901234567891}',
+    ]);
+  });
+
+  it('is repeated alone if its value does not fit into the response', async () => {
+    const client = await batchingClient(node);
+    await node.put('k1', '"large"');
+    const results = [
+      { status: 404, code: 'KEY_NOT_FOUND' },
+      { status: 413, code: 'VALUE_TOO_LARGE' },
+    ];
+    node.intercept = (_method, _url, body) => (isAutomatic(body) ? { status: 200, body: { results } } : undefined);
+    expect([await values(client, 2), sizes()]).toEqual([
+      [undefined, 'large'],
+      [2, 1],
+    ]);
+  });
+
+  it('does not wait for a slow key', async () => {
+    const client = await batchingClient(node);
+    const { keyValues } = node.simulated.service;
+    const get = keyValues.get.bind(keyValues);
+    const slow = Promise.withResolvers<void>();
+    keyValues.get = (...given) => (given[1] === 'slow' ? slow.promise.then(() => get(...given)) : get(...given));
+    await node.put('slow', '1');
+    const [late, ...others] = ['slow', 'a', 'b'].map((key) => client.get(key));
+    await Promise.all(others);
+    slow.resolve();
+    expect([(await late)?.value, sizes()]).toEqual([1, [3, 1]]);
+  });
+
+  it('does not begin after its deadline', async () => {
+    const client = await batchingClient(node);
+    const { namespaces } = node.simulated.service;
+    const find = namespaces.find.bind(namespaces);
+    namespaces.find = async (...given) => {
+      await new Promise((resolve) => setTimeout(resolve, 40));
+      return find(...given);
+    };
+    const ends = await Promise.allSettled(keys(2).map((key) => client.put(key, 1, { timeoutMs: 20 })));
+    expect([ends, (await node.values()).size]).toMatchObject([Array(2).fill({ reason: { code: 'RATE_LIMITED' } }), 0]);
+  });
+
+  it('goes on after its namespace has become a strong one', async () => {
+    await node.putNamespace('shop');
+    const client = await batchingClient(node, { namespace: 'shop' });
+    await client.dropNamespace('shop');
+    await node.putNamespace('shop', { mode: 'strong' });
+    node.requests.length = 0;
+    const written = await Promise.all(keys(2).map((key) => client.put(key, 1)));
+    expect([written.map(({ head }) => head.version !== undefined), sizes()]).toEqual([
+      [true, true],
+      [2, 1, 1],
+    ]);
+  });
+});
+
+describe('a batch that a gateway or an older node', () => {
+  const increments = (client: MeridianClient) => Promise.allSettled(keys(2).map((key) => client.increment(key)));
+
+  it.each([400, 403, 413, 429])(
+    'rejects with %i is sent singly, and so are all calls for ten seconds',
+    async (status) => {
+      const client = await batchingClient(node);
+      node.intercept = (_method, _url, body) => (isAutomatic(body) ? { status } : undefined);
+      await increments(client);
+      expect([await increments(client), sizes()]).toMatchObject([
+        [{ value: 2 }, { value: 2 }],
+        [2, 1, 1, 1, 1],
+      ]);
+      node.intercept = () => undefined;
+      const now = performance.now.bind(performance);
+      vi.spyOn(performance, 'now').mockImplementation(() => now() + 10_000);
+      await increments(client);
+      expect(sizesOf(node).at(-1)).toBe(2);
+    },
+  );
+
+  it.each([
+    [{ status: 502 }, { retry: 'check' }],
+    [{ status: 200, raw: Buffer.from('Welcome') }, { code: 'NOT_MERIDIAN' }],
+  ])('responds to with %j is not repeated, unless it only reads', async (reply, reason) => {
+    const [writer, reader] = [await batchingClient(node), await batchingClient(node)];
+    node.intercept = (_method, _url, body) => (isAutomatic(body) ? reply : undefined);
+    expect(await increments(writer)).toMatchObject([{ reason }, { reason }]);
+    expect([sizes().includes(1), await values(reader, 2)]).toEqual([false, [undefined, undefined]]);
+  });
+});
