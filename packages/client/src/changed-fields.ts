@@ -2,8 +2,8 @@
 
 import { hasFields } from './edits.ts';
 import { type Digits, parseExact } from './exact-json.ts';
+import { plainCopy } from './internal/plain-copy.ts';
 import { jsonText } from './json-text.ts';
-import { parseJson } from './parse-json.ts';
 import { randomHex } from './runtimes.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -12,10 +12,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 export function storedFields(value: unknown, digits: Digits | undefined): Fields | undefined {
   if (!hasFields(value)) return undefined;
   try {
-    const text = jsonText(value, digits, true);
-    // `parseExact` is several times slower, and only differs if the text has a number that JavaScript would write differently.
-    const plain = parseJson(text);
-    const stored = JSON.stringify(plain) === text ? plain : parseExact(text);
+    const stored = plainCopy(value) ?? parseExact(jsonText(value, digits, true));
     return hasFields(stored) ? stored : undefined;
   } catch {
     // A whole write of it says what JSON cannot hold.

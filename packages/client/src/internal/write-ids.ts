@@ -10,6 +10,8 @@ import { afterRejectedId } from './retry-policy.ts';
 import { stopwatch, Tickets } from './tickets.ts';
 
 const NONCES = 2 ** 28;
+/** Filled for each write. A supply of random numbers would be part of a memory snapshot. */
+const RANDOM = new Uint32Array(1);
 /** Further retryable writes of a key wait in the client. A key stores 512 results, and applies only 64 writes per round trip. */
 const LANES_MAX = 256;
 const KEY_PATH = /^((?:\/namespaces\/[^/]+)?\/kv\/)[^/]+$/;
@@ -128,7 +130,7 @@ export class WriteIds implements Sender {
   #draw(lane: number, ticket: WriteId['ticket']): WriteId {
     this.#client ??= randomHex(8);
     // A memory snapshot can include the state of the random generator, so the clock takes part.
-    const nonce = Math.floor(Number.parseInt(randomHex(4), 16) + performance.now() * 1_000) % NONCES;
+    const nonce = Math.floor((crypto.getRandomValues(RANDOM)[0] as number) + performance.now() * 1_000) % NONCES;
     return { client: this.#client, lane, sequence: ++this.#sequence, nonce, ticket, isRetry: false };
   }
 }

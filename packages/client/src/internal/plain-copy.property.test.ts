@@ -1,0 +1,26 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { plainCopy } from './plain-copy.ts';
+
+const ANY = fc.anything({ withBigInt: true, withDate: true, withBoxedValues: true, withMap: true, withSparseArray: true });
+
+it('copies a value only if JSON would give the same', () => {
+  let copied = 0;
+  fc.assert(
+    fc.property(fc.oneof(ANY, fc.jsonValue(), fc.constant(JSON.parse('{"__proto__":{"a":-0}}'))), (value) => {
+      const copy = plainCopy([value, -0]);
+      if (copy === undefined) return;
+      copied += 1;
+      expect(copy).toStrictEqual(JSON.parse(JSON.stringify([value, -0])));
+    }),
+    { numRuns: 300 },
+  );
+  expect(copied).toBeGreaterThan(30);
+});
+
+it('shares nothing with the value, and leaves a circular one alone', () => {
+  const value = { items: [{ count: 1 }] };
+  const copy = plainCopy(value);
+  value.items[0]!.count = 2;
+  expect([copy, plainCopy(Object.assign(value, { self: value }))]).toEqual([{ items: [{ count: 1 }] }, undefined]);
+});
