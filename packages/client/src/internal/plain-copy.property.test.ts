@@ -2,7 +2,13 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { plainCopy } from './plain-copy.ts';
 
-const ANY = fc.anything({ withBigInt: true, withDate: true, withBoxedValues: true, withMap: true, withSparseArray: true });
+const ANY = fc.anything({
+  withBigInt: true,
+  withDate: true,
+  withBoxedValues: true,
+  withMap: true,
+  withSparseArray: true,
+});
 
 it('copies a value only if JSON would give the same', () => {
   let copied = 0;
