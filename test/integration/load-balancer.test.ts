@@ -68,6 +68,7 @@ describe.each(CONFIGURATIONS)('behind $name', (configuration) => {
     await calls.callsOnNamespaces(client);
     await calls.callsOnAccess(client);
     await calls.callsOfOperators(client, nodes.cluster.folder);
+    await calls.callsOnLifetime(client);
     expect(calls.callsOfClient().filter((name) => !called.has(name))).toEqual([]);
   });
 

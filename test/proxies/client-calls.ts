@@ -138,3 +138,13 @@ export async function callsOfOperators(client: MeridianClient, folder: string): 
   expect(await client.beginErasure('remove')).toHaveProperty('phase');
   expect((await client.startBackup(`file://${join(folder, 'backups')}`)).stores).not.toEqual([]);
 }
+
+/** Closes the client. */
+export async function callsOnLifetime(client: MeridianClient): Promise<void> {
+  const [key, inSession] = [freshName(), { consistency: 'session' } as const];
+  const writer = client.withSession();
+  await writer.put(key, 1, inSession);
+  expect((await client.withSession(writer.session).get(key, inSession))?.value).toBe(1);
+  await client.close();
+  await expect(client.get(key)).rejects.toMatchObject({ wasSent: false });
+}
