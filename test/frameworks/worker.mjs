@@ -3,7 +3,6 @@ import { MeridianClient } from 'meridian/client';
 // One client serves all requests, though workerd abandons the promises of a request that has ended.
 let client;
 
-// biome-ignore lint/style/noDefaultExport: workerd wants it
 export default {
   async fetch(_request, { ENDPOINT }) {
     client ??= new MeridianClient({ endpoint: ENDPOINT });

@@ -1,3 +1,4 @@
+import type { Certificate } from '../support/certificates.ts';
 import { Section } from '../support/manual.ts';
 
 export interface Place {
@@ -35,6 +36,25 @@ export const NGINX_WITH_GZIP: Configuration = {
   program: 'nginx',
   text: (place) => NGINX_DEFAULTS.text(place).replace('http {', 'http { gzip on; gzip_types *; gzip_proxied any;'),
 };
+
+/** Also terminates TLS on this loopback port, and offers HTTP/2 there. */
+export function nginxWithHttp2(port: number, { certificate, key }: Certificate): Configuration {
+  return {
+    name: 'nginx with TLS and HTTP/2',
+    program: 'nginx',
+    text: ({ front, nodes }) => `events {}
+      http {
+        upstream nodes { ${nodes.map((node) => `server ${node};`).join(' ')} keepalive 64; }
+        server {
+          listen ${front};
+          listen 127.0.0.1:${port} ssl http2;
+          ssl_certificate ${certificate};
+          ssl_certificate_key ${key};
+          location / { proxy_http_version 1.1; proxy_set_header Connection ""; proxy_pass http://nodes; }
+        }
+      }`,
+  };
+}
 
 export const HAPROXY_DEFAULTS: Configuration = {
   name: 'HAProxy with its defaults',

@@ -46,7 +46,8 @@ export async function startRuntime(name: string, directory: string): Promise<Run
   };
 }
 
-function npmProgram(specifier: string): string {
+/** Installs an npm package such as `bun@1.5.0` in the user's cache, and returns the path of its program. */
+export function npmProgram(specifier: string): string {
   const project = filledOnce(specifier, (cwd) => {
     writeFileSync(join(cwd, 'package.json'), '{"private":true}');
     execFileSync('npm', ['install', '--no-audit', '--no-fund', specifier], { cwd, stdio: 'pipe', timeout: 300_000 });
