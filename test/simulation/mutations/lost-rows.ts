@@ -134,6 +134,50 @@ export const LOST_ROW_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('lost-rows', 'retiredStoreReportsNobody'),
   },
+  'incomplete-store-ready': {
+    rule: 'no machine is replaced while a store awaits its refill',
+    edits: [{ file: 'packages/core/src/cluster/node-status.ts', find: ' && !awaitsRefill', replacement: '' }],
+    foundBy: scenario('last-good-copy', 'incompleteStoreHoldsUpReplacements'),
+  },
+  'all-incomplete-stores-unready': {
+    rule: 'one of several incomplete stores stays ready',
+    edits: [{ file: `${NODE}/store/health/live-facts.ts`, find: 'name < self.store', replacement: 'true' }],
+    foundBy: scenario('last-good-copy', 'oneIncompleteStoreStaysReady'),
+  },
+  'unready-when-refill-starts': {
+    rule: 'a node stays ready when a refill starts',
+    edits: [
+      {
+        file: `${NODE}/store/identity/identity.ts`,
+        find: 'hold(cause.currentUpTo !== undefined)',
+        replacement: 'hold()',
+      },
+    ],
+    foundBy: scenario('last-good-copy', 'incompleteStoreHoldsUpReplacements'),
+  },
+  'last-copy-lost-silently': {
+    rule: 'a new disk reports that only an incomplete replica is left',
+    edits: [
+      {
+        file: `${NODE}/repair/lost-majority.ts`,
+        find: 'lacksFormerData(context) || bootstrap',
+        replacement: 'bootstrap',
+      },
+    ],
+    foundBy: scenario('last-good-copy', 'lastGoodCopyIsReplaced'),
+  },
+  'refill-hides-lost-rows': {
+    rule: 'a store names its incomplete id until its refill has ended',
+    edits: [{ file: `${NODE}/heartbeat/told-losses.ts`, find: ' || isRefilled(id)', replacement: '' }],
+    foundBy: scenario('last-good-copy', 'lastGoodCopyIsReplacedDuringRefill'),
+  },
+  'refill-without-source-succeeds': {
+    rule: 'a refill reports the keys that have no other replica left',
+    edits: [
+      { file: `${NODE}/repair/lost-majority.ts`, find: ' || bootstrap.currentUpTo !== undefined', replacement: '' },
+    ],
+    foundBy: scenario('last-good-copy', 'storeIsRefilledWithoutRetiredOne'),
+  },
   'witness-never-settled': {
     rule: 'a store is current again once it has been compared',
     edits: [

@@ -3,7 +3,11 @@ import { WELL } from './node-status.testing.ts';
 import { type NodeFacts, type NodeStatus, reasonFor, statusOf } from './node-status.ts';
 
 type Flag = Exclude<keyof NodeFacts, 'store' | 'lastWrite'>;
-const FLAGS = (Object.keys(WELL) as Flag[]).filter((name) => typeof WELL[name] === 'boolean');
+/** Each flag doubles the time of the exhaustive test. These two affect only readiness, and have simulator scenarios. */
+const UNVARIED: readonly Flag[] = ['isRefillStarting', 'hasReadyPeerStore'];
+const FLAGS = (Object.keys(WELL) as Flag[]).filter(
+  (name) => typeof WELL[name] === 'boolean' && !UNVARIED.includes(name),
+);
 
 const isInside = (is: NodeFacts): boolean =>
   !(

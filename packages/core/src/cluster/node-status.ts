@@ -34,6 +34,8 @@ export interface NodeFacts {
   readonly isVerified: boolean;
   /** No peer has answered, so the first write will give the store a new id instead of waiting for them. */
   readonly isNewIdOnDemand: boolean;
+  /** Its store was verified, and is now saving the new id of a refill. */
+  readonly isRefillStarting: boolean;
   /** Its store has received what the other replicas hold. */
   readonly isBootstrapped: boolean;
   /** The bootstrap of a new cluster would be over by now. */
@@ -51,6 +53,8 @@ export interface NodeFacts {
   readonly hasLostKeys: boolean;
   /** A peer has live values that this store claims to have merged, but has no record of. */
   readonly isIncomplete: boolean;
+  /** Another store is serving, has its data, and stays ready for them. Among incomplete stores, the first by name does. */
+  readonly hasReadyPeerStore: boolean;
   /** Acknowledged writes may be lost with a majority of their replicas, and no operator has accepted that. */
   readonly hasOpenLoss: boolean;
 }
@@ -227,7 +231,7 @@ const RULES = {
   verifying: {
     when: (facts) => !facts.isVerified,
     forbids: ['write', 'replicate', 'vote'],
-    isReady: (facts) => facts.isNewIdOnDemand,
+    isReady: (facts) => facts.isNewIdOnDemand || facts.isRefillStarting,
     subject: 'node',
     reason: 'it has yet to check with its peers whether its disk is out of date, or to store a new id',
   },
@@ -367,9 +371,14 @@ class NodeStatus {
     return STATE_RULES.every((rule) => !rule.when(this.#facts) || this.#isReadyIn(rule));
   }
 
-  /** Whether the next machine may be replaced. A store that is bootstrapped again in place keeps its data, so it does not delay that. */
+  /**
+   * Whether the next machine may be replaced. That machine may have the only copy of what an incomplete store lacks. A store that is
+   * bootstrapped again in place keeps its data, so it does not delay that. Kubernetes also routes by this, so one store always passes.
+   */
   get isReadyWithData(): boolean {
-    return this.isReady && !this.#facts.isCopyingData;
+    const facts = this.#facts;
+    const awaitsRefill = facts.isIncomplete && facts.isBootstrapped && facts.hasReadyPeerStore;
+    return this.isReady && !facts.isCopyingData && !awaitsRefill;
   }
 
   /** The states to tell operators of. Those in which the node is not ready come first. */

@@ -158,6 +158,11 @@ describe('layout refill', () => {
     expect(out).toContain('us-east-2 is copying its keys');
   });
 
+  it('checks the name before it asks', async () => {
+    const { code, err } = await meridian(['layout', 'refill', 'nope'], 'n\n');
+    expect([code, err]).toEqual([2, expect.stringMatching(/^meridian: The cluster has no store "nope"/)]);
+  });
+
   it('names the store that it has to wait for', async () => {
     await loseSecondStore();
     const { code, err } = await meridian(['layout', 'refill', 'us-east-1', '--yes']);

@@ -3,6 +3,7 @@ import { healthChangeText } from '@meridian/client/reports/layout-change';
 import type { LayoutInfo } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
 import type { ConfirmFlags } from '../input/confirm.ts';
 import { confirm } from '../input/confirm.ts';
 import { printOutcome } from '../output/answers.ts';
@@ -85,10 +86,18 @@ export async function retire(store: string, flags: ConfirmedFlags, dependencies:
 
 export async function refill(store: string, flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {
   const question = `Refill the store ${store}? Until it has finished, quorum and strong requests fail for its keys that have fewer than three replicas.`;
+  const client = clientOf(flags, dependencies);
+  // With `--yes`, the node checks the name, which needs no permission to read the layout.
+  if (!flags.yes) ensureStoreIn(await client.layout(), store);
   await confirm(question, flags, dependencies);
-  const started = await clientOf(flags, dependencies).refillStore(store);
+  const started = await client.refillStore(store);
   const line = `The store ${store} is copying its keys from the other replicas. "meridian status" shows it as bootstrapping until it has finished.`;
   await printOutcome(line, started, flags, dependencies);
+}
+
+function ensureStoreIn({ regions }: LayoutInfo, store: string): void {
+  if (regions.some(({ stores }) => stores.some(({ name }) => name === store))) return;
+  throw new CommandFailure(EXIT.usage, `The cluster has no store "${store}". See "meridian layout show".`);
 }
 
 export async function acceptLoss(flags: ConfirmedFlags, dependencies: Dependencies): Promise<void> {

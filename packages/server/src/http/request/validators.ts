@@ -207,7 +207,8 @@ interface SchemaPart {
 }
 
 function messageOf(error: ErrorObject): string {
-  if (error.keyword === 'enum') return `must be one of ${(error.params.allowedValues as unknown[]).join(', ')}`;
+  if (error.keyword === 'enum')
+    return `must be one of ${(error.params.allowedValues as unknown[]).map((value) => (value === '' ? '""' : value)).join(', ')}`;
   if (error.keyword === 'required') return `has no "${error.params.missingProperty}"`;
   if (error.keyword === 'type' && error.params.type === 'object') return 'must be a JSON object';
   const { type, minimum, maximum } = (error.parentSchema ?? {}) as SchemaPart;

@@ -37,6 +37,8 @@ describe('/health', () => {
     expect((await get('/health/ready')).statusCode).toBe(200);
     expect((await get('/health/ready?data')).statusCode).toBe(200);
     status.isReadyWithData = () => false;
+    expect((await get('/health/ready?data=0')).statusCode).toBe(200);
+    expect((await get('/health/ready?data=no')).json().detail).toContain('one of "", true');
     for (const [query, code] of Object.entries({ '': 200, '?data': 503, '?data=true': 503, '?data=false': 200 }))
       expect((await get(`/health/ready${query}`)).statusCode, query).toBe(code);
     await opened.node.onCluster(async (cluster) => {

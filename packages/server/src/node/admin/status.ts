@@ -142,7 +142,9 @@ export class Status implements StatusService {
   }
 
   isClusterWell(): boolean {
-    const { peers } = this.#context;
+    const { incompleteStores, peers } = this.#context;
+    const lacksRows = (peer: Peer): boolean => peers.isLive(peer) && incompleteStores.has(peer.storeId);
+    if (incompleteStores.hasOwn || [...peers.all()].some(lacksRows)) return false;
     const others = peers.otherStores().map(([store]) => peers.isStoreServing(store));
     const working = others.filter((isServing) => isServing).length + 1;
     return this.isReady() && this.#context.status.isStoreWorking && 2 * working > others.length + 1;

@@ -29,15 +29,18 @@ export function lossFields(losses: readonly Loss[]): Extras {
   ];
 }
 
-/** Leaves out the ids that their stores are known to have replaced. */
+/** Leaves out the ids that their stores are known to have replaced. A store names its own until its refill has ended. */
 export function incompleteFields({
+  bootstrap,
   incompleteStores,
   peers,
   store,
-}: Pick<NodeContext, 'incompleteStores' | 'peers' | 'store'>): Extras {
+}: Pick<NodeContext, 'bootstrap' | 'incompleteStores' | 'peers' | 'store'>): Extras {
   const mayBeInUse = (id: StoreId): boolean =>
     id === store.id || peers.nodesOf(storeNameOf(id)).some(({ storeId = id }) => storeId === id);
-  const ids = incompleteStores.ids().filter(mayBeInUse);
+  const isRefilled = (id: StoreId): boolean =>
+    storeNameOf(id) === storeNameOf(store.id) && bootstrap.currentUpTo !== undefined;
+  const ids = incompleteStores.ids().filter((id) => mayBeInUse(id) || isRefilled(id));
   return ids.length === 0 ? [] : [[EXTRA.incomplete, ids]];
 }
 

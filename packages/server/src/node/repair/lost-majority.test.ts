@@ -33,6 +33,7 @@ async function lossesOf(situation: Situation) {
   const context = stub<NodeContext>({
     self: { store: 'us' },
     store: { id: 'us.new', positions: { has: (id) => id === 'us.renamed' } },
+    incompleteStores: { ids: () => [], has: () => false },
     losses: { add, save, shutsOut: () => false },
     appliedSequences: { claims: () => vector({}) },
     lostKeys: { salvage: { stage: 'filling' } },

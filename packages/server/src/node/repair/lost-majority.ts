@@ -11,7 +11,8 @@ import type { ClusterView, NodeContext } from '../store/context.ts';
 import { lacksFormerData } from '../store/health/readiness.ts';
 import { olderStores, seemsOlder, seenByAny } from './older-disks.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'clock' | 'losses' | 'lostKeys'>;
+type Dependencies = ClusterView &
+  Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'clock' | 'incompleteStores' | 'losses' | 'lostKeys'>;
 
 /** Enough for two pings and their answers over a slow link. */
 const FRESH_PINGS_MS_MAX = 10_000;
@@ -39,7 +40,40 @@ export async function noteLostMajority(context: Dependencies): Promise<void> {
     if (namespaces.length > 0) await losses.add(stores, namespaces);
   }
   if (isEmptied || bootstrap.rollback) await noteOlderMajority(context, isEmptied);
+  if (lacksFormerData(context) || bootstrap.currentUpTo !== undefined) await noteLastCopyLost(context);
   await losses.save();
+}
+
+/**
+ * Records a loss for the keys that an incomplete store may lack, if each of their other replicas is empty, or retired and away. Otherwise
+ * the end of a refill would clear the only alarm.
+ */
+async function noteLastCopyLost(context: Dependencies): Promise<void> {
+  const { bootstrap, catalog, incompleteStores, losses, peers, self } = context;
+  const isRefill = bootstrap.currentUpTo !== undefined;
+  const everIncomplete = incompleteStores.ids().map(storeNameOf);
+  const lacksRows = ({ storeId, storeName, isBootstrapped }: Peer): boolean =>
+    incompleteStores.has(storeId) || (!isBootstrapped && everIncomplete.includes(storeName));
+  // A refill gets its rows from an incomplete peer too, because two stores rarely lose the same ones.
+  const incomplete = isRefill
+    ? [self.store]
+    : otherStores(context)
+        .filter(lacksRows)
+        .map(({ storeName }) => storeName);
+  if (incomplete.length === 0) return;
+  const retired = peers
+    .otherStores()
+    .flatMap(([name]) => (catalog.layout.isWithout(name) && !peers.isStoreLive(name) ? name : []));
+  const suspects = [...emptyStores(context), ...incomplete, ...retired];
+  const lost = namespacesWhere(context, (replicas) => {
+    const names = replicas.map(({ store }) => store);
+    return (
+      names.length > 1 &&
+      names.some((name) => incomplete.includes(name)) &&
+      names.every((name) => suspects.includes(name))
+    );
+  });
+  if (lost.length > 0) await losses.add([...new Set(suspects)], lost);
 }
 
 /** Records a loss for the keys whose majority is lost only if the older disks are counted too. */

@@ -81,15 +81,14 @@ export class Refills implements RefillService {
   }
 
   #ensurePossible(): void {
-    const { bootstrap, catalog, peers, self, status } = this.#context;
-    const others = peers.otherStores().map(([name]) => name);
+    const { catalog, peers, self, status } = this.#context;
+    const others = peers.otherStores().flatMap(([name]) => (catalog.layout.isWithout(name) ? [] : name));
     if (others.length === 0)
       throw conflict(`No other store has the data of ${self.store}. Restore it from a backup instead.`);
     if (!status.mayWrite || !status.isStoreWorking)
       throw conflict(`${self.node} is in the state "${status.state}". Resolve that first: see "meridian status".`);
     const missing = others.filter((name) => !peers.isStoreServing(name) || !peers.ofStore(name)?.isBootstrapped);
-    if (missing.some((name) => !catalog.layout.isWithout(name)) || !bootstrap.mayLack(missing))
-      throw mustWaitFor(missing);
+    if (missing.length > 0) throw mustWaitFor(missing);
   }
 
   /** Handles the question of a peer that is about to refill its store. @throws LAYOUT_CONFLICT */

@@ -398,10 +398,15 @@ export class Bootstrap {
    *
    * One exception is a retired peer that is back with a new disk. It has no acknowledged write, so it may stay unread. Waiting for it would
    * be a deadlock: it can be read only after a majority has taken it back, and that majority may need this store.
+   *
+   * A refill may leave any retired peer unread. The store keeps its data, and was voting with less before the refill.
    */
   mayLack(stores: readonly StoreName[]): boolean {
-    const unread = stores.filter((name) => !this.#parts.peers.isBackWithNewDisk(name));
-    const { catalog, store } = this.#parts;
+    const { catalog, peers, store } = this.#parts;
+    const isRefill = this.currentUpTo !== undefined;
+    const unread = stores.filter(
+      (name) => !peers.isBackWithNewDisk(name) && !(isRefill && catalog.layout.isWithout(name)),
+    );
     // A store that is not known to have the changed file may still serve by the old one, and may have the only replica of some keys.
     if (unread.some((name) => this.isFileDisputed && !catalog.layout.isWithout(name))) return false;
     if (unread.length > 0 && this.#replacesLostDisk)

@@ -21,7 +21,7 @@ type Sources = Pick<
   | 'splitStore'
   | 'store'
 > & {
-  readonly gate: Pick<WriteGate, 'isHeld' | 'isReady'>;
+  readonly gate: Pick<WriteGate, 'isHeld' | 'isHeldForRefill' | 'isReady'>;
   readonly hasMetOthers: () => boolean;
 };
 
@@ -104,6 +104,10 @@ export class LiveFacts implements NodeFacts {
     return this.#from.gate.isHeld && this.#from.gate.isReady;
   }
 
+  get isRefillStarting(): boolean {
+    return this.#from.gate.isHeldForRefill;
+  }
+
   get isBootstrapped(): boolean {
     return this.#from.bootstrap.isBootstrapped();
   }
@@ -149,6 +153,15 @@ export class LiveFacts implements NodeFacts {
 
   get isIncomplete(): boolean {
     return this.#from.incompleteStores.hasOwn;
+  }
+
+  get hasReadyPeerStore(): boolean {
+    const { incompleteStores, peers, self } = this.#from;
+    return peers.otherStores().some(([name]) => {
+      const peer = peers.ofStore(name);
+      if (!peer?.isBootstrapped || !peers.isStoreServing(name)) return false;
+      return !incompleteStores.has(peer.storeId) || name < self.store;
+    });
   }
 
   get hasOpenLoss(): boolean {

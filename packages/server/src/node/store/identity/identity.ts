@@ -419,7 +419,7 @@ export class StoreIdentity {
     if (losses.isOwnDiskShutOut) return;
     this.#isRenewing = true;
     this.#mustRenew = true;
-    this.#gate.hold();
+    this.#gate.hold(cause.currentUpTo !== undefined);
     log.warn({ store: store.id, sequence: store.sequence, seen }, `${warning}: it takes a new id`);
     const renewed =
       bootstrapReason === undefined ? this.#takeNewId() : this.#bootstrapUnderNewId(bootstrapReason, cause);

@@ -9,6 +9,7 @@ export class WriteGate {
   #onFirstWait: (() => void) | undefined;
   #isWanted = false;
   #isRefused = false;
+  #isForRefill = false;
 
   /**
    * Returns the promise that a write must await, or `undefined` while the gate is open. The promise rejects if the node stops first or its
@@ -36,7 +37,13 @@ export class WriteGate {
     return this.#held !== undefined;
   }
 
-  hold(): void {
+  /** Whether the gate was open until a refill began, and the first attempt to save the new id is still running. */
+  get isHeldForRefill(): boolean {
+    return this.isHeld && this.#isForRefill;
+  }
+
+  hold(isForRefill = false): void {
+    this.#isForRefill = isForRefill && !this.isHeld;
     this.#held ??= newHold();
     if (this.#isRefused) this.refuse();
   }
