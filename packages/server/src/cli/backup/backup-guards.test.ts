@@ -78,12 +78,23 @@ it('meridian backup exclude takes only writers that are in a conflict', async ()
   expect(await backup('exclude us@two us@report')).toMatchObject(
     said(2, 'The conflicting writers are us@one, us@two.'),
   );
+  expect(await backup('exclude us@two us@one')).toMatchObject(said(2, 'two sides of one conflict'));
   expect(target.objects.size).toBe(3);
   expect(await backup('exclude us@two')).toMatchObject({
     code: 0,
     out: 'Restores from file:///backups now omit us@two.\n',
   });
   expect([...target.objects.keys()].slice(3)).toEqual(['writers/us.abc/excluded-1-two-report']);
+});
+
+it('meridian backup exclude warns if the writer was the last to write', async () => {
+  const [one, two] = [AT_MS - 2, AT_MS - 1];
+  for (const entry of [`1-one-0-0-${one}`, `2-two-0-0-${two}`, `3-report-one-two-${one}`])
+    await target.write(`writers/us.abc/${entry}-0-0`, Buffer.from(''));
+  await writeSegment(target, { atMs: AT_MS + 1, copy: one });
+  await writeSegment(target, { atMs: AT_MS, copy: two });
+  expect(await backup('exclude us@one')).toMatchObject(said(0, 'meridian backup exclude file:///backups us@two'));
+  expect(await backup('exclude us@two')).toMatchObject({ code: 0, err: '' });
 });
 
 describe('meridian backup restore', () => {

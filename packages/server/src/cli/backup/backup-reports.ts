@@ -272,6 +272,11 @@ function refusalFailure({ refusal, waysOut }: RestoreRefused, given: string, fla
         EXIT.usage,
         `The backup has no second writer "${refusal.writer}". Nothing was changed.${refusal.found.length > 0 ? ` The conflicting writers are ${refusal.found.join(', ')}.` : ''}`,
       );
+    case 'both-writers':
+      return new CommandFailure(
+        EXIT.usage,
+        `${refusal.writers.join(' and ')} are the two sides of one conflict, so one of them must stay. Nothing was changed. "meridian status" in production names the one to exclude.`,
+      );
     case 'no-such-cluster':
       return new CommandFailure(
         EXIT.usage,

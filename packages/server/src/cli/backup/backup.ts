@@ -156,7 +156,12 @@ export async function exclude(
   dependencies: Dependencies,
 ): Promise<void> {
   const backup = await openForReading(given, flags, dependencies);
-  await excludeWriters(backup, writers).catch(explained(given, flags));
+  for (const { excluded, kept } of await excludeWriters(backup, writers).catch(explained(given, flags)))
+    await printNote(
+      dependencies.stderr,
+      `Warning: ${excluded} wrote to the backup more recently than ${kept}, so it may be the running store. If it is production, run: meridian backup exclude ${given} ${kept}`,
+      flags,
+    );
   await printOutcome(
     `Restores from ${given} now omit ${writers.join(', ')}.`,
     { excluded: writers },

@@ -32,6 +32,8 @@ export type RestoreRefusal =
   | { readonly kind: 'two-writers'; readonly pairs: readonly (readonly RivalWriter[])[] }
   /** This writer is in no conflict. Those that are `found` are. */
   | { readonly kind: 'no-such-writer'; readonly writer: string; readonly found: readonly string[] }
+  /** Both writers of one conflict were to be excluded. */
+  | { readonly kind: 'both-writers'; readonly writers: readonly string[] }
   | { readonly kind: 'no-such-cluster'; readonly number: number; readonly found: readonly number[] }
   /** Roles and tokens cannot be added to a cluster without access control. */
   | { readonly kind: 'cluster-open' }

@@ -1,20 +1,52 @@
 import { clusterNumbersIn, targetOfCluster } from '../../node/backup/cluster-folders.ts';
-import { WriterLog, writerName } from '../../node/backup/writer-log.ts';
-import type { Backup } from '../../ports/backup-target.ts';
+import { listBackup } from '../../node/backup/listing.ts';
+import { type WriterEntry, WriterLog, writerName } from '../../node/backup/writer-log.ts';
+import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { RestoreRefused } from '../contract/restore-errors.ts';
+import { writerFinder } from '../points/chosen-writers.ts';
+
+/** An excluded writer that has written more recently than the one that was kept, so it may be the running store. */
+export interface LaterWriter {
+  readonly excluded: string;
+  readonly kept: string;
+}
 
 /**
  * Records in the backup that restores must omit these second writers. It deletes nothing, and excluding the other writer of a conflict
- * reverses it. @throws RestoreRefused before any change if a writer is in no conflict, BackupTargetError
+ * reverses it. @throws RestoreRefused before any change if a writer is in no conflict or both of one are named, BackupTargetError
  */
-export async function excludeWriters(place: Backup, writers: readonly string[]): Promise<void> {
+export async function excludeWriters(place: Backup, writers: readonly string[]): Promise<readonly LaterWriter[]> {
   const targets = (await clusterNumbersIn(place.target)).map((number) => targetOfCluster(place.target, number));
   const logs = await Promise.all(targets.map((target) => WriterLog.read(target)));
-  const found = new Set(logs.flatMap((log) => log.conflicts().flat().map(writerName)));
+  const pairs = logs.flatMap((log) => log.conflicts().map((conflict) => conflict.map(writerName)));
+  const found = new Set(pairs.flat());
   const unknown = writers.find((writer) => !found.has(writer));
   if (unknown !== undefined) throw new RestoreRefused({ kind: 'no-such-writer', writer: unknown, found: [...found] });
+  // Two clones can also conflict with each other, and both may go if each conflicts with a writer that stays.
+  const losesToKept = (name: string): boolean =>
+    pairs.some((pair) => pair.includes(name) && pair.some((other) => !writers.includes(other)));
+  const both = pairs.find((pair) => pair.every((name) => writers.includes(name)) && !pair.every(losesToKept));
+  if (both) throw new RestoreRefused({ kind: 'both-writers', writers: both });
+  const later = await Promise.all(targets.map((target, at) => laterWriters(target, logs[at] as WriterLog, writers)));
   for (const target of targets)
     for (const writer of writers)
       for (const name of (await WriterLog.read(target)).namesToExclude(writer))
         await target.write(name, Buffer.from('\n'));
+  return later.flat();
+}
+
+async function laterWriters(target: BackupTarget, log: WriterLog, writers: readonly string[]): Promise<LaterWriter[]> {
+  const isExcluded = (first: WriterEntry): boolean => writers.includes(writerName(first));
+  const decided = log.conflicts().filter(([one, other]) => isExcluded(one) !== isExcluded(other));
+  if (decided.length === 0) return [];
+  const byWriter = Map.groupBy((await listBackup(target)).segments, writerFinder(log));
+  const lastMsOf = (first: WriterEntry): number =>
+    log
+      .branchOf(first)
+      .flatMap((entry) => byWriter.get(entry) ?? [])
+      .reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
+  return decided
+    .map(([one, other]) => (isExcluded(one) ? ([one, other] as const) : ([other, one] as const)))
+    .filter(([excluded, kept]) => lastMsOf(excluded) > lastMsOf(kept))
+    .map(([excluded, kept]) => ({ excluded: writerName(excluded), kept: writerName(kept) }));
 }

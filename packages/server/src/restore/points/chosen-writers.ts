@@ -98,7 +98,7 @@ function replacedAtMs([excluded, kept]: Conflict): number {
 }
 
 /** A segment belongs to the last entry before it in its copy. A writer that reports a rival in its own copy has left that copy. */
-function writerFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
+export function writerFinder(log: WriterLog): (segment: Segment) => WriterEntry | undefined {
   const contested = new Set(log.contested().map(copyKey));
   const writing = log.entries
     .filter(({ rival, after }) => rival === undefined || !contested.has(copyKey(after)))
