@@ -6,7 +6,7 @@ import { GONE_MS } from '@meridian/server/adapters/postgres/timelines';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { parsePostgresUrl } from '@meridian/server/config/postgres-url';
 import type { Timeline } from '@meridian/server/ports/store';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { PostgresProxy } from '../../support/postgres/postgres-proxy.ts';
 import { append, put, read } from '../../support/postgres/postgres-transactions.ts';
@@ -49,6 +49,17 @@ async function makeSynchronous(): Promise<void> {
   await first.query("ALTER SYSTEM SET synchronous_standby_names = '*'");
   await first.query('SELECT pg_reload_conf()');
   await expect.poll(() => first.query('SELECT sync_state FROM pg_stat_replication')).toEqual([{ sync_state: 'sync' }]);
+}
+
+/** Makes the check of the other hosts due five times as often. */
+const hurried = { ...systemClock, monotonicMs: () => 5 * systemClock.monotonicMs() };
+
+async function otherPrimaryOf(
+  database: Awaited<ReturnType<typeof open>>,
+  seen = database.state,
+): Promise<string | undefined> {
+  await database.readState(seen);
+  return database.otherPrimary;
 }
 
 const promote = () => second.query('SELECT pg_promote()');
@@ -106,6 +117,36 @@ describe('a URL with several hosts', () => {
     await expect.poll(() => read(database, 'key').catch(String)).toMatch('lacks writes');
     await first.startAgain();
     expect(await read(database, 'key')).toBe('real');
+  });
+
+  it('stays with a working primary whose writes a promoted server lacks', async () => {
+    const database = await open([first, second], '', { retryMs: 5_000, clock: hurried });
+    await expect.poll(() => second.query('SELECT version FROM meridian.turns')).toHaveLength(1);
+    await promote();
+    await put(await open([second]), 'key', 'discarded');
+    const latest = await put(database, 'key', 'real');
+    await expect.poll(() => otherPrimaryOf(database, latest)).toMatch(/host 2 .* was promoted/);
+    expect(await read(database, 'key')).toBe('real');
+    await first.query("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'");
+    await append(database, 'key', 'too');
+    expect(await read(database, 'key')).toBe('real too');
+    await first.stop();
+    await expect.poll(() => otherPrimaryOf(database).then(() => database.timeline?.number)).toBe(2);
+    expect(database.otherPrimary).toBeUndefined();
+  });
+
+  it('reports another installation that has a store, until that is gone', async () => {
+    const other = await PostgresServer.start();
+    onTestFinished(() => other.remove());
+    await other.query("CREATE ROLE app LOGIN PASSWORD 'secret'; GRANT CREATE ON DATABASE postgres TO app");
+    await put(await open([first]), 'key', 'real');
+    await first.stop();
+    const database = await open([other, first], '', { clock: hurried });
+    const latest = await put(database, 'key', 'wrong');
+    await first.startAgain();
+    await expect.poll(() => otherPrimaryOf(database, latest)).toMatch(/host 2 .* separate primary/);
+    await first.stop();
+    await expect.poll(() => otherPrimaryOf(database, latest)).toBeUndefined();
   });
 
   it('skips a primary that lacks the store', async () => {

@@ -206,6 +206,8 @@ export interface Shared {
   readonly isAnswering: boolean;
   /** Set if a database responds, but must not be used. A phrase for operators, with the remedy. */
   readonly rejection?: string | undefined;
+  /** Set while another listed server is a primary with a different history of the store. A phrase for operators, with the remedy. */
+  readonly otherPrimary?: string | undefined;
   /**
    * The monotonic time before which `onCommit` has been called for every commit. It advances only when the database, or all other nodes of
    * the store, report the store's current sequence.

@@ -9,7 +9,14 @@ import { failureOf, PostgresFailure } from './failures.ts';
 import { findPrimary, type Primary } from './find-primary.ts';
 import type { PostgresCounters } from './metrics.ts';
 import type { BoundStatement } from './pipeline.ts';
-import { formerPrimary, mistakenPromotion, type Rejection } from './rejections.ts';
+import {
+  commitsAlone,
+  formerPrimary,
+  mistakenPromotion,
+  otherInstallation,
+  promotedWithoutWrites,
+  type Rejection,
+} from './rejections.ts';
 import { identityOf, isNewer, isSameTimeline, type ServerIdentity } from './server-identity.ts';
 import { ensurePrimary, refuseReadOnly, setUpSession } from './session-settings.ts';
 import {
@@ -21,7 +28,7 @@ import {
   POOL_IDLE_MS,
   type PostgresSettings,
 } from './settings.ts';
-import { CONTENT, contentOf, hasTransaction } from './store-content.ts';
+import { CONTENT, contentOf, findTransaction, hasTransaction } from './store-content.ts';
 import { Timelines } from './timelines.ts';
 
 /** One loss makes at most one transaction per node of the store go missing. */
@@ -59,6 +66,8 @@ export class Connections {
   readonly #probes = new Set<Client>();
   readonly #pooled = new WeakMap<Client, Connection>();
   readonly #missing = new Set<string>();
+  /** What the latest check has found wrong with each of the other hosts. */
+  readonly #otherPrimaries = new Map<Address, string>();
   #pool: Pool | undefined;
   #address: Address;
   /** After a failure, the address is `doubted`, and new connections search the hosts first. While it is `unknown`, none may use it. */
@@ -98,6 +107,11 @@ export class Connections {
     return this.#rejection && this.#clock.monotonicMs() < this.#rejection.untilMs ? this.#rejection.text : undefined;
   }
 
+  /** Set while another host is a primary with a different history of the store. A phrase for operators. */
+  get otherPrimary(): string | undefined {
+    return this.#otherPrimaries.values().next().value;
+  }
+
   /** The system identifier of the server in use. */
   get system(): string | undefined {
     return this.#server?.system;
@@ -116,9 +130,19 @@ export class Connections {
     this.#lookedAtMs = nowMs;
     for (const address of this.#addresses.filter((one) => one !== this.#address))
       this.#probe(address, false).then(
-        ({ identity, content }) => identity && content !== CONTENT.none && this.followTimeline(identity),
-        () => undefined,
+        (other) => this.#onOtherPrimary(other),
+        () => this.#otherPrimaries.delete(address),
       );
+  }
+
+  /** A promoted server that lacks a write is left to the search that follows if the primary in use fails. */
+  #onOtherPrimary({ address, identity, content, latest = 'present' }: Primary): void {
+    this.#otherPrimaries.delete(address);
+    if (!identity || content === CONTENT.none || address === this.#address) return;
+    const [host, inUse] = [this.#addresses.indexOf(address) + 1, this.#addresses.indexOf(this.#address) + 1];
+    if (latest === 'present') this.followTimeline(identity);
+    else if (isNewer(identity, this.#server)) this.#otherPrimaries.set(address, promotedWithoutWrites(host, inUse));
+    else this.#otherPrimaries.set(address, otherInstallation(host, inUse));
   }
 
   /**
@@ -320,7 +344,10 @@ export class Connections {
 
   async #searchHosts(): Promise<void> {
     const address = await findPrimary(this.#addresses, (one) => this.#probe(one, true), this.#clock, this.system);
-    if (address !== this.#address) this.#dropAll();
+    if (address !== this.#address) {
+      this.#dropAll();
+      this.#otherPrimaries.clear();
+    }
     this.#address = address;
     this.#addressState = 'found';
   }
@@ -333,10 +360,13 @@ export class Connections {
     try {
       await client.connect();
       await ensurePrimary(client);
+      const { latest } = this.timelines;
       return {
         address,
         identity: await this.#identify(client, isNeeded),
         content: await contentOf(client, settings.schema),
+        latest: latest && (await findTransaction(client, settings.schema, latest)),
+        commitsAlone: latest !== undefined && (await commitsAlone(client)),
       };
     } finally {
       this.end(client);

@@ -2,7 +2,7 @@ import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { failureOf, isPermanent, PostgresFailure } from './failures.ts';
 import { isNewer, type ServerIdentity } from './server-identity.ts';
 import { type Address, addressText } from './settings.ts';
-import { CONTENT, type Content } from './store-content.ts';
+import { CONTENT, type Content, type Finding } from './store-content.ts';
 
 /** How long the other hosts have to respond once a primary with data is found. A dead machine would otherwise cost the whole timeout. */
 const OTHERS_MS = 1_000;
@@ -11,11 +11,16 @@ export interface Primary {
   readonly address: Address;
   readonly identity: ServerIdentity | undefined;
   readonly content: Content;
+  /** Whether it has the latest transaction that this process knows of, if there is one. */
+  readonly latest: Finding | undefined;
+  /** Whether its commits wait for no standby. Otherwise it may respond, and yet never commit again. */
+  readonly commitsAlone: boolean;
 }
 
 /**
  * Probes all hosts at once. Among the primaries that hold the store, it returns the first on the newest timeline. libpq takes the first
- * host that says it is a primary, but so may a former primary or a reinstalled server.
+ * host that says it is a primary, but so may a former primary or a reinstalled server. An older timeline wins only if it can still commit, and has a
+ * write that the newer one lacks.
  * @param probe resolves if the host is a usable primary
  * @param system the database cluster in use so far, which is preferred to others
  * @throws PostgresFailure with the reason for each host
@@ -43,9 +48,14 @@ export async function findPrimary(
 
 function isBetter(one: Primary, other: Primary, system: string | undefined): boolean {
   if ((one.content === CONTENT.none) !== (other.content === CONTENT.none)) return other.content === CONTENT.none;
-  if (one.identity && one.identity.system === other.identity?.system) return isNewer(one.identity, other.identity);
+  if (one.identity && one.identity.system === other.identity?.system)
+    return isNewer(one.identity, other.identity) ? !mustStay(other, one) : mustStay(one, other);
   if (one.content !== other.content) return one.content > other.content;
   return system !== undefined && one.identity?.system === system;
+}
+
+function mustStay(older: Primary, newer: Primary): boolean {
+  return older.commitsAlone && older.latest === 'present' && newer.latest === 'absent';
 }
 
 function noPrimary(addresses: readonly Address[], failures: readonly PostgresFailure[]): PostgresFailure {

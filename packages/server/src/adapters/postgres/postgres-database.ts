@@ -100,6 +100,9 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     get rejection() {
       return connections.rejection ?? reads.problem;
     },
+    get otherPrimary() {
+      return connections.otherPrimary;
+    },
     get warnings() {
       return inspection.warnings;
     },

@@ -14,9 +14,23 @@ export interface Rejection {
   readonly problem?: string | undefined;
 }
 
-const RESTART = 'keep it stopped, stop all nodes of this store, and start them again';
-const CANNOT_COMMIT = `SELECT 1 WHERE current_setting('synchronous_standby_names') <> ''
-  AND current_setting('synchronous_commit') <> 'local' AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication)`;
+const RESTART = 'remove it from the URL or rebuild it as a standby, stop all nodes of this store, and start them again';
+const NEEDS_STANDBY = `SELECT 1 WHERE current_setting('synchronous_standby_names') <> ''
+  AND current_setting('synchronous_commit') <> 'local'`;
+const CANNOT_COMMIT = `${NEEDS_STANDBY} AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_replication)`;
+
+export async function commitsAlone(client: ClientBase): Promise<boolean> {
+  return (await client.query(NEEDS_STANDBY).catch(unlessUnknown))?.rows.length === 0;
+}
+
+/** For `meridian status`. Hosts are numbered from 1, in the order of the URL. */
+export function promotedWithoutWrites(host: number, inUse: number): string {
+  return `host ${host} of its database URL was promoted, but lacks writes of host ${inUse}, which is in use: before restarting any node, rebuild host ${host} as a standby or stop it and remove it from the URL; to fail over and discard those writes, stop host ${inUse}`;
+}
+
+export function otherInstallation(host: number, inUse: number): string {
+  return `host ${host} of its database URL is a separate primary with other data than host ${inUse}, which is in use and may be the wrong one: remove the wrong host from the URL, stop all nodes of this store, and start them again`;
+}
 
 export function formerPrimary(server: ServerIdentity, newest: Timeline | undefined): Rejection {
   return {

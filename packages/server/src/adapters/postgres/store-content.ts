@@ -18,13 +18,22 @@ export async function contentOf(client: ClientBase, schema: string): Promise<Con
 
 /** A transaction that is too old to be remembered counts as present. */
 export async function hasTransaction(client: ClientBase, schema: string, ref: TransactionRef): Promise<boolean> {
-  if (!(await hasTables(client, schema))) return false;
+  return (await findTransaction(client, schema, ref)) !== 'absent';
+}
+
+/** `unknown` if the server remembers only later versions, which may belong to another history. */
+export type Finding = 'present' | 'unknown' | 'absent';
+
+export async function findTransaction(client: ClientBase, schema: string, ref: TransactionRef): Promise<Finding> {
+  if (!(await hasTables(client, schema))) return 'absent';
   const { rows } = await client.query<[string, string]>({
     text: `SELECT version, writer FROM "${schema}".turns WHERE version >= $1 ORDER BY version LIMIT 1`,
     values: [ref.version],
     rowMode: 'array',
   });
-  return rows.some(([version, writer]) => Number(version) > ref.version || writer === ref.transaction);
+  const [version, writer] = rows[0] ?? [];
+  if (writer === ref.transaction) return 'present';
+  return Number(version) > ref.version ? 'unknown' : 'absent';
 }
 
 /** Asked first, because the server would log each query of a missing table as an error. */

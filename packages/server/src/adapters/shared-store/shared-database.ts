@@ -51,7 +51,7 @@ export type LatestTransaction = (isReconnected: boolean) => TransactionRef | Pro
  */
 export interface SharedDatabase
   extends Pick<Store, 'scan' | 'changes' | 'deadRows' | 'requireVersion' | 'metrics'>,
-    Pick<Shared, 'timeline' | 'followTimeline' | 'unusedTimeline' | 'rejection' | 'warnings'> {
+    Pick<Shared, 'timeline' | 'followTimeline' | 'unusedTimeline' | 'rejection' | 'otherPrimary' | 'warnings'> {
   /** Whether opening it has created the store. */
   readonly isNew: boolean;
   /** The state when it was opened. */

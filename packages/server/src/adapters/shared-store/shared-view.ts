@@ -127,6 +127,10 @@ export class SharedView implements Shared {
     return this.#database.rejection ?? this.known.rejection;
   }
 
+  get otherPrimary(): string | undefined {
+    return this.#database.otherPrimary;
+  }
+
   get isAnswering(): boolean {
     return this.#silentPolls < SILENT_POLLS;
   }

@@ -30,11 +30,13 @@ export function problemsOf(context: ProblemSources): readonly string[] {
   const { status, peers, clusterClock, metrics, adapterProblems } = context;
   const aheadMs = clusterClock.ownAheadMs();
   const cacheProblem = context.cacheProblem?.();
+  const otherPrimary = context.store.shared?.otherPrimary;
   const refusals = [...peers.all()].flatMap(({ node, refusal }) => (refusal ? [[node, refusal.reason] as const] : []));
   return [
     ...status.troubles.map((state) => reasonOf(state, context)),
     ...incompletePeers(context),
     ...(context.splitStore.problem ? [context.splitStore.problem] : []),
+    ...(otherPrimary ? [otherPrimary] : []),
     ...context.membership.problems(),
     ...slowProblems(context),
     ...refusals.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
