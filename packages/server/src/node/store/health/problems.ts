@@ -61,9 +61,11 @@ function reasonOf(state: Trouble, context: ProblemSources): string {
 /** An incomplete store reports that itself, unless it has not heard of it yet, or runs 0.9.0 or earlier. */
 function incompletePeers({ incompleteStores, peers }: ProblemSources): readonly string[] {
   if (incompleteStores.ids().length === 0) return [];
+  // A loss hides the state `incomplete`, and this store may not have the rows either.
+  const mayKnow = (state: string | undefined): boolean => state === 'incomplete' || state === 'majority-lost';
   return peers.otherStores().flatMap(([name]) => {
     const peer = peers.ofStore(name);
-    const isUnaware = peer && peers.isLive(peer) && incompleteStores.has(peer.storeId) && peer.state !== 'incomplete';
+    const isUnaware = peer && peers.isLive(peer) && incompleteStores.has(peer.storeId) && !mayKnow(peer.state);
     return isUnaware ? `it has rows that ${name} has lost; copy them back with: meridian layout refill ${name}` : [];
   });
 }
