@@ -7,7 +7,15 @@ import {
 } from './connection.ts';
 import { allFailed, MeridianUnreachableError, problemOf } from './errors.ts';
 import { endingOfAnswer, endingOfError, kindOf } from './internal/endings.ts';
-import { type Attempt, type Call, type Ending, leavesDoubt, nextStep, sendsCopies } from './internal/retry-policy.ts';
+import {
+  type Attempt,
+  type Call,
+  type Ending,
+  type KeyProgress,
+  leavesDoubt,
+  nextStep,
+  sendsCopies,
+} from './internal/retry-policy.ts';
 import { isFrameworkSignal } from './runtimes.ts';
 import type { Slot } from './slots.ts';
 
@@ -87,7 +95,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     if (this.#isOver) return;
     clearTimeout(this.#timer);
     const nowMs = performance.now();
-    const step = nextStep(this.#call, this.#attempts, nowMs, this.#keyServedAtMs);
+    const step = nextStep(this.#call, this.#attempts, nowMs, this.#progressAt);
     if (step.action === 'send') this.#send(step.attempt, nowMs);
     else if (step.action === 'fail') this.#end(undefined);
     else if (step.action === 'return') {
@@ -97,8 +105,14 @@ export class Attempts<Node extends Receiver = HttpConnection> {
       this.#timer = setTimeout(this.#advance, timerDelayMs(Math.ceil(step.untilMs - nowMs)));
   };
 
-  readonly #keyServedAtMs = (node: number): number | undefined =>
-    this.#request.keyServedAtMs?.get((this.#nodes[node] as Node).endpoint);
+  readonly #progressAt = (node: number): KeyProgress | undefined =>
+    this.#request.keyProgress?.get((this.#nodes[node] as Node).endpoint);
+
+  #onKeyServed({ node }: Made, sentAtMs: number): void {
+    const latestMs = Math.max(sentAtMs, this.#progressAt(node)?.sentAtMs ?? sentAtMs);
+    const progress = { servedAtMs: performance.now(), sentAtMs: latestMs };
+    this.#request.keyProgress?.set((this.#nodes[node] as Node).endpoint, progress);
+  }
 
   #send(made: Made, nowMs: number): void {
     const { isRetry, isLookup } = made;
@@ -107,8 +121,10 @@ export class Attempts<Node extends Receiver = HttpConnection> {
     const timeoutMs = isFirst ? this.#call.timeoutMs : this.#call.deadlineMs - nowMs;
     const node = this.#nodes[made.node] as Node;
     const request = { ...this.#request, timeoutMs, isRetry, isLookup };
+    let sentAtMs = nowMs;
     const waitFrom = (sinceMs: number | undefined): void => {
       made.waitsSinceMs = sinceMs;
+      sentAtMs = sinceMs ?? sentAtMs;
       this.#advance();
     };
     if (this.#stop) {
@@ -120,7 +136,7 @@ export class Attempts<Node extends Receiver = HttpConnection> {
       (answer) => {
         // Another node has responded first, or the caller has given up.
         if (this.#isOver) answer.stream?.cancel().catch(() => undefined);
-        if (answer.headers.has('meridian-ticket')) request.keyServedAtMs?.set(node.endpoint, performance.now());
+        if (answer.headers.has('meridian-ticket')) this.#onKeyServed(made, sentAtMs);
         made.answer = answer;
         this.#onEnded(made, endingOfAnswer(answer, made));
       },

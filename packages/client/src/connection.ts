@@ -2,6 +2,7 @@ import { RESULT_OF } from '../../core/src/base/write-id.ts';
 import { type Doubt, foreign, MeridianUnreachableError, problemOf } from './errors.ts';
 import { endingOfError } from './internal/endings.ts';
 import { Liveness } from './internal/liveness.ts';
+import type { KeyProgress } from './internal/retry-policy.ts';
 import { fetchNetwork } from './internal/transport/network.ts';
 import { type Network, NoResponse, type Transport } from './internal/transport/transport.ts';
 import { olderForm, proxySafeForm, refusesNewForm, type Target } from './proxy-safe-form.ts';
@@ -52,8 +53,8 @@ export interface HttpRequest extends Target {
   readonly isRetry?: boolean;
   /** Set on a request that only asks for the result of the write that it repeats. No node can apply it. */
   readonly isLookup?: boolean;
-  /** When each endpoint last completed a write of this key. The concurrent writes of a key share it. */
-  readonly keyServedAtMs?: Map<string, number>;
+  /** By endpoint. The concurrent writes of a key share it. */
+  readonly keyProgress?: Map<string, KeyProgress>;
   /** Of several endpoints, only these are asked. */
   readonly among?: readonly string[] | undefined;
   /** With several endpoints, it is called with those that come after the one that has answered. */

@@ -33,9 +33,19 @@ export const CLIENT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: inPolicy('waitsSinceMs === undefined || !sendsCopies(call)', 'true'),
     foundBy: BY_AVAILABILITY,
   },
+  'client-repeats-batched-writes': {
+    rule: 'the writes of an automatic batch are sent singly only if it was not applied',
+    edits: inPolicy('(isRead || isUnapplied) && leftMs > 0', 'leftMs > 0'),
+    foundBy: BY_RESULTS,
+  },
+  'client-copies-whole-queue': {
+    rule: 'a write behind a moving queue of its key gets no copy',
+    edits: inPolicy('Math.max(dueMs, stalledAtMs, ', 'Math.max(dueMs, '),
+    foundBy: scenario('client-rush', 'eachBuyerOfARushGetsAResult'),
+  },
   'client-copies-to-busy-key': {
     rule: 'a node that completes other writes of the key is only busy',
-    edits: inPolicy('if (servedAtMs === undefined) return dueMs;', 'return dueMs;'),
+    edits: inPolicy('if (progress === undefined) return dueMs;', 'return dueMs;'),
     foundBy: scenario('client-rush', 'eachBuyerOfARushGetsAResult'),
   },
 };

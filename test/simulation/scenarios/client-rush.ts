@@ -1,6 +1,6 @@
 // A sale of tickets from one strong key, through the real client. Nothing fails, and the key is only busy.
 
-import { deepStrictEqual } from 'node:assert';
+import { deepStrictEqual, ok } from 'node:assert';
 import { MeridianClient, MeridianRequestError } from '@meridian/client';
 import { optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { Trace } from '../cluster/trace.ts';
@@ -11,8 +11,8 @@ import { SeededRandom } from '../ports/seeded-random.ts';
 const [STOCK, BUYERS, SERVERS] = [800, 1_300, 12];
 const BUYERS_APART_MS = 0.4;
 const ROUND_TRIP_MS = 90;
-/** Most buyers wait for more than a third of it. None waits for two thirds, after which a client sends a copy in any case. */
-const TIMEOUT_MS = 4_500;
+/** Most buyers wait for more than a third of it, and the last ones for more than two thirds. */
+const TIMEOUT_MS = 3_000;
 
 function endOf(error: unknown): string {
   if (!(error instanceof MeridianRequestError)) return String(error);
@@ -49,7 +49,8 @@ export function eachBuyerOfARushGetsAResult(): Promise<void> {
     await Promise.all(Array.from({ length: BUYERS }, buy));
     deepStrictEqual(ends, { sold: STOCK, soldOut: BUYERS - STOCK });
     const writes = network.log.slice(requestsBefore).filter((line) => !line.includes(' GET '));
-    deepStrictEqual(writes.length, BUYERS, 'copies have made the queue longer');
+    // A client sends copies until its node has completed its first write of the key.
+    ok(writes.length < 1.05 * BUYERS, `${writes.length - BUYERS} copies have made the queue longer`);
     deepStrictEqual((await servers[0]!.get('tickets'))?.value, 0);
   });
 }

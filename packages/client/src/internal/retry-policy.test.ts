@@ -172,6 +172,18 @@ describe('a retryable write that waits at a node', () => {
   });
 });
 
+it.each([
+  ['until its turn', 16, ['succeeds', undefined]],
+  ['until the queue stalls', 13, ['succeeds', 7.6]],
+])('a retryable write behind a moving queue of its key waits %s', async (_how, served, expected) => {
+  const client = await clientOf(TWO, { namespace: 'exact' });
+  const inTurn = (at: number): Reply => (at < served ? (one) => after(500 * (at + 1)).then(() => fine(one)) : silent);
+  script(...Array.from({ length: 16 }, (_none, at) => inTurn(at)));
+  const end = await ended(Promise.all(Array.from({ length: 16 }, () => client.increment('k'))));
+  const copy = asked[16];
+  expect([end, copy && Math.round((copy.atMs - asked[0]!.atMs) / 100) / 10]).toEqual(expected);
+});
+
 describe('the only endpoint', () => {
   const restarts = (ms: number): Reply => {
     const backAtMs = performance.now() + ms;

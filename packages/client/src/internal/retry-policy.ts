@@ -55,6 +55,13 @@ export interface Attempt {
   endedAtMs?: number | undefined;
 }
 
+/** Of the client's other writes of a key that a node has completed. */
+export interface KeyProgress {
+  readonly servedAtMs: number;
+  /** When the latest of them was sent. */
+  readonly sentAtMs: number;
+}
+
 export type Step =
   | { readonly action: 'send'; readonly attempt: Attempt }
   /** Until the next event, or until this time. */
@@ -69,6 +76,10 @@ export const SLOW_MS = 1_000;
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [50, 1_000];
 /** A write that is first sent with less than this share of its timeout could end in doubt. */
 const LEFT_SHARE_MIN = 0.1;
+/** A key's queue has stalled if it has completed nothing for this share of the timeout. */
+const STALLED_SHARE = 1 / 9;
+/** Writes that are sent within this share of the timeout may complete in any order. */
+const REORDERED_SHARE = 1 / 30;
 /** The second lookup is for a first one that has met another stale connection. */
 const LOOKUPS_MAX = 2;
 /** After a rate limit, a write with less time than this could end in doubt. */
@@ -98,13 +109,12 @@ export function sendsCopies({ kind, nodeCount }: Call): boolean {
 
 /**
  * What a call does next. Ask again after each step, and whenever an attempt changes.
- * @param keyServedAtMs when a node last completed another write of the call's key for this client
  */
 export function nextStep(
   call: Call,
   attempts: readonly Attempt[],
   nowMs: number,
-  keyServedAtMs: (node: number) => number | undefined = () => undefined,
+  progressAt: (node: number) => KeyProgress | undefined,
 ): Step {
   const last = attempts.at(-1);
   if (!last) return { action: 'send', attempt: { ...FIRST } };
@@ -119,7 +129,7 @@ export function nextStep(
   if (nowMs >= call.deadlineMs || attempts.some(({ ending }) => ending === 'rejected')) return idle;
   if (isInDoubt && (call.kind === 'identified' || call.kind === 'plain')) return lookup(call, attempts, last) ?? idle;
 
-  const dueMs = last.endedAtMs ?? copyDueMs(call, last, keyServedAtMs);
+  const dueMs = last.endedAtMs ?? copyDueMs(call, last, progressAt);
   if (dueMs === undefined) return idle;
   const send = (node: number, round: number, atMs: number): Step =>
     atMs > nowMs
@@ -142,18 +152,23 @@ function lookup({ kind }: Call, attempts: readonly Attempt[], last: Attempt): St
 
 /**
  * When an attempt without a response gets a copy. A node that completes other writes of the key is only busy, and a copy would compete
- * with its queue. But this attempt may have been lost, so the last third of the timeout is left for a copy in any case.
+ * with its queue. But this attempt may have been lost, so the last third of the timeout is left for a copy.
+ *
+ * The exception is a queue that is still moving, and has not reached this attempt yet. Copies of all its writes would make them all late.
  */
 function copyDueMs(
   call: Call,
   { node, waitsSinceMs }: Attempt,
-  keyServedAtMs: (node: number) => number | undefined,
+  progressAt: (node: number) => KeyProgress | undefined,
 ): number | undefined {
   if (waitsSinceMs === undefined || !sendsCopies(call)) return undefined;
-  const dueMs = waitsSinceMs + call.patienceMs;
-  const servedAtMs = call.kind === 'retryable' ? keyServedAtMs(node) : undefined;
-  if (servedAtMs === undefined) return dueMs;
-  return Math.max(dueMs, Math.min(servedAtMs + call.patienceMs, call.deadlineMs - call.timeoutMs / 3));
+  const { timeoutMs, deadlineMs, patienceMs } = call;
+  const dueMs = waitsSinceMs + patienceMs;
+  const progress = call.kind === 'retryable' ? progressAt(node) : undefined;
+  if (progress === undefined) return dueMs;
+  const isOvertaken = progress.sentAtMs > waitsSinceMs + REORDERED_SHARE * timeoutMs;
+  const stalledAtMs = isOvertaken ? dueMs : progress.servedAtMs + STALLED_SHARE * timeoutMs;
+  return Math.max(dueMs, stalledAtMs, Math.min(progress.servedAtMs + patienceMs, deadlineMs - timeoutMs / 3));
 }
 
 /** A broken connection says little about its node. The only endpoint is often a load balancer, which has other nodes. */

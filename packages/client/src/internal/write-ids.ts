@@ -6,7 +6,7 @@ import { MeridianUnreachableError, problemOf } from '../errors.ts';
 import { repeatedEffectOf } from '../retries.ts';
 import { randomHex } from '../runtimes.ts';
 import { type Slot, Slots } from '../slots.ts';
-import { afterRejectedId } from './retry-policy.ts';
+import { afterRejectedId, type KeyProgress } from './retry-policy.ts';
 import { stopwatch, Tickets } from './tickets.ts';
 
 const NONCES = 2 ** 28;
@@ -22,7 +22,7 @@ interface BusyKey {
   lanes: number;
   readonly freeLanes: number[];
   readonly slots: Slots;
-  readonly servedAtMs: Map<string, number>;
+  readonly progress: Map<string, KeyProgress>;
 }
 
 interface Call {
@@ -73,7 +73,7 @@ export class WriteIds implements Sender {
       lanes: 0,
       freeLanes: [],
       slots: new Slots(this.endpoint, LANES_MAX, 'to this key'),
-      servedAtMs: new Map(),
+      progress: new Map(),
     };
     if (key.calls++ === 0) this.#keys.set(path, key);
     const isBatch = request.method === 'POST' && request.keyPath === undefined;
@@ -107,7 +107,7 @@ export class WriteIds implements Sender {
       return acceptHeaderOf({ ...call.id, isRetry });
     };
     return this.#sender
-      .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyServedAtMs: key.servedAtMs })
+      .send({ ...request, timeoutMs, identify, repeated: ticket ? 'same' : 'again', keyProgress: key.progress })
       .then((answer) => {
         const isRejected = answer.status === 400 && problemOf(answer).figures.parameter === WRITE_ID;
         // A success without a ticket has come through a proxy or node that ignores ids.

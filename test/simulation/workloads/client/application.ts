@@ -54,13 +54,14 @@ export class Application {
     const home = this.#random.pick(inUse);
     const endpoints = { one: [endpointOf(home)], several: inUse.map(endpointOf), balancer: [BALANCER] }[kind];
     const fetch = this.#network.fetchFrom(home, interfere);
-    return new MeridianClient({ endpoints, fetch, timeoutMs, namespace: STRONG });
+    return new MeridianClient({ endpoints, fetch, timeoutMs, namespace: STRONG, autoBatch: true });
   }
 
   /** Makes a random call of any kind but `lock`. */
   anyCall(db: MeridianClient): Promise<Ended> {
     const share = this.#random.share();
-    if (share < 0.65) return this.strong.call(db);
+    if (share < 0.55) return this.strong.call(db);
+    if (share < 0.7) return this.eventual.together(db);
     if (share < 0.85) return this.eventual.write(db);
     if (share < 0.9) return this.eventual.read(db);
     return (share < 0.95 ? this.eventual : this.#strongBatches).batch(db);

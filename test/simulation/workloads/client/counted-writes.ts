@@ -49,12 +49,21 @@ export class CountedWrites {
     this.#recorder = new Recorder(() => time.nowMs);
   }
 
-  async write(db: MeridianClient): Promise<Ended> {
+  async write(db: MeridianClient, mayShareKey = true): Promise<Ended> {
     const name = this.#random.chance(0.5) ? 'increment' : this.#random.pick(Object.keys(WRITES));
-    const counted = this.#begin(name === 'increment');
+    const counted = this.#begin(mayShareKey && name === 'increment');
     const completion = await completionOf((WRITES[name] as Write)(db, counted, this.#options));
     counted.end({ ...completion, value: null });
     return { ...completion, call: `${name} in ${this.#options.namespace}`, key: counted.key };
+  }
+
+  /** Calls of one turn, which the client batches. Ends like the first that has failed, if one has. */
+  async together(db: MeridianClient): Promise<Ended> {
+    const calls = Array.from({ length: 2 + this.#random.below(BATCH_MAX) }, () =>
+      this.#random.chance(0.3) ? this.read(db) : this.write(db, this.#random.chance(0.2)),
+    );
+    const ends = await Promise.all(calls);
+    return ends.find(({ type }) => type !== 'ok') ?? (ends[0] as Ended);
   }
 
   /** Ends like its first operation that has failed, if one has. */
