@@ -79,6 +79,21 @@ it.each([
   expect(await chosen()).toBe(host);
 });
 
+it.each([
+  ['stays with it if it commits alone', [], 0],
+  ['leaves it if it may hang on a standby', [[1]], 1],
+])('if only the older primary has the latest write, a search %s', async (_what, needsStandby, host) => {
+  const older = primary(['a', 1, 9])
+    .on('version, writer', [[5, 'known']])
+    .on('synchronous_standby_names', needsStandby);
+  const promoted = primary(['a', 2, 9]).on('pg_is_in_recovery', [['t']], []);
+  const { connections, chosen } = await connectTo([older, promoted]);
+  await chosen();
+  connections.timelines.see(ref(5));
+  connections.confirmsLossOf(ref(5));
+  expect(await chosen()).toBe(host);
+});
+
 describe('a promoted server that is gone', () => {
   /** `writer` names the transaction that the previous primary has in place of the latest. */
   async function afterPromotion(writer: string) {
