@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { MeridianClient } from '@meridian/client';
 import { parseExact } from '@meridian/client/exact-json';
 import { ServedNode } from '@meridian/server/cli/served-node.testing';
+import { TWO_REGIONS } from '@meridian/server/node/simulated-node.testing';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { batchingClient, isAutomatic, sizesOf } from './automatic-batching.testing.ts';
 
@@ -88,13 +89,20 @@ describe('the calls of one turn', () => {
       headers.authorization,
       /ada|bob/.exec(body + path)?.[0],
     ]);
-    expect([sent.toSorted(), sizes()]).toEqual([['ada', 'bob'].map((name) => [`Bearer ${name}`, name]), [2, 1]]);
+    expect([sent.toSorted((one, other) => String(one).localeCompare(String(other))), sizes()]).toEqual([
+      ['ada', 'bob'].map((name) => [`Bearer ${name}`, name]),
+      [2, 1],
+    ]);
   });
 
   it('leave in their order if one writes a key that another uses', async () => {
     const sent: string[] = [];
     const recording: typeof fetch = (url, init) => {
-      sent.push(`${init?.method} ${new URL(url as string).pathname} ${init?.body ?? ''}`.trim().slice(0, 28));
+      sent.push(
+        `${init?.method} ${new URL(url as string).pathname} ${(init?.body as string | undefined) ?? ''}`
+          .trim()
+          .slice(0, 28),
+      );
       return fetch(url, init);
     };
     const client = await batchingClient(node, { autoBatch: true, fetch: recording });
@@ -186,6 +194,19 @@ describe('each call of a batch', () => {
     };
     const ends = await Promise.allSettled(keys(2).map((key) => client.put(key, 1, { timeoutMs: 20 })));
     expect([ends, (await node.values()).size]).toMatchObject([Array(2).fill({ reason: { code: 'RATE_LIMITED' } }), 0]);
+  });
+
+  it('names the region that has served it, and is not batched if it reads there', async () => {
+    await node.reset({ regions: TWO_REGIONS });
+    await node.putNamespace('far', { placement: { 'eu-central': 1 } });
+    const client = await batchingClient(node, { namespace: 'far' });
+    const written = await Promise.all(keys(2).map((key) => client.put(key, 1)));
+    expect(written.map(({ head }) => head.region)).toEqual(['eu-central', 'eu-central']);
+    expect(node.requests[0]?.answerHeaders).toHaveProperty('meridian-forwarded');
+    expect([await values(client, 2), sizesOf(node)]).toEqual([
+      [1, 1],
+      [2, 2, 1, 1],
+    ]);
   });
 
   it('goes on after its namespace has become a strong one', async () => {

@@ -21,7 +21,7 @@ export interface Certificates {
   readonly id: number;
   readonly secureContext: SecureContext;
   /** For the requests that go through `node:https`. */
-  agent(): Agent;
+  readonly agent: () => Agent;
 }
 
 const known = new BoundedMap<string, Certificates>(256);

@@ -13,7 +13,7 @@ import { answersIn, type BatchedAnswer } from './results.ts';
 const CALLS_MAX = 100;
 /** Far below the body limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
 const BATCH_LENGTH_MAX = 128 * 1024;
-/** After a gateway or an older node has rejected a batch, calls go singly for this long. */
+/** After a gateway or an older node has rejected a batch, the calls of its namespace go singly for this long. */
 const PAUSE_MS = 10_000;
 const NAMESPACES_MAX = 1_000;
 
@@ -50,22 +50,20 @@ interface Waiting {
 }
 
 export class Batcher {
-  /** The namespaces whose last response has offered batching. */
-  readonly #offered = new BoundedMap<string, true>(NAMESPACES_MAX);
+  /** The namespaces whose responses have offered batching, each with the end of its pause, or 0. */
+  readonly #offered = new BoundedMap<string, number>(NAMESPACES_MAX);
   #waiting: Waiting[] = [];
   #hasWrites = false;
-  #pausedUntilMs: number | undefined;
 
   takes(namespace: string): boolean {
-    if (this.#pausedUntilMs !== undefined && performance.now() < this.#pausedUntilMs) return false;
-    this.#pausedUntilMs = undefined;
-    return this.#offered.has(namespace);
+    const pausedUntilMs = this.#offered.get(namespace);
+    return pausedUntilMs === 0 || (pausedUntilMs !== undefined && performance.now() >= pausedUntilMs);
   }
 
   /** For each response to a single call. */
   onAnswer(namespace: string, { headers }: HttpAnswer): void {
     if (headers.has('meridian-ticket')) this.#offered.delete(namespace);
-    else if (headers.has('meridian-batching') && !this.#offered.has(namespace)) this.#offered.set(namespace, true);
+    else if (headers.has('meridian-batching') && !this.#offered.has(namespace)) this.#offered.set(namespace, 0);
   }
 
   add(call: Candidate): Promise<Fate> {
@@ -124,7 +122,7 @@ export class Batcher {
     }
     const ending = 'status' in whole ? endingOfAnswer(whole) : endingOfError(whole.error, 'plain');
     const { goesAlone, pauses } = afterBatch(isRead, ending, leftMs);
-    if (pauses) this.#pausedUntilMs = performance.now() + PAUSE_MS;
+    if (pauses) this.#offered.set(call.namespace, performance.now() + PAUSE_MS);
     for (const one of group) one.resolve(goesAlone ? { leftMs } : failureOf(whole));
   }
 }

@@ -10,9 +10,15 @@ import { type SentOperation, statusText } from './operations.ts';
 /** Reads are given up once others of their batch have ended, and then none has for this long. */
 const STALLED_MS = 50;
 
-/** The client's strong calls need their own ids and retries. @throws INVALID_BODY */
-export function checkAutomatic({ mode }: Namespace): void {
+/**
+ * Strong calls need their own ids and retries. Reads of other regions would take several round trips, because a batch runs only a few at
+ * once until it knows their sizes.
+ * @throws INVALID_BODY
+ */
+export function checkAutomatic({ mode, placement }: Namespace, region: string, isOfReads: boolean): void {
   if (mode === 'strong') throw invalidBody('"automatic" needs an eventual namespace. Nothing was done.');
+  if (isOfReads && placement !== 'all' && !(Object.hasOwn(placement, region) && placement[region]))
+    throw invalidBody('"automatic" reads need a replica in this region. Send them singly.');
 }
 
 /** Like `performAll`, but a read of a slow key does not hold back the others. It gets the status 408, and the client repeats it. */
