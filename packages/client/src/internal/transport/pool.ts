@@ -1,6 +1,6 @@
 import { atTurnEnd } from '../turn-end.ts';
 import { IDLE_MS_MAX } from './transport.ts';
-import { type Agent, type Dispatcher, newAgent } from './undici.ts';
+import { type Agent, type Dispatcher, dispatchTo, newAgent } from './undici.ts';
 
 /**
  * HTTP/1.1 only. A proxy retires an HTTP/2 connection with requests in flight, and undici does not say which of them it has processed.
@@ -42,8 +42,9 @@ export class Pool implements Dispatcher {
     if (pauseMs > IDLE_MS_MAX) this.#renew();
     else if (pauseMs > PAUSE_MS_MIN) this.#holdForATurn();
     const agent = this.#agent as Agent;
-    if (this.#held) this.#held.push(() => (this.#agent ?? agent).dispatch(options, handler));
-    else agent.dispatch(options, handler);
+    const send = (): void => dispatchTo(this.#agent ?? agent, options, handler);
+    if (this.#held) this.#held.push(process.getBuiltinModule('node:async_hooks').AsyncResource.bind(send));
+    else send();
     return true;
   }
 

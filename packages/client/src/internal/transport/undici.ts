@@ -27,10 +27,28 @@ export function hasUndici(): boolean {
   return isNode() && typeof process.getBuiltinModule === 'function';
 }
 
-/** Jest runs a program in a context with other globals than those of undici. */
+/** Jest runs a program in a sandbox with other globals than those of undici. */
+function outermostGlobals(): unknown {
+  return process.getBuiltinModule('node:vm').runInThisContext('globalThis');
+}
+
+/**
+ * A connection keeps the async context of the request that opened it. In Jest, that of a test holds the whole sandbox, which is reported
+ * as a leak. So requests start there in the context of this module. Elsewhere they keep their caller's, which tracing needs.
+ */
+const MODULE_CONTEXT =
+  hasUndici() && outermostGlobals() !== globalThis
+    ? new (process.getBuiltinModule('node:async_hooks').AsyncResource)('meridian')
+    : undefined;
+
+export function dispatchTo(agent: Agent, options: object, handler: object): void {
+  if (MODULE_CONTEXT) MODULE_CONTEXT.runInAsyncScope(() => agent.dispatch(options, handler));
+  else agent.dispatch(options, handler);
+}
+
 function globals(): Globals {
   if (!nodeGlobals) {
-    nodeGlobals = process.getBuiltinModule('node:vm').runInThisContext('globalThis') as Globals;
+    nodeGlobals = outermostGlobals() as Globals;
     // This loads undici, which installs its dispatcher.
     Reflect.get(nodeGlobals, 'Headers');
   }
