@@ -85,7 +85,7 @@ async function run(turns: readonly Turn[], autoBatch: boolean, namespace: string
     results.push(...ends.map(comparable), `has a session: ${client.session !== undefined}`);
     fault = 'none';
     // It would not batch for ten seconds.
-    if (turn.fault === 'invalid-call' || turn.fault === 'no-batches') client = await batchingClient(node, options);
+    if (turn.fault === 'no-batches') client = await batchingClient(node, options);
   }
   const stored = [...(await node.values(namespace))].map(
     ([key, { bytes, contentType }]) => `${key} ${contentType} ${bytes.toString('latin1')}`,

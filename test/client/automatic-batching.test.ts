@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { MeridianClient } from '@meridian/client';
+import { MeridianClient } from '@meridian/client';
 import { parseExact } from '@meridian/client/exact-json';
 import { ServedNode } from '@meridian/server/cli/served-node.testing';
 import { TWO_REGIONS } from '@meridian/server/node/simulated-node.testing';
@@ -24,6 +24,49 @@ describe('the calls of one turn', () => {
     await client.get('k1');
     expect(sizes()).toEqual([100, 30, 2, 1]);
     expect(await values(client, 130)).toEqual(keys(130));
+  });
+
+  it('of a new client are batched once the first has its response', async () => {
+    const client = new MeridianClient({ endpoint: node.endpoint, maxInFlight: 20 });
+    await values(client, 500);
+    expect([sizes().slice(0, 3), sizes().length]).toEqual([[100, 100, 1], 302]);
+  });
+
+  it('wait in the client if they fill more than 16 batches', async () => {
+    const client = await batchingClient(node);
+    const held = Promise.withResolvers<void>();
+    const results = Array(100).fill({ status: 404, code: 'KEY_NOT_FOUND' });
+    node.intercept = () => held.promise.then(() => ({ status: 200, body: { results } }));
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const reads = values(client, 1_800);
+    while (node.requests.length < 16) await new Promise(setImmediate);
+    for (let turns = 20; turns > 0; turns--) await new Promise(setImmediate);
+    expect(sizes().filter((size) => size === 100)).toHaveLength(16);
+    vi.useRealTimers();
+    held.resolve();
+    expect(await reads).toHaveLength(1_800);
+  });
+
+  it('stay together while their node is overloaded', async () => {
+    const client = await batchingClient(node);
+    const overloaded = {
+      status: 429,
+      body: { code: 'RATE_LIMITED', limit: 'nodeLoad' },
+      headers: { 'retry-after': '0' },
+    };
+    node.intercept = () => (node.requests.length === 1 ? overloaded : undefined);
+    await values(client, 3);
+    expect(sizes()).toEqual([3, 3]);
+  });
+
+  it('are still batched after an invalid call', async () => {
+    const client = await batchingClient(node);
+    const ends = await Promise.allSettled([client.put('a', 1, { ttlSeconds: -1 }), client.put('b', 1)]);
+    await values(client, 3);
+    expect([ends.map(({ status }) => status), sizesOf(node)]).toEqual([
+      ['rejected', 'fulfilled'],
+      [2, 1, 1, 3],
+    ]);
   });
 
   it('share a batch although they come from different callbacks', async () => {

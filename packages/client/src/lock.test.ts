@@ -104,6 +104,26 @@ describe('a call that is aborted', () => {
   });
 });
 
+describe('a client that is closed', () => {
+  it('stops waiting for a lock', async () => {
+    stored = { value: { holder: 'other' }, etag: '"v1.1"' };
+    links.GET = (apply) => after(5_000).then(apply);
+    const client = new MeridianClient({ endpoint: 'http://a', fetch });
+    const waiting = client.lock('job', () => 'done').catch((error) => error.reason);
+    await vi.advanceTimersByTimeAsync(100);
+    void client.close();
+    expect(await waiting).toBe('the client is closed');
+  });
+
+  it('asks the holder of a lock to end, and releases the lock', async () => {
+    const client = new MeridianClient({ endpoint: 'http://a', fetch });
+    const holding = client.lock('job', (lock) => untilLost(lock).then(() => 'ended'));
+    await vi.advanceTimersByTimeAsync(100);
+    await client.close();
+    expect([await holding, version, stored]).toEqual(['ended', 1, undefined]);
+  });
+});
+
 describe.each([
   ['a broken connection', broken],
   ["a proxy's 503", () => new Response('', { status: 503 })],

@@ -1,4 +1,5 @@
 import type { HttpAnswer, Sender } from './connection.ts';
+import { isOverload } from './internal/endings.ts';
 import { pauseAfterRateLimitMs } from './internal/retry-policy.ts';
 
 /** For an answer that does not say how long to wait. */
@@ -17,7 +18,7 @@ export function withPatience(sender: Sender, defaultTimeoutMs: number): Sender {
       const deadlineMs = performance.now() + (request.timeoutMs ?? defaultTimeoutMs);
       let answer = await sender.send(request);
       // A rate limit admits a batch only as a whole, so the calls of an automatic one wait singly.
-      while (answer.status === 429 && request.routedLike === undefined) {
+      while (answer.status === 429 && (request.routedLike === undefined || isOverload(answer))) {
         const waitMs = pauseAfterRateLimitMs(waitOf(answer), deadlineMs - performance.now(), Math.random());
         if (waitMs === undefined) break;
         await pause(waitMs, request.signal);

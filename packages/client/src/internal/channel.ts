@@ -37,13 +37,13 @@ export class Channel {
     this.sender = new WriteIds(patient, this.timeoutMs);
     // A receipt and the text for `parse` are those of one response.
     const isSingle = autoBatch === false || maxInFlight === 1 || Boolean(rest.receipt) || rest.parse !== undefined;
-    this.batcher = isSingle ? undefined : new Batcher();
+    this.batcher = isSingle ? undefined : new Batcher(this.#endpoints.endpoint);
     this.#batchesAlways = autoBatch === true;
   }
 
   /** Whoever has replaced `fetch` expects a request for each call, and edge runtimes drop the work of a request that has ended. */
-  batches(namespace: string): boolean {
-    return this.batcher?.takes(namespace) === true && (this.#batchesAlways || this.network.isDirect);
+  get batches(): boolean {
+    return this.#batchesAlways || this.network.isDirect;
   }
 
   holderOf(keyPath: string): string | undefined {

@@ -43,3 +43,8 @@ export function endingOfError(error: unknown, kind: CallKind): Ending {
   const isReset = (error.cause as { readonly code?: unknown } | undefined)?.code === 'ECONNRESET';
   return kind === 'read' && isReset ? 'broken' : 'unsent';
 }
+
+/** Whether a node has too much to do. Unlike a rate limit, that is no reason to split a batch. */
+export function isOverload(answer: HttpAnswer): boolean {
+  return answer.status === 429 && problemOf(answer).figures.limit === 'nodeLoad';
+}

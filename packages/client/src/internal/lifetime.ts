@@ -6,7 +6,7 @@ export class Lifetime {
   readonly #endpoint: () => string;
   /** That of the client whose connections this one uses. */
   readonly #parent: Lifetime | undefined;
-  readonly #watches = new Set<() => void>();
+  readonly #listeners = new Set<(reason: Error) => void>();
   #running = 0;
   /** The calls of several requests. They may go on after `close`. */
   #longCalls = 0;
@@ -44,13 +44,13 @@ export class Lifetime {
   }
 
   /** Calls `end` when the client is closed. Returns the function that cancels this. @throws like `enter` */
-  whenClosing(end: () => void): () => void {
+  whenClosing(end: (reason: Error) => void): () => void {
     if (this.#isClosing) throw this.#closedError();
     const cancelAtParent = this.#parent?.whenClosing(end);
-    this.#watches.add(end);
+    this.#listeners.add(end);
     return () => {
       cancelAtParent?.();
-      this.#watches.delete(end);
+      this.#listeners.delete(end);
     };
   }
 
@@ -63,7 +63,7 @@ export class Lifetime {
     // A call that has just begun may not have reached its request yet.
     await new Promise<void>(atTurnEnd);
     this.#isClosing = true;
-    for (const end of this.#watches) end();
+    for (const end of this.#listeners) end(this.#closedError());
     if (this.#running > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
   }
 

@@ -1,21 +1,21 @@
 // Sends the concurrent calls of a client as batches. docs/internals/client.md has the rules.
 
-import { BoundedMap } from '../../../../core/src/base/bounded-map.ts';
 import type { HttpAnswer, HttpRequest } from '../../connection.ts';
-import { MeridianUnreachableError } from '../../errors.ts';
+import { MeridianUnreachableError, problemOf } from '../../errors.ts';
 import { type Json, jsonArray, jsonObject } from '../../json-text.ts';
 import { keysPath, type Path, path } from '../../paths.ts';
-import { endingOfAnswer, endingOfError, endingOfStatus } from '../endings.ts';
-import { afterBatch, afterBatchedCall } from '../retry-policy.ts';
+import { Slots } from '../../slots.ts';
+import { endingOfAnswer, endingOfError, endingOfStatus, isOverload } from '../endings.ts';
+import { afterBatch, afterBatchedCall, SLOW_MS } from '../retry-policy.ts';
 import { atTurnEnd } from '../turn-end.ts';
+import { Offers } from './offers.ts';
 import { answersIn, type BatchedAnswer } from './results.ts';
 
 const CALLS_MAX = 100;
 /** Far below the body limits of proxies, the lowest of which is commonly 1 MB. A character takes up to three bytes. */
 const BATCH_LENGTH_MAX = 128 * 1024;
-/** After a gateway or an older node has rejected a batch, the calls of its namespace go singly for this long. */
-const PAUSE_MS = 10_000;
-const NAMESPACES_MAX = 1_000;
+/** More full batches wait in the client, or a burst would overload its node. One that is slow stops counting. */
+const FULL_BATCHES_MAX = 16;
 
 type BatchRequest = HttpRequest & { readonly path: Path; readonly body: Json };
 
@@ -50,20 +50,13 @@ interface Waiting {
 }
 
 export class Batcher {
-  /** The namespaces whose responses have offered batching, each with the end of its pause, or 0. */
-  readonly #offered = new BoundedMap<string, number>(NAMESPACES_MAX);
+  readonly offers = new Offers();
+  readonly #fullBatches: Slots;
   #waiting: Waiting[] = [];
   #hasWrites = false;
 
-  takes(namespace: string): boolean {
-    const pausedUntilMs = this.#offered.get(namespace);
-    return pausedUntilMs === 0 || (pausedUntilMs !== undefined && performance.now() >= pausedUntilMs);
-  }
-
-  /** For each response to a single call. */
-  onAnswer(namespace: string, { headers }: HttpAnswer): void {
-    if (headers.has('meridian-ticket')) this.#offered.delete(namespace);
-    else if (headers.has('meridian-batching') && !this.#offered.has(namespace)) this.#offered.set(namespace, 0);
+  constructor(endpoint: string) {
+    this.#fullBatches = new Slots(endpoint, FULL_BATCHES_MAX, `with ${CALLS_MAX} calls each`);
   }
 
   add(call: Candidate): Promise<Fate> {
@@ -113,7 +106,7 @@ export class Batcher {
     const { isRead, timeoutMs } = call;
     if (group.length === 1) return resolve({ leftMs: timeoutMs });
     const deadlineMs = performance.now() + timeoutMs;
-    const whole = await call.send(requestOf(call, texts), timeoutMs).catch((error: unknown) => ({ error }));
+    const whole = await this.#inTurn(call, texts).catch((error: unknown) => ({ error }));
     const leftMs = deadlineMs - performance.now();
     const answers = 'status' in whole ? answersIn(whole, group.length) : undefined;
     if (answers) {
@@ -121,10 +114,34 @@ export class Batcher {
       return;
     }
     const ending = 'status' in whole ? endingOfAnswer(whole) : endingOfError(whole.error, 'plain');
-    const { goesAlone, pauses } = afterBatch(isRead, ending, leftMs);
-    if (pauses) this.#offered.set(call.namespace, performance.now() + PAUSE_MS);
+    const { goesAlone, pauses } = afterBatch(
+      isRead,
+      'status' in whole && isOverload(whole) ? 'declined' : ending,
+      leftMs,
+    );
+    if (pauses && !('status' in whole && rejectsACall(whole))) this.offers.pause(call.namespace);
     for (const one of group) one.resolve(goesAlone ? { leftMs } : failureOf(whole));
   }
+
+  async #inTurn(call: Candidate, texts: readonly Json[]): Promise<HttpAnswer> {
+    const { timeoutMs } = call;
+    if (texts.length < CALLS_MAX) return call.send(requestOf(call, texts), timeoutMs);
+    const claim = { startedMs: performance.now(), timeoutMs, overtimeMs: 0, signal: undefined };
+    const slot = this.#fullBatches.takeNow(claim) ?? (await this.#fullBatches.wait(claim));
+    const slow = setTimeout(() => slot.release(), SLOW_MS);
+    try {
+      return await call.send(requestOf(call, texts), claim.startedMs + timeoutMs - performance.now());
+    } finally {
+      clearTimeout(slow);
+      slot.release();
+    }
+  }
+}
+
+/** A node rejects a whole batch for one invalid call, which says nothing against later batches. */
+function rejectsACall(answer: HttpAnswer): boolean {
+  const { code, detail } = problemOf(answer);
+  return code === 'INVALID_BODY' && !detail.includes('automatic');
 }
 
 function fitTogether(one: Candidate, other: Candidate): boolean {

@@ -138,6 +138,14 @@ describe('connections', () => {
     expect(await client.deletePrefix('a').catch((error) => error.code)).toBe('NOT_MERIDIAN');
   });
 
+  it('are not reused under fake timers, which would stop them', async () => {
+    const client = new MeridianClient({ endpoint: (await node()).endpoint });
+    await client.get('before');
+    vi.useFakeTimers();
+    for (const key of ['a', 'b', 'c']) expect(await Promise.all([client.get(key), client.put(key, 1)])).toHaveLength(2);
+    await client.close();
+  });
+
   it('are all replaced once one has gone silent', async () => {
     const { endpoint, state, sockets } = await node();
     const client = new MeridianClient({ endpoint });

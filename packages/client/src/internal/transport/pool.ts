@@ -1,6 +1,6 @@
 import { atTurnEnd } from '../turn-end.ts';
 import { IDLE_MS_MAX } from './transport.ts';
-import { type Agent, type Dispatcher, dispatchTo, newAgent } from './undici.ts';
+import { type Agent, type Dispatcher, dispatchTo, hasFakeTimers, newAgent } from './undici.ts';
 
 /**
  * HTTP/1.1 only. A proxy retires an HTTP/2 connection with requests in flight, and undici does not say which of them it has processed.
@@ -36,6 +36,11 @@ export class Pool implements Dispatcher {
 
   /** Only after `open`. */
   dispatch(options: object, handler: object): boolean {
+    const single = hasFakeTimers() && newAgent(SETTINGS, this.#secureContext);
+    if (single) {
+      dispatchTo(single, { ...options, reset: true }, handler);
+      return true;
+    }
     const nowMs = Date.now();
     const pauseMs = nowMs - this.#usedAtMs;
     this.#usedAtMs = nowMs;

@@ -41,6 +41,12 @@ const MODULE_CONTEXT =
     ? new (process.getBuiltinModule('node:async_hooks').AsyncResource)('meridian')
     : undefined;
 
+/** undici waits for timers before it reuses a connection, and shares them with the application, except in Jest. */
+export function hasFakeTimers(): boolean {
+  // The fakes of Vitest and Sinon have a `clock`. Frameworks and tracers wrap the function too, but their wrappers work.
+  return !MODULE_CONTEXT && 'clock' in (globalThis.setImmediate ?? {});
+}
+
 export function dispatchTo(agent: Agent, options: object, handler: object): void {
   if (MODULE_CONTEXT) MODULE_CONTEXT.runInAsyncScope(() => agent.dispatch(options, handler));
   else agent.dispatch(options, handler);

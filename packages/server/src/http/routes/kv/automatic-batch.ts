@@ -1,11 +1,11 @@
 // A batch that the client has made of separate calls. Each result must tell what the response to its call would have.
 
-import { invalidBody } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import { type BatchContext, performAll } from './batch-operations.ts';
-import type { Result } from './batch-results.ts';
-import { type SentOperation, statusText } from './operations.ts';
+import { failed, type Result } from './batch-results.ts';
+import type { SentOperation } from './operations.ts';
 
 /** Reads are given up once others of their batch have ended, and then none has for this long. */
 const STALLED_MS = 50;
@@ -39,13 +39,11 @@ export async function performReads(
     clearInterval(timer),
   );
   batch.reads.close();
-  return operations.map(({ key }, at) => results[at] ?? unfinished(key));
+  return operations.map(({ key }, at) => results[at] ?? failed(batch.http, unfinished(key), options));
 }
 
-function unfinished(key: string): Result {
-  const body = statusText(408);
-  body.ascii('"key":');
-  body.string(key);
-  body.ascii('}');
-  return { body };
+function unfinished(key: string): MeridianError {
+  return new MeridianError('REQUEST_TIMEOUT', 'This read took longer than the others of its batch. Send it again.', {
+    key,
+  });
 }

@@ -1,0 +1,66 @@
+import { BoundedMap } from '../../../../core/src/base/bounded-map.ts';
+import type { HttpAnswer } from '../../connection.ts';
+import { SLOW_MS } from '../retry-policy.ts';
+
+const NAMESPACES_MAX = 1_000;
+/** After a gateway or an older node has rejected a batch, the calls of its namespace go singly for this long. */
+const PAUSE_MS = 10_000;
+/** So many calls go singly before the first response of a namespace. More would wait for a connection anyway. */
+const FIRST_CALLS_MAX = 300;
+
+interface Unknown {
+  calls: number;
+  /** Resolves with how long the calls have waited. */
+  waiting?: Promise<number>;
+  end?: () => void;
+}
+
+/** In which namespaces the nodes take automatic batches. */
+export class Offers {
+  /** From when on calls are batched, by `performance.now()`. */
+  readonly #fromMs = new BoundedMap<string, number>(NAMESPACES_MAX);
+  readonly #unknown = new BoundedMap<string, Unknown>(NAMESPACES_MAX);
+
+  has(namespace: string): boolean {
+    const fromMs = this.#fromMs.get(namespace);
+    return fromMs === 0 || (fromMs !== undefined && performance.now() >= fromMs);
+  }
+
+  isKnown(namespace: string): boolean {
+    return this.#fromMs.has(namespace);
+  }
+
+  /** For a call in a namespace that is not known. The rest of a first burst waits briefly, so that it can be batched. */
+  waitFor(namespace: string): Promise<number> | undefined {
+    const unknown = this.#unknown.get(namespace) ?? { calls: 0 };
+    if (unknown.calls++ === 0) this.#unknown.set(namespace, unknown);
+    if (unknown.calls <= FIRST_CALLS_MAX) return undefined;
+    unknown.waiting ??= new Promise((resolve) => {
+      const startedMs = performance.now();
+      const end = (): void => {
+        clearTimeout(timer);
+        this.#unknown.delete(namespace);
+        resolve(performance.now() - startedMs);
+      };
+      const timer = setTimeout(end, SLOW_MS);
+      unknown.end = end;
+    });
+    return unknown.waiting;
+  }
+
+  /** For each response to a single call. */
+  onAnswer(namespace: string, { headers }: HttpAnswer): void {
+    const fromMs = this.#fromMs.get(namespace);
+    if (headers.has('meridian-batching')) {
+      if (fromMs === undefined || fromMs === Number.POSITIVE_INFINITY) this.#fromMs.set(namespace, 0);
+    } else if (headers.has('meridian-ticket') || (fromMs === undefined && headers.has('meridian-region')))
+      this.#fromMs.set(namespace, Number.POSITIVE_INFINITY);
+    if (fromMs !== undefined || !this.isKnown(namespace)) return;
+    this.#unknown.get(namespace)?.end?.();
+    this.#unknown.delete(namespace);
+  }
+
+  pause(namespace: string): void {
+    this.#fromMs.set(namespace, performance.now() + PAUSE_MS);
+  }
+}
