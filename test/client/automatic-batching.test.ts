@@ -214,6 +214,16 @@ describe('each call of a batch', () => {
     ]);
   });
 
+  it.each([
+    [100, undefined],
+    [3_000, 'zstd'],
+  ])('is compressed only if it would be on its own: %i bytes', async (length, coding) => {
+    const client = await batchingClient(node);
+    for (const key of keys(20)) await node.put(key, `"${'x'.repeat(length)}"`);
+    expect(await values(client, 20)).toEqual(Array(20).fill('x'.repeat(length)));
+    expect(node.requests.map(({ answerHeaders }) => answerHeaders?.['content-encoding'])).toEqual([coding]);
+  });
+
   it('does not wait for a slow key', async () => {
     const client = await batchingClient(node);
     const { keyValues } = node.simulated.service;

@@ -4,6 +4,7 @@ import type { Coding } from '../ports/compressor.ts';
 
 /** Shorter answers are sent sooner than they are compressed. gzip takes ten times as long as zstd. */
 const BYTES_MIN: Readonly<Record<Coding, number>> = { zstd: 2 * 1024, gzip: 16 * 1024 };
+export const COMPRESSED_BYTES_MIN = BYTES_MIN.zstd;
 const TYPE = /^Content-Type: (.*)/im;
 const WEIGHT = /;\s*q\s*=\s*([^;\s]*)/;
 
