@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { Readable, Transform } from 'node:stream';
-import { type ClientCertificate, certificatesOf, type TlsOptions } from './internal/certificates.ts';
+import { certificatesOf } from './internal/certificates.ts';
 import { recordConnectErrorOf } from './internal/connect-errors.ts';
+import type { ClientCertificate, TlsOptions } from './internal/tls-options.ts';
 
 type Zlib = typeof import('node:zlib');
 

@@ -1,20 +1,10 @@
 import type { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
+import type { ClientCertificate, TlsOptions } from './tls-options.ts';
 import { IDLE_MS_MAX } from './transport/transport.ts';
 
 const CERTIFICATE = '-----BEGIN CERTIFICATE-----';
-
-export interface TlsOptions {
-  readonly ca?: string | readonly string[] | undefined;
-  readonly clientCertificate?: ClientCertificate | undefined;
-}
-
-export interface ClientCertificate {
-  /** The certificate, then those between it and a root. */
-  readonly certificate: string;
-  readonly key: string;
-}
 
 /** Clients with identical certificates get the same object, and so share their connections. */
 export interface Certificates {

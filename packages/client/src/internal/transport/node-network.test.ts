@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -128,14 +129,17 @@ describe('connections', () => {
     expect(seen.map(({ socket }) => socket === seen[0]?.socket)).toEqual([true, true, false]);
   });
 
-  it('are not used if they were closed during a shorter freeze', async () => {
-    const { endpoint, open } = await node();
-    const client = new MeridianClient({ endpoint });
+  it('get a turn of the event loop after a shorter freeze, to notice that they were closed', async () => {
+    const client = new MeridianClient({ endpoint: (await node()).endpoint });
     await client.put('a', 1);
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    const order: string[] = [];
+    const onRequest = () => void order.push('request');
+    subscribe('undici:request:create', onRequest);
+    onTestFinished(() => void unsubscribe('undici:request:create', onRequest));
     vi.setSystemTime(Date.now() + 5_000);
-    for (const socket of open) socket.destroy();
-    expect(await client.deletePrefix('a').catch((error) => error.code)).toBe('NOT_MERIDIAN');
+    setImmediate(() => order.push('turn'));
+    await client.put('a', 2);
+    expect(order).toEqual(['turn', 'request']);
   });
 
   it('are not reused under fake timers, which would stop them', async () => {
