@@ -138,6 +138,33 @@ describe('the calls of one turn', () => {
     ]);
   });
 
+  it.each([undefined, async () => 'token'])(
+    'are not overtaken by calls that cannot be batched (token: %s)',
+    async (token) => {
+      const sent: string[] = [];
+      const recording: typeof fetch = (url, init) => {
+        sent.push(`${init?.method}${new URL(url as string).search}`);
+        return fetch(url, init);
+      };
+      const client = await batchingClient(node, { autoBatch: true, fetch: recording, token });
+      await Promise.all([client.delete('k'), client.merge('k', {}, { create: true }), client.getRaw('k')]);
+      expect(sent.slice(1)).toEqual(['POST?method=DELETE', 'PATCH', 'GET']);
+    },
+  );
+
+  it('go on beside one with a context that is longer than a batch', async () => {
+    const client = await batchingClient(node);
+    const ends = await Promise.allSettled([client.put('a', 1, { context: 'A'.repeat(140_000) }), client.put('b', 1)]);
+    expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
+  });
+
+  it('do not wait for an offer while no node can be reached', async () => {
+    const refused = () => Promise.reject(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }));
+    const client = new MeridianClient({ endpoint: node.endpoint, autoBatch: true, fetch: refused });
+    vi.useFakeTimers({ toFake: ['setTimeout'] });
+    for (const key of keys(310)) await expect(client.get(key)).rejects.toHaveProperty('wasSent', false);
+  });
+
   it('leave in their order if one writes a key that another uses', async () => {
     const sent: string[] = [];
     const recording: typeof fetch = (url, init) => {

@@ -49,6 +49,8 @@ export interface HttpRequest extends Target {
   readonly onDoubt?: (() => void) | undefined;
   /** Returns the `Accept` header with the id of a write. */
   readonly identify?: (isRetry: boolean) => string;
+  /** A header `Authorization` that has been fetched already. The first send takes it, so that a later one gets a fresh token. */
+  readonly unusedTokens?: string[];
   /** Set on a copy of a write that is sent while another may be applied. */
   readonly isRetry?: boolean;
   /** Set on a request that only asks for the result of the write that it repeats. No node can apply it. */
@@ -173,7 +175,8 @@ export class HttpConnection implements Sender {
     const form = performance.now() < this.#olderUntilMs ? olderForm(request) : proxySafeForm(request);
     let answer = await send(form, firstTimeoutMs);
     if (form.isNew && refusesNewForm(answer)) {
-      this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
+      // A gateway may reject only the path of lookups.
+      if (!request.isLookup) this.#olderUntilMs = performance.now() + OLDER_FORM_MS;
       answer = await send(olderForm(request));
     } else if (form.isNew && isForbiddenByGateway(answer)) {
       answer = await send(olderForm(request));

@@ -16,6 +16,8 @@ const POLL_MS = 5;
 /** Reads always get this share of the bound, on top of it if necessary. A full second bound would exceed common limits on open files. */
 const READ_RESERVE_SHARE = 1 / 16;
 
+const ADVICE = 'Use `batch` to send many operations in one request';
+
 /** The right to have one request in flight. */
 export interface Slot {
   /** May be called more than once. */
@@ -63,8 +65,8 @@ export class Slots {
   readonly #writes: Queue = { taken: new Map(), waiters: new Set() };
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(endpoint: string, max: number, where = 'there (`maxInFlight`)') {
-    this.#where = where;
+  constructor(endpoint: string, max: number, where = 'there (`maxInFlight`)', advice = ADVICE) {
+    this.#where = `${where}. ${advice}`;
     this.#endpoint = endpoint;
     this.#max = max;
   }
@@ -201,7 +203,7 @@ export class Slots {
 
   #notSent({ startedMs }: Claim): MeridianUnreachableError {
     const waitedMs = Math.round(performance.now() - startedMs);
-    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight ${this.#where}. Use \`batch\` to send many operations in one request`;
+    const reason = `not sent within ${waitedMs} ms, because the client has ${this.#max} requests in flight ${this.#where}`;
     const message = `A request to ${this.#endpoint} was ${reason}.`;
     return new MeridianUnreachableError(this.#endpoint, reason, { isTimeout: true, wasSent: false, message });
   }

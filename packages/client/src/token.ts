@@ -18,7 +18,8 @@ export function withToken(sender: Sender, token: Token | undefined): Sender {
       if (request.headers?.authorization !== undefined) return sender.send(request);
       const send = (header: string) =>
         sender.send({ ...request, headers: { ...request.headers, authorization: header } });
-      return typeof authorization === 'string' ? send(authorization) : authorization().then(send);
+      const known = request.unusedTokens?.pop() ?? authorization;
+      return typeof known === 'string' ? send(known) : known().then(send);
     },
   };
 }

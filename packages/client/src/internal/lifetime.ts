@@ -8,7 +8,7 @@ export class Lifetime {
   readonly #parent: Lifetime | undefined;
   readonly #listeners = new Set<(reason: Error) => void>();
   #running = 0;
-  /** The calls of several requests. They may go on after `close`. */
+  /** The calls that make several requests. After `close`, requests are accepted until these have ended. */
   #longCalls = 0;
   #isClosing = false;
   #onIdle: (() => void) | undefined;

@@ -210,6 +210,14 @@ describe('the only endpoint', () => {
   });
 });
 
+it('a call asks for a fresh token after a rate limit', async () => {
+  let tokens = 0;
+  const client = await clientOf(ONE, { token: () => `token${++tokens}` });
+  script(rejects(429, 'RATE_LIMITED'));
+  await ended(client.get('k'));
+  expect(asked.map(({ headers }) => headers.get('authorization'))).toEqual(['Bearer token2', 'Bearer token3']);
+});
+
 describe('a token that is revoked between attempts', () => {
   it.each([
     ['a retry', breaks, 'exact'],

@@ -84,7 +84,7 @@ const REORDERED_SHARE = 1 / 30;
 const LOOKUPS_MAX = 2;
 /** After a rate limit, a write with less time than this could end in doubt. */
 const LEFT_MS_MIN = 1_000;
-/** For this long after a write was sent, its key certainly has not let its result expire. */
+/** A key keeps the result of a write for at least this long after the write was sent. */
 const RESULT_KEPT_MS_MIN = 60_000;
 const ID_REJECTIONS_MAX = 2;
 
@@ -234,7 +234,7 @@ export function afterBatchedCall(
   leftMs: number,
 ): 'alone' | 'in-doubt' | 'return' {
   if (!isRead && leavesDoubt(ending)) return 'in-doubt';
-  // A single call would renew its session, or find room for its value.
+  // A single call renews its session, and does not share the size limit of the response.
   const isOfBatch = code === 'INVALID_SESSION' || (isRead && code === 'VALUE_TOO_LARGE');
   return (ending !== 'rejected' || isOfBatch) && leftMs > 0 ? 'alone' : 'return';
 }

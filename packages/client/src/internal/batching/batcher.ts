@@ -54,9 +54,16 @@ export class Batcher {
   readonly #fullBatches: Slots;
   #waiting: Waiting[] = [];
   #hasWrites = false;
+  /** Set while flushed calls have yet to resume, and to send their requests. */
+  #isFlushing = false;
 
   constructor(endpoint: string) {
-    this.#fullBatches = new Slots(endpoint, FULL_BATCHES_MAX, `with ${CALLS_MAX} calls each`);
+    this.#fullBatches = new Slots(
+      endpoint,
+      FULL_BATCHES_MAX,
+      `with ${CALLS_MAX} calls each`,
+      'Make fewer calls at once',
+    );
   }
 
   add(call: Candidate): Promise<Fate> {
@@ -65,10 +72,15 @@ export class Batcher {
     return new Promise((resolve) => this.#waiting.push({ call, resolve }));
   }
 
-  /** Keeps another request from overtaking the calls that wait, unless they and it only read. Returns whether it has to yield to them. */
+  /**
+   * For a request that is not batched. Sends the waiting calls first, unless all are reads.
+   * @returns whether the caller has to wait for a microtask, in which those calls resume
+   */
   flushBefore(isRead: boolean): boolean {
-    if (this.#waiting.length === 0 || (isRead && !this.#hasWrites)) return false;
+    if (this.#waiting.length === 0 || (isRead && !this.#hasWrites)) return this.#isFlushing;
     this.#flush();
+    this.#isFlushing = true;
+    void Promise.resolve().then(() => (this.#isFlushing = false));
     return true;
   }
 
@@ -78,7 +90,7 @@ export class Batcher {
     const contested = hasWrites && waiting.length > 1 ? contestedKeysOf(waiting) : undefined;
     const groups: Waiting[][] = [];
     for (const one of waiting) {
-      // Such calls leave in their order. In a batch, each would wait for the disk sync of the one before.
+      // Calls on a contested key go singly, in their order. In a batch, each would wait for the disk sync of the one before.
       if (contested?.has(one.call.keyPath)) one.resolve({ leftMs: one.call.timeoutMs });
       else {
         const group = groups.findLast(([first]) => fitTogether((first as Waiting).call, one.call));
@@ -94,7 +106,7 @@ export class Batcher {
     const texts = group.length > 1 ? group.map(({ call }) => call.operation()) : [];
     for (const [at, text] of texts.entries()) {
       length += text.length;
-      if (length <= BATCH_LENGTH_MAX) continue;
+      if (length <= BATCH_LENGTH_MAX || at === from) continue;
       void this.#send(group.slice(from, at), texts.slice(from, at));
       [from, length] = [at, text.length];
     }

@@ -55,7 +55,10 @@ export class Offers {
       if (fromMs === undefined || fromMs === Number.POSITIVE_INFINITY) this.#fromMs.set(namespace, 0);
     } else if (headers.has('meridian-ticket') || (fromMs === undefined && headers.has('meridian-region')))
       this.#fromMs.set(namespace, Number.POSITIVE_INFINITY);
-    if (fromMs !== undefined || !this.isKnown(namespace)) return;
+  }
+
+  /** For each call that was passed to `waitFor`, however it has ended. */
+  onEnded(namespace: string): void {
     this.#unknown.get(namespace)?.end?.();
     this.#unknown.delete(namespace);
   }

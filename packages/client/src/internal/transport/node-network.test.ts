@@ -84,10 +84,12 @@ describe('a client in Node', () => {
     const client = new MeridianClient({ endpoint });
     await client.get('before');
     withGlobalDispatcher(create);
+    await client.get('during');
     const given = vi.fn(fetch);
-    await Promise.all([client.get('during'), new MeridianClient({ endpoint, fetch: given }).get('during')]);
+    vi.stubGlobal('fetch', given);
+    await client.get('during');
     expect(seen.map(usedFetch)).toEqual([false, true, true]);
-    expect(given.mock.lastCall?.[1]).toHaveProperty('dispatcher', undefined);
+    expect(given.mock.lastCall?.[1]).not.toHaveProperty('dispatcher');
   });
 
   it.each([
@@ -96,9 +98,24 @@ describe('a client in Node', () => {
   ])('lets a copy of the options of `fetch` have its pool only in Next.js: "%s"', async (runtime, isCopied) => {
     vi.stubEnv('NEXT_RUNTIME', runtime);
     const given = vi.fn(fetch);
-    await new MeridianClient({ endpoint: (await node()).endpoint, fetch: given }).get('a');
+    vi.stubGlobal('fetch', given);
+    await new MeridianClient({ endpoint: (await node()).endpoint }).get('a');
     const init = given.mock.lastCall?.[1] as RequestInit;
     expect([init.dispatcher !== undefined, 'dispatcher' in { ...init }]).toEqual([true, isCopied]);
+  });
+
+  it('lets an application set a dispatcher of its own', async () => {
+    const { endpoint } = await node();
+    const [usual, usualFetch] = [Reflect.get(globalThis, NEWER), fetch];
+    const mine = { dispatch: vi.fn((options, handler) => usual.dispatch(options, handler)) };
+    const ifUnset: typeof fetch = (url, init) =>
+      usualFetch(url, { ...init, dispatcher: init?.dispatcher ?? (mine as never) });
+    await new MeridianClient({ endpoint, fetch: ifUnset }).get('a');
+    vi.stubGlobal('fetch', (url: string, init: object) =>
+      usualFetch(url, { ...Object.assign(init, { dispatcher: mine }) }),
+    );
+    await new MeridianClient({ endpoint }).get('a');
+    expect(mine.dispatch).toHaveBeenCalledTimes(2);
   });
 
   it('speaks HTTP/1.1 with a server that offers HTTP/2', async () => {

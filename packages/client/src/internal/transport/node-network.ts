@@ -79,7 +79,11 @@ class NodeTransport implements Transport {
     this.#hasCertificates = own !== undefined;
     // A URL with credentials does not begin with its origin, and `fetch` rejects it.
     this.#mayBeDirect = !isOption && endpoint.startsWith(origin);
-    this.#overFetch = new FetchTransport(endpoint, own ? send : this.#withPool(send), isGlobal);
+    this.#overFetch = new FetchTransport(
+      endpoint,
+      isGlobal || (certificates && !own) ? this.#withPool(send) : send,
+      isGlobal,
+    );
   }
 
   get isDirect(): boolean {
@@ -111,7 +115,7 @@ class NodeTransport implements Transport {
   }
 
   /**
-   * Offers the pool to `fetch`, for its HTTP version and its bound on idle time. The option is not enumerable, so it cannot override the
+   * Offers the pool to the global `fetch`, for its HTTP version and its bound on idle time. The option is not enumerable, so it cannot override the
    * dispatcher of a wrapper that copies the options. Next.js copies them, and has no dispatcher.
    */
   #withPool(send: typeof fetch): typeof fetch {
@@ -122,8 +126,13 @@ class NodeTransport implements Transport {
         return (dispatcherForOtherVersion(handler) ?? pool).dispatch(options, handler);
       },
     };
-    const option = { get: () => (isDispatcherUntouched() ? offered : undefined), enumerable: isInNextJs() };
-    return (input, init) => send(input, Object.defineProperty(init ?? {}, 'dispatcher', option));
+    return (input, init = {}) => {
+      if (!isDispatcherUntouched()) return send(input, init);
+      const set = (value: unknown) =>
+        Object.defineProperty(init, 'dispatcher', { value, enumerable: true, writable: true });
+      const option = { get: () => offered, set, configurable: true, enumerable: isInNextJs() };
+      return send(input, Object.defineProperty(init, 'dispatcher', option));
+    };
   }
 
   async close(): Promise<void> {

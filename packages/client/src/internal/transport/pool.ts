@@ -16,7 +16,7 @@ export class Pool implements Dispatcher {
   users = 0;
   readonly #secureContext: object | undefined;
   #agent: Agent | undefined;
-  #responses = 0;
+  #mark = 0;
   /** By the wall clock, which also counts a suspend. */
   #usedAtMs = 0;
   /** The requests that wait for the end of a pause. */
@@ -67,16 +67,16 @@ export class Pool implements Dispatcher {
 
   /** Changes with each response, and whenever the connections are replaced. */
   get mark(): number {
-    return this.#responses;
+    return this.#mark;
   }
 
   onResponse(): void {
-    this.#responses += 1;
+    this.#mark += 1;
   }
 
   /** A connection has broken or gone silent. If none has worked since `mark`, the others have probably met the same fate. */
   onLost(mark: number): void {
-    if (mark === this.#responses) this.#renew();
+    if (mark === this.#mark) this.#renew();
   }
 
   #renew(): void {
@@ -84,7 +84,7 @@ export class Pool implements Dispatcher {
     const next = old && newAgent(SETTINGS, this.#secureContext);
     if (!old || !next) return;
     this.#agent = next;
-    this.#responses += 1;
+    this.#mark += 1;
     old.close().catch(() => undefined);
   }
 
