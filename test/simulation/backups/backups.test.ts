@@ -21,6 +21,10 @@ describe('backups of a simulated cluster under faults', () => {
     expect(counts?.restores).toBeGreaterThan(4);
   });
 
+  it("keep a lost disk's value whose successor was undone by a rollback", async () => {
+    expect((await runOperator(382_968)).failure).toBeUndefined();
+  });
+
   it('give what reads had answered, after months with wrong clocks', async () => {
     const { failure, days, conflicts } = await runMonths(1);
     expect(failure?.message).toBeUndefined();

@@ -27,7 +27,13 @@ export function copiesBetween(
     if (hasSurvived || versionByClock(one.atMs) >= loss.mark) between.unshift(one);
     if (hasSurvived ? one.atMs < lost.earliestAtMs : versionByClock(one.atMs) < loss.mark) break;
   }
-  return between;
+  return between.filter((one) => !wasRolledBack(one, copy));
+}
+
+/** Whether the disk has lost writes of `earlier` to a rollback. A key that `copy` lacks may then be one of them, and not a deleted one. */
+function wasRolledBack(earlier: StorePoint, { summary }: StoreCopy): boolean {
+  const start = summary?.start;
+  return start !== undefined && start.atMs > earlier.atMs && earlier.segments.some(({ upTo }) => upTo > start.sequence);
 }
 
 /** Pages of the values that only the lost disks have, among the keys of which `copy` is a replica. */
