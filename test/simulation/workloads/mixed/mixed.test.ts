@@ -23,7 +23,7 @@ const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   erasure: 'It changes no live key, and drops ledger entries that this run expects. `scenarios/erasure.ts` judges it.',
   storeComparison: 'It merges whole records. Nodes do the same by themselves after a lost disk.',
   refills: 'It copies whole records. `lost-rows.ts` refills stores beside this workload.',
-  resultsOf: 'It changes nothing, and needs a write id. The workload `client` judges it.',
+  'keyValues.resultsOf': 'It changes nothing, and needs a write id. The workload `client` judges it.',
   upgrade: 'It changes no key. `upgrades.ts` finishes upgrades beside the other workloads.',
   watches:
     'It changes no key. The watchers of `../watch` follow the keys of this run, and its own seeds have reads that wait.',
