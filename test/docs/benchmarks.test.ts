@@ -29,3 +29,15 @@ it('compares in the sentences of the README only rates that share a row of the b
     [],
   );
 });
+
+it("gives in the README the client's measured rates", () => {
+  const sentences = /^## Performance\n\n(.*)/m.exec(textOf('README.md'))?.[1] ?? '';
+  const [get, put] = ['get', 'put'].map(
+    (call) =>
+      measuredTables
+        .flat()
+        .find((row) => row.startsWith(`| \`${call}\`, 32 in flight |`))
+        ?.match(/\d+,\d+/g) ?? [],
+  );
+  expect(sentences.match(/\d+,\d+/g)).toEqual([0, 2, 3].flatMap((column) => [get?.[column], put?.[column]]));
+});
