@@ -112,7 +112,7 @@ describe('a client in Node', () => {
       usualFetch(url, { ...init, dispatcher: init?.dispatcher ?? (mine as never) });
     await new MeridianClient({ endpoint, fetch: ifUnset }).get('a');
     vi.stubGlobal('fetch', (url: string, init: object) =>
-      usualFetch(url, { ...Object.assign(init, { dispatcher: mine }) }),
+      usualFetch(url, { ...Object.assign(init, { dispatcher: mine as never }) }),
     );
     await new MeridianClient({ endpoint }).get('a');
     expect(mine.dispatch).toHaveBeenCalledTimes(2);
