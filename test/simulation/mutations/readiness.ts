@@ -23,6 +23,21 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/store/freshness/catch-up.ts`, find: 'this.#lacks(...claim)', replacement: 'false' }],
     foundBy: scenario('readiness', 'writerIsDownWhenNodeReturns'),
   },
+  'listing-without-referrals': {
+    rule: 'a listing does not go back in time while a neighbour catches up',
+    edits: [{ file: `${NODE}/kv/listing/local-pages.ts`, find: 'catchUp.isBehind ?', replacement: 'false ?' }],
+    foundBy: scenario('returning-listings', 'listingsNeverGoBackWhileNeighbourCatchesUp'),
+  },
+  'referring-page-without-tombstones': {
+    rule: 'a listing omits a key that only the returned store knows to be deleted',
+    edits: [{ file: `${NODE}/kv/listing/local-pages.ts`, find: "await read('all')", replacement: 'await read(kind)' }],
+    foundBy: scenario('returning-listings', 'listingAtReturnedNodeShowsWritesFromBeforeAndAfter'),
+  },
+  'referrals-take-all-time': {
+    rule: 'a listing does not depend on the stores that it is referred to',
+    edits: [{ file: `${NODE}/kv/listing/referred-pages.ts`, find: 'share(1 / 2,', replacement: 'share(1,' }],
+    foundBy: scenario('returning-listings', 'listingSucceedsIfOtherRegionDoesNotRespond'),
+  },
   'fresh-without-majority': {
     rule: 'only a majority vouches for the watchers of a strong namespace',
     edits: [

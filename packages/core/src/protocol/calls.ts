@@ -477,7 +477,7 @@ const scopedSummary = extended(removalSummary, encodedScope) as Shape<
 export const scopedRemovedResult = tuple({ storeId }, { summaries: list(scopedSummary, 100_000) });
 
 /** Appended to a page of a key listing, because the page may cover more keys than it has rows. */
-const coverage = tuple(
+export const coverage = tuple(
   // `null` if the store has scanned the whole range.
   { scannedUpTo: nullable(recordKey) },
   // The writes of the deleted keys that were left out of the page. The client's session token must cover them too.
@@ -610,7 +610,6 @@ export type WriteManyCall = ValueOf<typeof writeMany>;
 export type WriteCall = ValueOf<typeof write>;
 export type ScanCall = ValueOf<typeof scan>;
 export type ScanBackCall = ValueOf<typeof scanBack>;
-export type ListedResult = ValueOf<typeof listedResult>;
 export type WriteResult = ValueOf<typeof writeResult>;
 export type RegisterCall = ValueOf<typeof register>;
 export type RegisterResult = ValueOf<typeof registerResult>;

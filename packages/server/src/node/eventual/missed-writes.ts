@@ -1,10 +1,9 @@
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import { quorumOf, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { storeTooSlow } from '../runtime/errors.ts';
-import { FIRST_GREETING_MS } from '../runtime/limits.ts';
-import { isDoneWithin } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
+import { sourcesOf, untilMet } from '../store/freshness/missed-sources.ts';
 import { fetchFrom, mergeFetched } from './neighbours.ts';
 
 type Dependencies = ClusterView &
@@ -39,10 +38,9 @@ async function fetchGroup(
   keys: readonly RecordKey[],
   request: Request,
 ) {
-  const { clock, lifecycle, peers } = context;
+  const { peers } = context;
   const { stores, needed } = sourcesOf(context, replicas);
-  const meetingMs = (lifecycle.startedAtMs ?? 0) + FIRST_GREETING_MS - clock.monotonicMs();
-  await isDoneWithin(clock, meetingMs, () => stores.filter((store) => peers.isStoreLive(store)).length >= needed);
+  await untilMet(context, stores, needed);
   return fetchFrom(
     context,
     stores.flatMap((store) => peers.ofStore(store) ?? []),
@@ -50,17 +48,4 @@ async function fetchGroup(
     keys,
     request,
   );
-}
-
-/**
- * A majority of the region's replicas has each of its writes. If this store is the only one, the region's other stores have sent their
- * writes to other regions. These are asked only until the node is ready, because a ready node promises local latency.
- */
-function sourcesOf({ catchUp, peers, self }: Dependencies, replicas: readonly Replica[]) {
-  const others = replicas.filter(({ store }) => store !== self.store);
-  const near = others.filter(({ region }) => region === self.region).map(({ store }) => store);
-  if (near.length > 0) return { stores: near, needed: quorumOf(near.length + 1) - 1 };
-  const hasNeighbours = peers.otherStores().some(([, [node]]) => node?.region === self.region);
-  const far = hasNeighbours ? others.map(({ store }) => store).filter((store) => catchUp.awaits(store)) : [];
-  return { stores: far, needed: far.length };
 }

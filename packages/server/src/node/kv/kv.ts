@@ -33,11 +33,11 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and what it may lack.
   | ('store' | 'localStore' | 'valueCompressor' | 'askToWrite' | 'quotas')
-  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'losses' | 'lostKeys' | 'status')
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'calls')
   // The process.
-  | ('clock' | 'clusterClock' | 'sleeps' | 'cacheLimits' | 'shedding' | 'seal' | 'hashes' | 'metrics')
+  | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'seal' | 'hashes' | 'metrics')
 >;
 
 interface Needs {
@@ -114,7 +114,7 @@ export function buildKv(context: Dependencies, needs: Needs): Kv {
     strongKeyValues: strong,
     calls: {
       [SCAN]: (call, _from, request, deadline) => listing.onCall(request, call, deadline),
-      [SCAN_BACK]: (call, _from, _request, deadline) => listing.onBackCall(call, deadline),
+      [SCAN_BACK]: (call, _from, request, deadline) => listing.onBackCall(request, call, deadline),
     },
   };
 }

@@ -1,11 +1,11 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { keyOrder, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { addRegisterSession, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { type Call, listedResult, SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import { type Call, SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
+import { EXTRA, type Extras, referringListedResult } from '@meridian/core/protocol/extra-fields';
 import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
 import { vectorEntries, vectorOf } from '@meridian/core/protocol/vector-entries';
-import { join } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
 import { addSeen } from '@meridian/core/record/codec/record-codec';
 import { mayBeLeftOut } from '@meridian/core/replication/quorums/listing-proof';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
@@ -18,10 +18,11 @@ import type { ClusterView, NodeContext } from '../../store/context.ts';
 import { storeWithin } from '../../store/health/readiness.ts';
 import { edgeBeyond, isBeforeEdge } from './direction.ts';
 import { type ListedKeys, quorumProblem, storesToAsk } from './listed-stores.ts';
-import type { ListingPage, LocalPages, PageRange } from './local-pages.ts';
+import type { ListingPage, LocalPages, PageKind, PageRange } from './local-pages.ts';
+import { type Referred, referredPages } from './referred-pages.ts';
 
 type Dependencies = ClusterView &
-  Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'placement' | 'status'>;
+  Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'bootstrap' | 'lifecycle' | 'placement' | 'status'>;
 
 export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly isReverse: boolean;
@@ -32,6 +33,7 @@ export interface ListingPageRequest extends PageRange, ListedKeys {
   readonly hops: Hop[];
   /** The stores that have failed during this listing. Reading a page adds to the set. */
   readonly failed: Set<StoreName>;
+  readonly referred: Referred;
   /** The number of this round of messages within the listing, from 1. */
   readonly round: number;
 }
@@ -43,6 +45,8 @@ export interface MergedPages {
   /** Where the next page starts: all stores have sent their rows up to this position. `undefined` if the pages cover the whole range. */
   readonly until: RecordKey | undefined;
   readonly answered: readonly StoreName[];
+  /** The rounds of messages to other nodes that the pages took. */
+  readonly rounds: number;
   /** The stores that failed before enough others had answered. */
   readonly failed: readonly StoreName[];
   readonly stalenessMs: number | null;
@@ -55,6 +59,8 @@ export interface MergedPages {
 
 /** How long a listing waits for this node's database if other stores can stand in. Even a busy database reads a large page in less time. */
 const STORE_TIMEOUT_MS = 2_000;
+
+const NO_PAGES: ReadonlyMap<StoreName, ListingPage> = new Map();
 
 /** Reads pages from several stores at once and merges them. */
 export class ListingPages {
@@ -71,7 +77,11 @@ export class ListingPages {
    * @throws REPLICA_UNAVAILABLE, QUORUM_UNAVAILABLE, SESSION_NOT_COVERED
    */
   async read(stores: readonly StoreName[], request: ListingPageRequest): Promise<MergedPages> {
-    const { pages, failed } = await this.#pagesOf(stores, request);
+    const { pages: first, failed } = await this.#pagesOf(stores, request);
+    const firstRounds = [...first.keys()].some((store) => store !== this.#context.self.store) ? 1 : 0;
+    const hasReferrals = [...first.values()].some(({ referrals }) => referrals?.length);
+    const referred = hasReferrals ? await this.#referredBy(first, request, request.round + firstRounds) : NO_PAGES;
+    const pages = referred.size === 0 ? first : new Map([...first, ...referred]);
     const { isReverse } = request;
     const compare = keyOrder(isReverse);
     const [until] = [...pages.values()].flatMap((page) => page.until ?? []).sort(compare);
@@ -86,15 +96,26 @@ export class ListingPages {
     }
     const { rows, seen } = this.#withoutDead(byKey);
     if (pages.size > 1) rows.sort(([a], [b]) => compare(a, b));
-    const known = [...pages.values()].map(({ stalenessMs }) => stalenessMs).filter((behindMs) => behindMs !== null);
+    // Further pages can only make the merged one fresher.
+    const known = [...first.values()].map(({ stalenessMs }) => stalenessMs).filter((behindMs) => behindMs !== null);
     return {
       rows,
       until,
       answered: [...pages.keys()],
+      rounds: firstRounds + (referred.size === 0 ? 0 : 1),
       failed,
-      stalenessMs: known.length < pages.size ? null : Math.max(0, ...known),
+      stalenessMs: known.length < first.size ? null : Math.max(0, ...known),
       seen: [...pages.values()].reduce<SessionToken>((joined, page) => join(joined, page.seen), seen),
     };
+  }
+
+  #referredBy(pages: ReadonlyMap<StoreName, ListingPage>, request: ListingPageRequest, round: number) {
+    const { options, referred } = request;
+    // The first pages cover the session already.
+    const further = { ...request, round, token: EMPTY_VECTOR, isWithoutDeleted: false };
+    return referredPages(this.#context, pages, referred, options.deadline, (peer, deadline) =>
+      this.#scanThere(peer, further, deadline.leftMs),
+    );
   }
 
   /**
@@ -190,10 +211,15 @@ export class ListingPages {
     // key's only replica must be able to answer without one.
     const counts = () => this.#context.bootstrap.isBootstrapped();
     const kind = isWithoutDeleted ? 'without deleted' : 'all';
-    return this.#local.scan(request, cover, level === 'quorum', counts, deadline, kind);
+    const read = (rows: PageKind) => this.#local.scan(request, cover, level === 'quorum', counts, deadline, rows);
+    return level === 'quorum' ? read(kind) : this.#local.withReferrals(request, kind, read);
   }
 
-  async #scanThere(peer: Peer, request: ListingPageRequest): Promise<ListingPage> {
+  async #scanThere(
+    peer: Peer,
+    request: ListingPageRequest,
+    timeoutMs = request.options.deadline.leftMs,
+  ): Promise<ListingPage> {
     const { calls, clock } = this.#context;
     const { from, to, isReverse, rowsMax, bytesMax, token, options, isWithoutDeleted, hops } = request;
     const { requestId, deadline } = options;
@@ -202,17 +228,20 @@ export class ListingPages {
     const call: Call = isReverse
       ? [SCAN_BACK, from, to, rowsMax, bytesMax, cover, isWithoutDeleted]
       : [SCAN, from, to, rowsMax, bytesMax, cover, false];
-    const extras: Extras = isReverse ? [] : [[EXTRA.listing, isWithoutDeleted]];
+    const extras: Extras = [
+      ...(isReverse ? [] : [[EXTRA.listing, isWithoutDeleted] as const]),
+      ...(options.level === 'quorum' ? [] : [[EXTRA.takesReferrals, true] as const]),
+    ];
     try {
-      const answer = await calls.call(peer.node, requestId, deadline.leftMs, call, listedResult, extras);
-      const [, rows, isComplete, isCounted, behindMs, [covered, seen] = [null, []]] = answer;
+      const answer = await calls.call(peer.node, requestId, timeoutMs, call, referringListedResult, extras);
+      const [, rows, isComplete, isCounted, behindMs, [covered, seen] = [null, []], referrals = []] = answer;
       const last = rows.at(-1)?.[ROW_FIELD.key];
       const until = isComplete ? undefined : (covered ?? (last === undefined ? from : edgeBeyond(last, isReverse)));
       const ms = roundMs(clock.monotonicMs() - askedAtMs);
       const atMs = roundMs(askedAtMs - deadline.startedAtMs);
       hops.push({ node: peer.node, region: peer.region, round: request.round, atMs, ms });
       const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(ms);
-      return { rows, until, seen: vectorOf(seen), isCounted, stalenessMs };
+      return { rows, until, seen: vectorOf(seen), isCounted, stalenessMs, referrals };
     } catch (error) {
       if (error instanceof MeridianError) throw error;
       const { storeName: store } = peer;

@@ -7,6 +7,7 @@ import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import type { Hop, ListItem, SeenValue } from '../../service/key-values.ts';
 import { restOf } from './direction.ts';
 import type { ListingPageRequest } from './listing-pages.ts';
+import type { Referred } from './referred-pages.ts';
 
 /** The state of one listing request, which is updated as its pages are read. */
 export interface ListingProgress {
@@ -25,6 +26,7 @@ export interface ListingProgress {
   readonly items: ListItem[];
   readonly hops: Hop[];
   readonly failed: Set<StoreName>;
+  readonly referred: Referred;
   readonly answered: Set<StoreName>;
   /**
    * Whether stores may leave the tombstones of a strong namespace out of their pages. `replication/quorums/listing-proof.ts` says why that is
@@ -56,7 +58,7 @@ export function pageRequest(
   stores: readonly StoreName[],
 ): ListingPageRequest {
   const { namespace, span, edge, isReverse, bytes, token, options, isWithoutDeleted } = progress;
-  const { hops, failed, rounds } = progress;
+  const { hops, failed, referred, rounds } = progress;
   return {
     namespace,
     span,
@@ -71,6 +73,7 @@ export function pageRequest(
     isWithoutDeleted: isWithoutDeleted || (namespace.mode === 'eventual' && stores.length === 1),
     hops,
     failed,
+    referred,
     round: rounds + 1,
   };
 }

@@ -8,11 +8,12 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
+import { flag } from '@meridian/core/base/shape';
 import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { ListedResult, ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, leavesOutDeleted } from '@meridian/core/protocol/extra-fields';
+import type { ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
+import { EXTRA, extraOf, leavesOutDeleted, type ReferringListedResult } from '@meridian/core/protocol/extra-fields';
 import type { RowEntries } from '@meridian/core/protocol/message-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { vectorEntries } from '@meridian/core/protocol/vector-entries';
@@ -47,7 +48,7 @@ import { storesToAsk } from './listed-stores.ts';
 import { ListingPages, type MergedPages } from './listing-pages.ts';
 import { isFull, isWanted, type ListingProgress, pageRequest } from './listing-progress.ts';
 import { ListingQueue } from './listing-queue.ts';
-import { type ListingPage, LocalPages } from './local-pages.ts';
+import { type ListingPage, LocalPages, type PageKind } from './local-pages.ts';
 
 type Dependencies = Clocks &
   ClusterView &
@@ -57,7 +58,9 @@ type Dependencies = Clocks &
     | 'askToWrite'
     | 'bootstrap'
     | 'calls'
+    | 'catchUp'
     | 'hashes'
+    | 'lifecycle'
     | 'localStore'
     | 'losses'
     | 'lostKeys'
@@ -147,7 +150,7 @@ export class Listing implements ListingService {
       ensureMayRead(this.#context);
       const { items, isComplete, edge, seen } = progress;
       const cursor = isComplete ? {} : { cursor: this.#context.seal.seal(purpose, utf8BytesOf(plainKeyOf(edge))) };
-      const receipt = { ...this.#receiptOf(progress, stores.length), level };
+      const receipt = { ...this.#receiptOf(progress, new Set([...stores, ...progress.referred.keys()]).size), level };
       if (!isFreshEnough(receipt.stalenessMs, asked)) throw tooStale(receipt.stalenessMs, asked);
       return {
         items: await this.#items.decompressed(items, asked.onDecompress),
@@ -215,6 +218,7 @@ export class Listing implements ListingService {
       items: [],
       hops: [],
       failed: new Set(),
+      referred: new Map(),
       answered: new Set(),
       isWithoutDeleted: isStrong && namespace.mode === 'strong',
       edge: start,
@@ -308,7 +312,7 @@ export class Listing implements ListingService {
   async #take(progress: ListingProgress, pages: MergedPages): Promise<void> {
     const { rows, answered, until, stalenessMs } = pages;
     for (const store of answered) progress.answered.add(store);
-    if (answered.some((store) => store !== this.#context.self.store)) progress.rounds += 1;
+    progress.rounds += pages.rounds;
     if (stalenessMs === null) progress.stalenessMs = null;
     else if (progress.stalenessMs !== null) progress.stalenessMs = Math.max(progress.stalenessMs, stalenessMs);
     progress.seen = join(progress.seen, pages.seen);
@@ -356,7 +360,7 @@ export class Listing implements ListingService {
     const isWithoutDeleted = extraOf(request, EXTRA.listing, leavesOutDeleted);
     const [, from, to, rowsMax, bytesMax, cover, isFingerprints] = call;
     const kind = isFingerprints ? 'for comparison' : isWithoutDeleted ? 'without deleted' : 'all';
-    const page = await this.#local.pageFor({ from, to, rowsMax, bytesMax }, cover, kind, deadline);
+    const page = await this.#pageFor(request, { from, to, rowsMax, bytesMax }, cover, kind, deadline);
     const sent: RowEntries = isFingerprints
       ? page.rows.map(([key, bytes]) => [key, fingerprintOf(bytes, this.#context.hashes)] as const)
       : page.rows;
@@ -364,19 +368,27 @@ export class Listing implements ListingService {
   }
 
   /** Answers a peer's request for a page in reverse order, from the end of a range. */
-  async onBackCall([, from, to, rowsMax, bytesMax, cover, isWithoutDeleted]: ScanBackCall, deadline: Deadline) {
+  async onBackCall(request: Request, call: ScanBackCall, deadline: Deadline) {
+    const [, from, to, rowsMax, bytesMax, cover, isWithoutDeleted] = call;
     const range = { from, to, rowsMax, bytesMax, isReverse: true };
-    const page = await this.#local.pageFor(range, cover, isWithoutDeleted ? 'without deleted' : 'all', deadline);
+    const page = await this.#pageFor(request, range, cover, isWithoutDeleted ? 'without deleted' : 'all', deadline);
     return this.#resultOf(page, page.rows, true);
   }
 
+  #pageFor(request: Request, ...[range, cover, kind, deadline]: Parameters<LocalPages['pageFor']>) {
+    const read = (rows: PageKind) => this.#local.pageFor(range, cover, rows, deadline);
+    return extraOf(request, EXTRA.takesReferrals, flag) ? this.#local.withReferrals(range, kind, read) : read(kind);
+  }
+
   #resultOf(
-    { until, seen, isCounted, stalenessMs }: ListingPage,
+    { until, seen, isCounted, stalenessMs, referrals }: ListingPage,
     rows: RowEntries,
     withCoverage: boolean,
-  ): ListedResult {
+  ): ReferringListedResult {
     const result = [this.#context.store.id, rows, until === undefined, isCounted, stalenessMs] as const;
-    return withCoverage ? [...result, [until ?? null, vectorEntries(seen)]] : result;
+    if (!withCoverage) return result;
+    const coverage = [until ?? null, vectorEntries(seen)] as const;
+    return referrals ? [...result, coverage, referrals] : [...result, coverage];
   }
 }
 

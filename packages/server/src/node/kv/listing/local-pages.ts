@@ -21,6 +21,7 @@ import { notReady, storeUnreadable } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
+import { sourcesOf } from '../../store/freshness/missed-sources.ts';
 import { isWrittenByReplicasOnly, rangeStalenessMs } from '../../store/freshness/staleness.ts';
 import { untilReady } from '../../store/health/readiness.ts';
 import type { Strong } from '../../strong/strong.ts';
@@ -33,6 +34,7 @@ type Dependencies = Pick<
   | 'askToWrite'
   | 'bootstrap'
   | 'catalog'
+  | 'catchUp'
   | 'clock'
   | 'clusterClock'
   | 'lostKeys'
@@ -57,6 +59,8 @@ export interface ListingPage {
   /** Whether the store that read this page may be counted toward a quorum. A store that is still being bootstrapped may not. */
   readonly isCounted: boolean;
   readonly stalenessMs: number | null;
+  /** The stores whose pages must be merged with this one, because its store has yet to get writes that its region made without it. */
+  readonly referrals?: readonly StoreName[];
 }
 
 /** Which rows a page has. */
@@ -107,6 +111,28 @@ export class LocalPages {
       isCounted: countedBefore && counts(),
       stalenessMs: behindMs,
     };
+  }
+
+  /** Reads a page with `read`, and adds its referrals. A page with referrals keeps its tombstones, which hide older values in other pages. */
+  async withReferrals(
+    span: KeySpan,
+    kind: PageKind,
+    read: (kind: PageKind) => Promise<ListingPage>,
+  ): Promise<ListingPage> {
+    // Decide before the scan. A store that catches up during the scan may have read some rows too early.
+    const referrals = this.#referralsIn(span);
+    return referrals.length === 0 ? read(kind) : { ...(await read('all')), referrals };
+  }
+
+  /** The stores from which reads of single keys in this range fetch what this store has missed. */
+  #referralsIn(span: KeySpan): readonly StoreName[] {
+    const { catalog, catchUp, self } = this.#context;
+    const namespace = catchUp.isBehind ? catalog.byId(namespaceIdOf(span.from)) : undefined;
+    if (!namespace || namespace === 'dropped') return [];
+    const own = catalog
+      .replicaListsIn(namespace, span)
+      .filter((list) => list.some(({ store }) => store === self.store));
+    return [...new Set(own.flatMap((replicas) => sourcesOf(this.#context, replicas).stores))];
   }
 
   async #read(range: PageRange, kind: PageKind): Promise<Pick<ListingPage, 'rows' | 'until' | 'seen'>> {

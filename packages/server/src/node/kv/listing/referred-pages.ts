@@ -1,0 +1,53 @@
+import type { StoreName } from '@meridian/core/base/ids';
+import { isReadable } from '@meridian/core/replication/stored-record';
+import { AWAY } from '../../cluster/grade.ts';
+import type { Peer } from '../../cluster/peer.ts';
+import type { Deadline } from '../../runtime/deadline.ts';
+import { storeTooSlow } from '../../runtime/errors.ts';
+import type { NodeContext } from '../../store/context.ts';
+import { untilMet } from '../../store/freshness/missed-sources.ts';
+import type { ListingPage } from './local-pages.ts';
+
+type Dependencies = Pick<NodeContext, 'clock' | 'lifecycle' | 'peers'>;
+
+/** The stores that a listing has asked only because of referrals. One that has failed is not asked for further pages. */
+export type Referred = Map<StoreName, 'asked' | 'failed'>;
+
+/** The longest wait for referred pages. It allows for a large page from another continent. */
+const TIMEOUT_MS = 2_000;
+
+/**
+ * Reads the pages of the stores that `pages` refer to (`ListingPage.referrals`). They add to the page of the store that is behind, and
+ * cannot replace it, because it alone may have the writes since its return.
+ *
+ * Never rejects, and takes at most half of the time that is left: without these pages, a listing is stale but still available.
+ */
+export async function referredPages(
+  context: Dependencies,
+  pages: ReadonlyMap<StoreName, ListingPage>,
+  referred: Referred,
+  deadline: Deadline,
+  scan: (peer: Peer, deadline: Deadline) => Promise<ListingPage>,
+): Promise<ReadonlyMap<StoreName, ListingPage>> {
+  const { peers } = context;
+  const named = new Set([...pages.values()].flatMap(({ referrals = [] }) => referrals));
+  const stores = [...named].filter((store) => !pages.has(store) && referred.get(store) !== 'failed');
+  const share = deadline.share(1 / 2, TIMEOUT_MS);
+  const read = async (store: StoreName): Promise<ListingPage | undefined> => {
+    await untilMet(context, [store], 1);
+    const peer = peers.ofStore(store);
+    if (!peer?.isBootstrapped || peers.gradeOf(peer) === AWAY || share.isOver) return undefined;
+    referred.set(store, 'asked');
+    return scan(peer, share);
+  };
+  const found = new Map<StoreName, ListingPage>();
+  await Promise.all(
+    stores.map(async (store) => {
+      const page = await share.race(read(store), storeTooSlow).catch(() => undefined);
+      // A corrupt row would fail the listing if no other store has its key.
+      if (page) found.set(store, { ...page, rows: page.rows.filter(([, bytes]) => isReadable(bytes)) });
+      else if (referred.has(store)) referred.set(store, 'failed');
+    }),
+  );
+  return found;
+}
