@@ -13,6 +13,17 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('registers+layout-changes+plain'),
   },
+  'floor-holds-back-gained-keys': {
+    rule: 'a store serves all strong keys that it has gained',
+    edits: [
+      {
+        file: 'packages/server/src/node/layout/rebalance/arrivals.ts',
+        find: '!keys.some(isInCatalog)',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('gained-registers', 'storeThatGainsStrongKeysServesThemAll'),
+  },
   'no-phase-with-both': {
     rule: 'between the time of the old replicas and that of the new ones, both decide',
     edits: [

@@ -82,7 +82,7 @@ describe('a store that gains keys', () => {
     onStore(async (alone) => {
       const { copy, mayLack, merge } = gaining(alone);
       expect([mayLack(), await copy(), mayLack()]).toEqual([true, true, false]);
-      expect(merge.mock.calls).toEqual([[[{ key: KEY, bytes: BYTES }]]]);
+      expect(merge.mock.calls).toEqual([[[{ key: KEY, bytes: BYTES }], false, true]]);
       expect(floorOf(alone.store, KEY)).toEqual({ round: 10, version: 3 });
     }));
 

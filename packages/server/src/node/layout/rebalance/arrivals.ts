@@ -214,7 +214,11 @@ export class Arrivals {
     );
     // For Paxos registers, merge only values that are known to be chosen. Values that were merely accepted reach this store later, when the
     // phase `rewriting` proposes them again.
-    await localStore.merge(rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []));
+    const chosen = rows.flatMap(([key, bytes]) => withoutPromises({ key, bytes }) ?? []);
+    // This store's floor must not hold back a gained register. The row was read from a replica after all removals had stopped, so it is no
+    // late copy of a removed value. The store would otherwise serve the key as absent until it had read it through consensus.
+    const takesAll = !keys.some(isInCatalog);
+    await localStore.merge(chosen, false, takesAll);
   }
 
   async #removeDeleted(sources: readonly Peer[], id: NamespaceId): Promise<void> {
