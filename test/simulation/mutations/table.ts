@@ -24,6 +24,7 @@ import { REGISTER_MUTATIONS } from './registers.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RETRY_MUTATIONS } from './retries.ts';
 import { RIGHTS_MUTATIONS } from './rights.ts';
+import { SESSION_MUTATIONS } from './sessions.ts';
 import { SETTING_MUTATIONS } from './settings.ts';
 import { SHARING_MUTATIONS } from './sharing.ts';
 import { SLEEP_MUTATIONS } from './sleeps.ts';
@@ -66,6 +67,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...OFFER_MUTATIONS,
   ...BUSY_KEY_MUTATIONS,
   ...BURST_MUTATIONS,
+  ...SESSION_MUTATIONS,
   ...SETTING_MUTATIONS,
   ...SLEEP_MUTATIONS,
   ...LEFTOVER_MUTATIONS,

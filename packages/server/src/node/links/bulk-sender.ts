@@ -180,6 +180,10 @@ export class BulkSender {
     if (this.#sentBytes > this.#receivedBytes || ++this.#idleTicks >= IDLE_TICKS) this.#mark();
   }
 
+  markSent(): void {
+    if (this.#sentBytes > this.#markedBytes) this.#mark();
+  }
+
   /** Drops everything, because the connection has ended. */
   stop(): void {
     this.#cancelCapTimer?.();

@@ -153,6 +153,11 @@ export class Links {
     return this.#bulk.get(node)?.sender.isSending(flow) ?? false;
   }
 
+  /** Asks the peer now, instead of at the next tick, to confirm the bulk data that was sent to it. */
+  requestConfirmation(node: NodeName): void {
+    this.#bulk.get(node)?.sender.markSent();
+  }
+
   /** Whether messages of this flow are late from the peer because of the link. They are not lost, so they must not be asked for again. */
   isArriving(node: NodeName, flow: Flow): boolean {
     return this.#bulk.get(node)?.receiver.isArriving(flow) ?? false;

@@ -10,6 +10,7 @@ import { changeNote, noteOf, PENDING_NOTE, pendingIn, scheduleComparisons } from
 import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
+import type { RetirementComparisons } from './retirement-comparisons.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'clock' | 'log' | 'metrics' | 'missedDeletes' | 'placement'>;
 
@@ -38,7 +39,7 @@ interface HeldOfAbsent {
  * Schedules the anti-entropy comparisons of this store with others. Besides the periodic ones, it runs a comparison whenever stores may
  * differ in a way that no replication stream will repair:
  * - With all others, after a peer's disk was replaced, because each may have received different writes of the lost disk.
- * - With all others, while a store stays down, for the same reason.
+ * - With all others, while a store stays down and when it is retired, for the same reason.
  * - With those that may have removed tombstones which this store never saw.
  * - With replicas that missed records of an import.
  * - With all others, if one has a higher claim about a lost store than this one.
@@ -49,6 +50,7 @@ export class PendingComparisons {
   readonly #comparison: StoreComparison;
   readonly #lostClaims: ClaimsOfLostStores;
   readonly #regular: RegularComparisons;
+  readonly #retirements: RetirementComparisons;
   /**
    * The stores with which an anti-entropy comparison is pending. They are kept in memory as well as on disk (`PENDING_NOTE`), in case the
    * write to the disk fails.
@@ -78,11 +80,13 @@ export class PendingComparisons {
     comparison: StoreComparison,
     lostClaims: ClaimsOfLostStores,
     regular: RegularComparisons,
+    retirements: RetirementComparisons,
   ) {
     this.#context = context;
     this.#comparison = comparison;
     this.#lostClaims = lostClaims;
     this.#regular = regular;
+    this.#retirements = retirements;
     this.#startedAtMs = context.clock.monotonicMs();
     this.job = new Job(context, {
       name: 'repair',
@@ -116,6 +120,11 @@ export class PendingComparisons {
     this.job.turnAfter(COMPARE_AFTER_MS);
   }
 
+  /** Sessions wait for the comparisons after a retirement, so these begin without the usual pause. */
+  hurryAfterRetirement(): void {
+    if (this.#retirements.hasNewlyDue()) this.job.turnAfter(0);
+  }
+
   /** Whether an anti-entropy comparison with any store is pending. If so, this store may lack writes that other stores hold. */
   get hasAny(): boolean {
     return this.pendingStores().length > 0;
@@ -142,7 +151,8 @@ export class PendingComparisons {
     const again = [...this.#again, ...this.#context.missedDeletes.witnesses()].filter(
       (name) => peers.ofStore(name)?.isBootstrapped,
     );
-    const urgent = new Set([...this.pendingStores(), ...again, ...this.#uncompared(), ...this.#lostClaims.due()]);
+    const ofLost = [...this.#uncompared(), ...this.#lostClaims.due(), ...this.#retirements.due()];
+    const urgent = new Set([...this.pendingStores(), ...again, ...ofLost]);
     const due = new Set([...urgent, ...this.#regular.due()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
     const problems = await Promise.all(reachable.map((name) => this.#compare(name, !urgent.has(name))));
@@ -199,6 +209,7 @@ export class PendingComparisons {
     const timeoutMs = this.#timeoutsMs.get(other) ?? COMPARE_TIMEOUT_MS;
     const held = this.#heldOfAbsent(other);
     const claimed = this.#lostClaims.reportOf(other);
+    const afterRetirement = this.#retirements.begin(other);
     try {
       const options = { requestId: 'compare', level: 'eventual', timeoutMs } as const;
       await this.#comparison.compareWith(other, options, mayRecheck);
@@ -208,6 +219,7 @@ export class PendingComparisons {
       else if (!isFirst) this.#again.delete(other);
       for (const { pair, state } of held) this.#comparedStates.set(pair, state);
       if (!this.job.isStopped) await this.#settle(other, added);
+      if (!this.job.isStopped) await this.#retirements.onCompared(other, afterRetirement);
       if (!this.job.isStopped) await this.#lostClaims.onCompared(other, claimed);
       return undefined;
     } catch (error) {

@@ -25,6 +25,7 @@ import { PendingComparisons } from './pending-comparisons.ts';
 import { Refills } from './refills.ts';
 import { RegularComparisons } from './regular-comparisons.ts';
 import { backUpRepairedStore } from './repaired-store.ts';
+import { RetirementComparisons } from './retirement-comparisons.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -65,6 +66,8 @@ export interface Repair {
   readonly refills: RefillService;
   /** The comparisons that are owed, because the last writes of a lost disk spread in no other way. */
   readonly pending: Pick<PendingComparisons, 'onStoreReplaced' | 'hasAny' | 'pendingStores'>;
+  /** Tells when this store has all surviving writes of a retired one. */
+  readonly retirements: Pick<RetirementComparisons, 'hasAllOf'>;
   /** Lets the remaining stores agree on how many writes of a lost disk they have. */
   readonly lostClaims: Pick<ClaimsOfLostStores, 'comparedAt'>;
   readonly damagedRecords: Pick<DamagedRecords, 'onDamaged'>;
@@ -78,7 +81,7 @@ export interface Repair {
   readonly calls: CallHandlers<typeof ABSENT | typeof DIGESTS>;
   /** `wiring/background-tasks.ts` says what each does, and puts them in order. */
   readonly tasks: Readonly<
-    Record<'damagedFiles' | 'comparisons' | 'damagedRecords' | 'scannedSizes' | 'scan', BackgroundTask>
+    Record<'damagedFiles' | 'comparisons' | 'retirements' | 'damagedRecords' | 'scannedSizes' | 'scan', BackgroundTask>
   >;
 }
 
@@ -88,7 +91,8 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
   const comparison = new StoreComparison(context, needs.namespaces, missingRows);
   const lostClaims = new ClaimsOfLostStores(context);
   const regular = new RegularComparisons(context, needs.linkOwner, options.compareEveryMs ?? COMPARE_EVERY_MS);
-  const pending = new PendingComparisons(context, comparison, lostClaims, regular);
+  const retirements = new RetirementComparisons(context);
+  const pending = new PendingComparisons(context, comparison, lostClaims, regular, retirements);
   const { corruptionReportedMs = CORRUPTION_REPORTED_MS } = options;
   const damagedRecords = new DamagedRecords(context, corruptionReportedMs);
   const damagedStore = new DamagedStore(context, options.onStoreDamaged, corruptionReportedMs);
@@ -97,6 +101,7 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
     comparison,
     refills,
     pending,
+    retirements,
     lostClaims,
     damagedRecords,
     damagedStore,
@@ -119,6 +124,7 @@ export function buildRepair(context: Dependencies, needs: Needs, options: Repair
     tasks: {
       damagedFiles: damagedStore.job,
       comparisons: pending.job,
+      retirements: { onTick: () => pending.hurryAfterRetirement() },
       damagedRecords: damagedRecords.job,
       scannedSizes: { stop: () => scan.saveSizes() },
       scan: scan.job,

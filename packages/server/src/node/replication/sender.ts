@@ -60,6 +60,7 @@ const BACKLOG_MS = 500;
 interface SentBatch {
   readonly from: Sequence;
   readonly upTo: Sequence;
+  readonly isWhole: boolean;
   readonly bytes: number;
   readonly transfer: Transfer;
 }
@@ -199,6 +200,26 @@ export class StreamSender {
   hurry({ node }: Pick<Peer, 'node'>): void {
     const follower = this.#followers.get(node);
     if (follower?.held.length && this.#context.status.mayReplicate) this.#send(follower, follower.isWhole);
+  }
+
+  /**
+   * Sends each connected follower the batch that raises its claim to `sequence`, without waiting for a tick. Returns whether all have
+   * received it. A follower does not acknowledge a claim that it defers, so the link confirms the batch instead.
+   */
+  sendClaims(sequence: Sequence): boolean {
+    const { links } = this.#context;
+    let haveArrived = true;
+    for (const follower of this.#followers.values()) {
+      if (follower.claim >= sequence || !links.isUp(follower.node)) continue;
+      const batch = follower.inFlight.find(({ isWhole, upTo }) => isWhole && upTo >= sequence);
+      if (!batch) {
+        this.#pump(follower);
+        this.#finishView(follower);
+      } else if (!batch.transfer.isMoving) continue;
+      links.requestConfirmation(follower.node);
+      haveArrived = false;
+    }
+    return haveArrived;
   }
 
   stop(): void {
@@ -644,7 +665,7 @@ export class StreamSender {
     }
     follower.sentAtMs = this.#context.clock.monotonicMs();
     follower.sentTo = upTo;
-    follower.inFlight.push({ from: sentTo, upTo, bytes, transfer });
+    follower.inFlight.push({ from: sentTo, upTo, isWhole, bytes, transfer });
     follower.inFlightBytes += bytes;
     if (short && bytes - bytesOfRows(short.rows) >= LARGE_BYTES) follower.largeDeltasTo = upTo;
     if (bytes >= LARGE_BYTES && rows.some(([, row]) => row.length >= LARGE_BYTES)) follower.largeRowsTo = upTo;

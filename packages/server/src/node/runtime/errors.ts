@@ -85,13 +85,6 @@ export function notReadyToWrite(): MeridianError {
   return new MeridianError('STORE_UNAVAILABLE', `${NOT_READY} Nothing was written. Try again in a moment.`);
 }
 
-export function notCovered(): MeridianError {
-  return new MeridianError(
-    'SESSION_NOT_COVERED',
-    'No replica that has everything this session has seen answered in time. Try again later.',
-  );
-}
-
 export function noneInTime(): MeridianError {
   return new MeridianError('REPLICA_UNAVAILABLE', 'No replica answered in time. Try again later.');
 }

@@ -118,6 +118,7 @@ export function backgroundTasks(parts: NodeParts): readonly BackgroundTask[] {
 
     // Upkeep of the store.
     repair.tasks.comparisons, // Repairs: compares this store with the others.
+    repair.tasks.retirements, // Begins those comparisons as soon as a store is retired.
     repair.tasks.damagedRecords, // Replaces damaged records from other replicas.
     repair.tasks.scannedSizes, // Saves the scanned sizes for the next start.
     repair.tasks.scan, // Scans changed chunks for their digests and sizes.
@@ -138,7 +139,7 @@ function onWake({ context, closedAccess }: NodeParts, sleptMs: number): void {
 }
 
 async function flush({ context, replication, strong, heartbeat }: NodeParts): Promise<void> {
-  const { clock, calls, links, peers } = context;
+  const { clock, calls, links, peers, store } = context;
   const [{ sender }, { chosenFlags }] = [replication, strong];
   const deadline = new Deadline(clock, FLUSH_MS);
   chosenFlags.hurry();
@@ -154,7 +155,11 @@ async function flush({ context, replication, strong, heartbeat }: NodeParts): Pr
     links.isArrivingFromAny(FLOW.requests) ||
     chosenFlags.count > 0 ||
     [...peers.all()].some(({ node }) => links.isUp(node) && isOwed(node));
-  while (isAwaited() && !deadline.isOver) {
-    await sleep(clock, 10);
+  // A session may name any write of this store, and waits for the claim about it even at followers that hold none of the last writes.
+  // The sequence also rises with merged writes, so it is followed only while this node may still write.
+  for (let last = store.sequence; !deadline.isOver; await sleep(clock, 10)) {
+    const isBusy = isAwaited();
+    if (isBusy) last = store.sequence;
+    if (sender.sendClaims(last) && !isBusy) return;
   }
 }

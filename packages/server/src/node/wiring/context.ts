@@ -1,4 +1,4 @@
-import type { RecordKey, StoreName } from '@meridian/core/base/ids';
+import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
 import { statusOf } from '@meridian/core/cluster/node-status';
 import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -46,7 +46,8 @@ interface Upcalls extends Pick<LocalStoreHooks, 'addChosen' | 'onOwnWriteMissing
   readonly earlyWriteProblems: () => readonly string[];
   readonly hasMetOthers: () => boolean;
   readonly mayLack: (key: RecordKey) => boolean;
-  readonly hasPendingComparisons: () => boolean;
+  readonly pendingComparisons: () => readonly StoreName[];
+  readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
   readonly unstreamed: NodeContext['unstreamed'];
   readonly inheritedClaims: () => VersionVector;
   readonly noteLosses: () => Promise<void>;
@@ -132,7 +133,8 @@ export function buildContext(options: NodeOptions, gate: WriteGate, above: Upcal
     storeChunks,
     appliedSequences: new AppliedSequences(store, catalog, peers, clock, {
       deferredClaims,
-      hasAllOfLostStores: () => bootstrap.isBootstrapped() && !above.hasPendingComparisons(),
+      hasAllOfLostStores: () => bootstrap.isBootstrapped() && above.pendingComparisons().every(isRetired),
+      hasAllOfRetired: above.hasAllOfRetired,
       isIntact: () => status.mayVote && hasOutsideWitness({ peers, placement, self }),
     }),
     bootstrap,

@@ -21,6 +21,7 @@ import { notReady, storeUnreadable } from '../../runtime/errors.ts';
 import { LIST_BYTES_MAX } from '../../runtime/limits.ts';
 import { replicasPerRegion } from '../../store/catalog/catalog.ts';
 import type { NodeContext } from '../../store/context.ts';
+import { deadlineOfCall, sessionNotCovered } from '../../store/freshness/blocked-sessions.ts';
 import { sourcesOf } from '../../store/freshness/missed-sources.ts';
 import { isWrittenByReplicasOnly, rangeStalenessMs } from '../../store/freshness/staleness.ts';
 import { untilReady } from '../../store/health/readiness.ts';
@@ -165,15 +166,12 @@ export class LocalPages {
   async #waitFor(cover: SessionToken, span: KeySpan, deadline: Deadline): Promise<void> {
     const { appliedSequences } = this.#context;
     const matters = this.#writersOf(span);
+    const session = { token: cover, matters };
     const isCovered = await appliedSequences.wait(
       () => appliedSequences.isListingCovered(cover, matters),
-      deadline.leftMs,
+      deadlineOfCall(this.#context, session, deadline).leftMs,
     );
-    if (!isCovered)
-      throw new MeridianError(
-        'SESSION_NOT_COVERED',
-        'A store that is needed for this listing lacks something that this session has seen. Try again later.',
-      );
+    if (!isCovered) throw sessionNotCovered(this.#context, session);
   }
 
   /** Tells the stores that may have written this store's keys in a range. */

@@ -43,6 +43,7 @@ function appliedSequencesOf({ store, clock }: StoreAlone): AppliedSequences {
   return new AppliedSequences(store, catalog, new Peers([], 'us-1' as NodeName, clock, () => false), clock, {
     deferredClaims: new DeferredClaims(store),
     hasAllOfLostStores: () => true,
+    hasAllOfRetired: () => false,
     isIntact: () => true,
   });
 }

@@ -21,6 +21,8 @@ interface Parts {
    * other stores. This says whether it has.
    */
   readonly hasAllOfLostStores: () => boolean;
+  /** The same for a retired store, and for keys whose replicas are all among `matters`. It is false if `id` is not retired. */
+  readonly hasAllOfRetired: (id: StoreId, matters: (store: StoreName) => boolean) => boolean;
   /** Whether this store is bootstrapped, and others have confirmed that its disk is not an older copy. It then has all settled writes. */
   readonly isIntact: () => boolean;
 }
@@ -107,7 +109,9 @@ export class AppliedSequences {
    */
   isListingCovered(token: SessionToken, matters: (store: StoreName) => boolean): boolean {
     if (coversSession(this.appliedOf, token, matters)) return true;
-    const existing = new Map([...token].filter(([id, sequence]) => !this.#isLost(id, sequence)));
+    const isLost = (id: StoreId, sequence: Sequence): boolean =>
+      this.#isLost(id, sequence) || this.#parts.hasAllOfRetired(id, matters);
+    const existing = new Map([...token].filter(([id, sequence]) => !isLost(id, sequence)));
     return existing.size < token.size && coversSession(this.appliedOf, existing, matters);
   }
 
@@ -116,9 +120,9 @@ export class AppliedSequences {
    * ever serve them. Writes are lost with their disk. They also count as lost if they were made in an earlier cluster with the same store
    * names, and only imported records name them.
    *
-   * The proof is a report from every other node that its store has another id and lacks the writes. The reports must be newer than the
-   * first session that named the writes, because a store may take a new id at any time. If some stores still have a part of the writes,
-   * anti-entropy repair spreads that part.
+   * The proof is a report from every other node, unless it is retired, that its store has another id and lacks the writes. The reports must
+   * be newer than the first session that named the writes, because a store may take a new id at any time. If some stores still have a part
+   * of the writes, anti-entropy repair spreads that part.
    */
   #isLost(id: StoreId, sequence: Sequence): boolean {
     const name = storeNameOf(id);
@@ -127,7 +131,8 @@ export class AppliedSequences {
     const nodes = this.#peers.nodesOf(name);
     if (!(isOwn || nodes.length > 0) || nodes.some(({ storeId }) => storeId === id)) return false;
     const firstSeenAtMs = this.#firstSeenAtMs(id, sequence);
-    for (const { reportedAtMs, storeId, applied } of this.#peers.all()) {
+    for (const { reportedAtMs, storeId, storeName, applied } of this.#peers.all()) {
+      if (storeName !== name && this.#catalog.layout.isWithout(storeName)) continue;
       if (reportedAtMs <= firstSeenAtMs || storeId === id || sequenceIn(applied, id) >= sequence) return false;
     }
     return this.#parts.hasAllOfLostStores();

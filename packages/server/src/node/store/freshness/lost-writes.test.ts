@@ -14,10 +14,15 @@ function covering(situation: Partial<typeof LOST> = {}) {
   const clock = manualClock();
   const appliedSequences = new AppliedSequences(
     stub<Store>({ id: 'us.new', sequence: 0, positions: { get: () => undefined } }),
-    stub<Catalog>({ holders: () => replicasOn('us', 'eu', 'ap') }),
+    stub<Catalog>({ holders: () => replicasOn('us', 'eu', 'ap'), layout: { isWithout: () => false } }),
     stub<Peers>({ all: () => [peer], nodesOf: (name) => (name === 'eu' ? [peer] : []) }),
     clock,
-    { deferredClaims: { positionOf: () => undefined }, hasAllOfLostStores: () => hasSurvivors, isIntact: () => true },
+    {
+      deferredClaims: { positionOf: () => undefined },
+      hasAllOfLostStores: () => hasSurvivors,
+      hasAllOfRetired: () => false,
+      isIntact: () => true,
+    },
   );
   return {
     appliedSequences,

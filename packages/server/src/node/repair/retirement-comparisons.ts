@@ -1,0 +1,95 @@
+import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import type { NodeContext } from '../store/context.ts';
+import {
+  comparedSinceIn,
+  isComparedSince,
+  noteWithComparison,
+  RETIREMENT_NOTE,
+} from '../store/notes/retirement-note.ts';
+
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'catalog' | 'peers' | 'store'>;
+
+/** What must still hold at the end of a comparison for it to count. */
+interface Begun {
+  readonly version: number;
+  readonly id: StoreId;
+  readonly bootstrapCount: number;
+}
+
+/**
+ * Tracks the anti-entropy comparisons that a retirement requires. The retired store's last writes may have reached only some replicas, and
+ * no stream brings them to the others. A comparison with each surviving replica does. What this store lacks after that is lost, so
+ * sessions stop waiting for it.
+ */
+export class RetirementComparisons {
+  readonly #context: Dependencies;
+  /** The result of `due` at the last call of `hasNewlyDue`, each name with the retirement's version. */
+  #known = new Set<string>();
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  /** Whether this store has every surviving write of the retired disk `id`, for keys whose replicas are all among `matters`. */
+  hasAllOf(id: StoreId, matters: (store: StoreName) => boolean): boolean {
+    const { bootstrap, catalog } = this.#context;
+    // An id that the retirement does not list may belong to the store after a return of which this node has not heard yet.
+    const retired = catalog.layout.away().find(({ ids }) => ids.includes(id));
+    if (!retired || !catalog.layout.isWithout(storeNameOf(id)) || !bootstrap.isBootstrapped()) return false;
+    return !this.#uncompared(retired.since).some(matters);
+  }
+
+  /** The stores with which a comparison is required, and would count if it began now. */
+  due(): readonly StoreName[] {
+    const version = this.#version();
+    return version === 0 ? [] : this.#uncompared(version).filter((name) => this.#wouldCount(name));
+  }
+
+  /** Whether `due` has gained a store since the last call. */
+  hasNewlyDue(): boolean {
+    const before = this.#known;
+    this.#known = new Set(this.due().map((name) => `${name} ${this.#version()}`));
+    return [...this.#known].some((entry) => !before.has(entry));
+  }
+
+  /** Call it just before a comparison with `other`, and pass the result to `onCompared`. */
+  begin(other: StoreName): Begun | undefined {
+    const { bootstrap, store } = this.#context;
+    if (!this.due().includes(other)) return undefined;
+    return { version: this.#version(), id: store.id, bootstrapCount: bootstrap.count };
+  }
+
+  async onCompared(other: StoreName, begun: Begun | undefined): Promise<void> {
+    const { appliedSequences, bootstrap, store } = this.#context;
+    while (begun?.id === store.id && begun.bootstrapCount === bootstrap.count) {
+      const before = store.note(RETIREMENT_NOTE);
+      const after = noteWithComparison(before, begun.id, [other, begun.version], this.#survivors());
+      if (await store.replaceNote(RETIREMENT_NOTE, before, after)) return appliedSequences.onProgress();
+      await store.shared?.refresh();
+    }
+  }
+
+  /** The layout version of the latest retirement whose store is still away, or 0. */
+  #version(): number {
+    return Math.max(0, ...this.#context.catalog.layout.away().map(({ since }) => since));
+  }
+
+  #survivors(): readonly StoreName[] {
+    const { catalog, peers } = this.#context;
+    return peers.otherStores().flatMap(([name]) => (catalog.layout.isWithout(name) ? [] : name));
+  }
+
+  #uncompared(version: number): readonly StoreName[] {
+    const { store } = this.#context;
+    const compared = comparedSinceIn(store.note(RETIREMENT_NOTE), store.id);
+    return this.#survivors().filter((name) => !isComparedSince(compared, name, version));
+  }
+
+  /** A peer that still reaches a retired store may get more of its writes after the comparison. */
+  #wouldCount(other: StoreName): boolean {
+    const { bootstrap, catalog, peers } = this.#context;
+    const unreachable = peers.ofStore(other)?.layout?.unreachable;
+    if (!unreachable || !peers.isStoreLive(other) || !bootstrap.isBootstrapped()) return false;
+    return catalog.layout.away().every(({ store }) => unreachable.includes(store) || peers.nodesOf(store).length === 0);
+  }
+}

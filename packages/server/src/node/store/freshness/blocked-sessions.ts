@@ -1,0 +1,73 @@
+// Explains why no replica serves a session, if the cause is a store that is down.
+
+import { MeridianError } from '@meridian/core/base/errors';
+import { type StoreName, storeNameOf } from '@meridian/core/base/ids';
+import { sequenceIn } from '@meridian/core/record/causality/version-vector';
+import { SETTLED, type SessionToken } from '@meridian/core/replication/quorums/session';
+import type { Deadline } from '../../runtime/deadline.ts';
+import type { NodeContext } from '../context.ts';
+
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'peers' | 'self'>;
+
+/** A session, and the stores that may have written the keys which it wants. */
+export interface WaitingSession {
+  readonly token: SessionToken;
+  readonly matters: (store: StoreName) => boolean;
+}
+
+/** Time for an error to reach a node in another region before that node's own timeout. */
+const RETURN_TRIP_MS = 500;
+
+const NEW_SESSION = 'A new session, or the level quorum, does not wait for these writes and may miss them.';
+
+/**
+ * Until when a peer's call may wait for the session's writes. If a store that is down has them, the wait will probably be in vain. It then
+ * ends early, so that the calling node gets the cause, and no timeout with an unknown outcome.
+ */
+export function deadlineOfCall(context: Dependencies, session: WaitingSession, deadline: Deadline): Deadline {
+  if (absentWriters(context, session).length === 0) return deadline;
+  return deadline.share(1, Math.max(deadline.leftMs / 2, deadline.leftMs - RETURN_TRIP_MS));
+}
+
+/** The error for a session that has waited in vain. It names the stores that are down, and what an operator can do. */
+export function sessionNotCovered(context: Dependencies, session: WaitingSession): MeridianError {
+  const { catalog, peers } = context;
+  const writers = absentWriters(context, session);
+  if (writers.length === 0)
+    return new MeridianError(
+      'SESSION_NOT_COVERED',
+      'No replica received all writes that this session has seen in time. Try again later.',
+    );
+  const isRetired = (name: StoreName): boolean => catalog.layout.isWithout(name);
+  const retired = writers.filter(isRetired);
+  const replicasDown = peers.unreachableStores().filter((name) => session.matters(name) && !isRetired(name));
+  const down = retired.length > 0 ? replicasDown : writers;
+  const cause =
+    retired.length > 0
+      ? `This session depends on writes of the retired store ${retired.join(', ')}, which the other replicas must first compare.`
+      : `This session depends on writes of the store ${down.join(', ')}, which is unreachable.`;
+  const remedy =
+    down.length > 0
+      ? `Start ${down.join(', ')} or restore its network, or run "meridian layout retire ${down[0]}" if it is lost.`
+      : 'Try again in a moment.';
+  return new MeridianError('SESSION_NOT_COVERED', `${cause} ${remedy} ${NEW_SESSION}`, {
+    stores: [...retired, ...down],
+  });
+}
+
+/** The stores that are down, and of whose writes the session has seen more than some live store has confirmed. */
+function absentWriters(
+  { appliedSequences, peers, self }: Dependencies,
+  { token, matters }: WaitingSession,
+): readonly StoreName[] {
+  const writers = new Set<StoreName>();
+  for (const [id, sequence] of token) {
+    const name = storeNameOf(id);
+    if (id === SETTLED || name === self.store || peers.isStoreLive(name) || !matters(name)) continue;
+    const isLackedElsewhere = [...peers.all()].some(
+      (peer) => matters(peer.storeName) && peers.isLive(peer) && sequenceIn(peer.applied, id) < sequence,
+    );
+    if (isLackedElsewhere || appliedSequences.appliedOf(id) < sequence) writers.add(name);
+  }
+  return [...writers];
+}

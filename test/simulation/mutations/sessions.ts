@@ -1,0 +1,56 @@
+import { type Mutation, scenario } from './mutation.ts';
+
+const NODE = 'packages/server/src/node';
+const COMPARISONS = `${NODE}/repair/retirement-comparisons.ts`;
+
+/** Bugs in how sessions go on when a store that they depend on is away. */
+export const SESSION_MUTATIONS: Readonly<Record<string, Mutation>> = {
+  'stop-without-last-claims': {
+    rule: 'a stopping node tells every follower how far its writes go',
+    edits: [{ file: `${NODE}/wiring/background-tasks.ts`, find: 'sender.sendClaims(last) && ', replacement: '' }],
+    foundBy: scenario('sessions', 'gracefulStopBlocksNoSession'),
+  },
+  'retirement-releases-sessions-at-once': {
+    rule: 'sessions give up the writes of a retired store only after comparisons with the surviving replicas',
+    edits: [{ file: COMPARISONS, find: '!this.#uncompared(retired.since).some(matters)', replacement: 'true' }],
+    foundBy: scenario('sessions', 'retirementKeepsWriteOfOneSurvivor'),
+  },
+  'retirement-waits-for-unrelated-store': {
+    rule: 'after a retirement, a key waits only for comparisons with its own replicas',
+    edits: [{ file: COMPARISONS, find: '.some(matters)', replacement: '.length' }],
+    foundBy: scenario('sessions', 'retirementReleasesSessionsForGood'),
+  },
+  'new-id-of-retired-store-counts-as-lost': {
+    rule: 'sessions wait for the writes that a retired store makes after its return',
+    edits: [
+      {
+        file: COMPARISONS,
+        find: '({ ids }) => ids.includes(id)',
+        replacement: '({ store }) => store === storeNameOf(id)',
+      },
+    ],
+    foundBy: scenario('sessions', 'returnedStoreIsWaitedFor'),
+  },
+  'lost-disk-waits-for-retired-store': {
+    rule: 'a retired store need not confirm that a disk is lost',
+    edits: [
+      {
+        file: `${NODE}/wiring/context.ts`,
+        find: 'above.pendingComparisons().every(isRetired)',
+        replacement: 'above.pendingComparisons().length === 0',
+      },
+    ],
+    foundBy: scenario('sessions', 'lostDiskBesideRetiredStore'),
+  },
+  'blocked-session-times-out-at-caller': {
+    rule: 'a forwarded request of a blocked session gets the cause before its timeout',
+    edits: [
+      {
+        file: `${NODE}/store/freshness/blocked-sessions.ts`,
+        find: 'if (absentWriters(context, session).length === 0) return deadline;',
+        replacement: 'if (session) return deadline;',
+      },
+    ],
+    foundBy: scenario('sessions', 'crashBlocksSessionAndNamesStore'),
+  },
+};
