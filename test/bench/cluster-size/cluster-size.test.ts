@@ -17,7 +17,7 @@ const AT_MOST: Readonly<Record<keyof Counts | 'loadedPutMessages', readonly [at3
   putMessages: [2, 2],
   strongPutMessages: [6, 6],
   strongGetMessages: [4, 4],
-  transactionMessages: [22, 110],
+  transactionMessages: [22, 60],
   listMessages: [0, 16],
   failedReadsPercent: [100, 13],
   unrelatedFailedReadsPercent: [0, 0],

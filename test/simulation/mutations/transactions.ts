@@ -91,6 +91,39 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('transactions+lossy-calls+many-stores+plain'),
   },
+  'replica-withholds-outcomes': {
+    rule: 'a node that holds no key of an attempt learns its outcome from the nearest replica',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/registers/intents/intent-reads.ts',
+        find: 'this.#outcomesIn([accepted, value])',
+        replacement: '[]',
+      },
+    ],
+    foundBy: scenario('outcome-notices', 'aNodeWithoutTheKeysIsNoSlower'),
+  },
+  'late-outcome-not-asked': {
+    rule: 'a coordinator asks the nearest replica again before it decides an attempt',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/transactions/coordinator.ts',
+        find: 'unnotified.length > 0',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('outcome-notices', 'promisesShowTheIntent'),
+  },
+  'outcomes-skip-older-nodes': {
+    rule: 'all nodes get all outcomes while one of 0.9.0 is connected',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/transactions/status-notices.ts',
+        find: ' || needBroadcast(peers.all())',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('outcome-notices', 'whoGetsAnOutcome'),
+  },
   'read-shows-intent': {
     rule: '6: a read shows only an intent that has committed',
     edits: [

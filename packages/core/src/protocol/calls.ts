@@ -595,7 +595,6 @@ export type SubscribersResult = ValueOf<typeof subscribersResult>;
 export type TransactCall = ValueOf<typeof transact>;
 export type TransactResult = ValueOf<typeof transactResult>;
 export type InspectCall = ValueOf<typeof inspect>;
-export type InspectResult = ValueOf<typeof inspectResult>;
 export type ResolveCall = ValueOf<typeof resolveMarkers>;
 export type CutCall = ValueOf<typeof cut>;
 export type CutResult = ValueOf<typeof cutResult>;

@@ -243,8 +243,7 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Needs)
       [RENEW_LEASES]: (call, from) => leaseLists.onRenew(from, call),
       [END_LEASE]: (call) => grants.onEnd(call),
       [TRANSACT]: (call, from, request, deadline) => transactions.onCall(from, request, call, deadline),
-      [INSPECT]: (call, _from, request, deadline) =>
-        intentReads.onInspect(call, request[REQUEST_FIELD.requestId], deadline),
+      [INSPECT]: (call, _from, request, deadline) => intentReads.onInspect(request, call, deadline),
       [RESOLVE]: (call, _from, request, deadline) =>
         intentResolver.onResolve(call, request[REQUEST_FIELD.requestId], deadline),
     },

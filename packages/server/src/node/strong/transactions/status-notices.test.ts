@@ -18,10 +18,11 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
     self: { node: SENDER },
     catalog: {
       replicas: () => [{}],
+      holders: () => [{ store: 'eu' }],
       replicasInRegion: (_key: string, region: string) => (region === 'eu' ? [{}] : []),
     },
     peers: {
-      all: () => ['eu', 'us'].map((region, node) => ({ region, node, isUp: true, told: {} })),
+      all: () => ['eu', 'us'].map((region, node) => ({ region, node, storeName: region, isUp: true, told: {} })),
       get: () => ({ region: 'eu' }),
     },
     links: { send: (node: number, notice: Decided): void => others[node]?.receive(notice) },
@@ -52,12 +53,13 @@ it.each([
   }),
 );
 
-it('tells the outcomes of its attempts, and its distance', () =>
+it('tells the outcomes of its attempts, and its distance, only to the stores of their keys', () =>
   onStore(async (alone) => {
     const statuses = ['committed', 'resolved'] as const;
-    const [peer] = await afterTelling(alone, (notices) => {
-      for (const status of statuses) notices.tell(KEY, status, status);
+    const [peer, other] = await afterTelling(alone, (notices) => {
+      for (const status of statuses) notices.tell([KEY], status, status, false);
     });
     expect(statuses.map(peer.statusCache.of)).toEqual(statuses);
     expect(peer.notices.distanceMs(SHOP, SENDER)).toBe(30);
+    expect(statuses.map(other.statusCache.of)).toEqual([undefined, undefined]);
   }));

@@ -1,9 +1,19 @@
 import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
+import { flag } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { isAbsent, type RegisterValue, type TransactionAttempt } from '@meridian/core/consensus/paxos/register';
-import { hasIntent, hasMarker, isCommitted, resolved } from '@meridian/core/consensus/transactions/markers';
-import { INSPECT, type InspectCall, type InspectResult, inspectResult } from '@meridian/core/protocol/calls';
+import { hasIntent, hasMarker, isCommitted, NO_MARKERS, resolved } from '@meridian/core/consensus/transactions/markers';
+import { INSPECT, type InspectCall } from '@meridian/core/protocol/calls';
+import {
+  EXTRA,
+  extraOf,
+  type InspectedResult,
+  inspectedResult,
+  OUTCOMES_TOLD_MAX,
+  type ToldOutcomes,
+} from '@meridian/core/protocol/extra-fields';
+import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
 import { forwardRead } from '../../../routing/forward.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import { noReplicaHere } from '../../../runtime/errors.ts';
@@ -44,6 +54,11 @@ export interface Peeked {
   readonly removals: string | null;
 }
 
+/** With the last value that the replica has accepted, which may have the intent of an attempt that is committed by now. */
+type PeekedHere = Peeked & { readonly accepted: RegisterValue | null };
+
+const WANTS_OUTCOMES = [[EXTRA.wantsOutcomes, true]] as const;
+
 interface Parts {
   readonly reads: LeasedReads;
   readonly acceptor: DurableAcceptor;
@@ -52,7 +67,10 @@ interface Parts {
   readonly statusCache: StatusCache;
 }
 
-/** Reads registers with their markers, locally or at the nearest replica, and works out which value a reader sees if there is an intent. */
+/**
+ * Reads registers with their markers, locally or at the nearest replica, and works out which value a reader sees if there is an intent.
+ * Only the stores of an attempt's keys are notified of its outcome, so a replica's response includes the outcomes that it knows.
+ */
 export class IntentReads {
   readonly #context: Dependencies;
   readonly #parts: Parts;
@@ -123,12 +141,13 @@ export class IntentReads {
     return peeking.catch(() => undefined);
   }
 
-  async #peekHere(key: RecordKey, withRemovals: boolean): Promise<Peeked> {
+  async #peekHere(key: RecordKey, withRemovals: boolean): Promise<PeekedHere> {
     const state = await this.#parts.acceptor.held(key);
     const value = state.committed?.value ?? null;
     const floor = floorOf(this.#context.store, key);
     const promisedRound = state.accepted ? state.promised.round : Math.max(state.promised.round, floor.round);
-    return { value, promisedRound, removals: withRemovals && isAbsent(value) ? await this.#removals(key) : null };
+    const removals = withRemovals && isAbsent(value) ? await this.#removals(key) : null;
+    return { value, promisedRound, removals, accepted: state.accepted?.value ?? null };
   }
 
   async #removals(key: RecordKey): Promise<string | null> {
@@ -150,15 +169,35 @@ export class IntentReads {
   async #inspect({ key, requestId, deadline }: OperationCall, isLinearizable: boolean): Promise<Peeked> {
     const request = { requestId, deadline, level: 'strong', timeoutMs: deadline.timeoutMs } as const;
     const call: InspectCall = [INSPECT, key, isLinearizable];
-    const [bytes, promisedRound, removals] = (await forwardRead(this.#context, key, call, inspectResult, request))
-      .result;
+    const { result } = await forwardRead(this.#context, key, call, inspectedResult, request, WANTS_OUTCOMES);
+    const [bytes, promisedRound, removals, outcomes = []] = result;
+    for (const [id, isResolved] of outcomes) this.#parts.statusCache.learn(id, isResolved ? 'resolved' : 'committed');
     return { value: decodeRegisterValue(bytes), promisedRound, removals };
   }
 
-  async onInspect([, key, isLinearizable]: InspectCall, requestId: string, deadline: Deadline): Promise<InspectResult> {
+  async onInspect(
+    request: Request,
+    [, key, isLinearizable]: InspectCall,
+    deadline: Deadline,
+  ): Promise<InspectedResult> {
     if (!this.#context.catalog.isReplicaHere(key)) throw noReplicaHere();
-    if (isLinearizable) return [encodeRegisterValue(await this.stored({ key, requestId, deadline })), 0, null];
-    const { value, promisedRound, removals } = await this.#peekHere(key, true);
-    return [encodeRegisterValue(value), promisedRound, removals];
+    const call = { key, requestId: request[REQUEST_FIELD.requestId], deadline };
+    const { value, promisedRound, removals, accepted } = isLinearizable
+      ? { value: await this.stored(call), promisedRound: 0, removals: null, accepted: null }
+      : await this.#peekHere(key, true);
+    const result = [encodeRegisterValue(value), promisedRound, removals] as const;
+    // A node of 0.9.0 would reject a longer result.
+    const outcomes = extraOf(request, EXTRA.wantsOutcomes, flag) ? this.#outcomesIn([accepted, value]) : [];
+    return outcomes.length > 0 ? [...result, outcomes] : result;
+  }
+
+  #outcomesIn(values: readonly (RegisterValue | null)[]): ToldOutcomes {
+    const { statusCache } = this.#parts;
+    const ids = values.flatMap((value) => {
+      const { intent, commitMarkers } = value?.markers ?? NO_MARKERS;
+      return (intent ? [intent.attempt, ...commitMarkers] : commitMarkers).map(({ id }) => id);
+    });
+    const committed = [...new Set(ids)].filter((id) => isCommitted(statusCache.of(id)));
+    return committed.slice(0, OUTCOMES_TOLD_MAX).map((id) => [id, statusCache.of(id) === 'resolved']);
   }
 }
