@@ -4,12 +4,38 @@ const BATCH = 'packages/server/src/node/kv/batching/update-batch.ts';
 const QUEUES = 'packages/server/src/node/kv/batching/update-queues.ts';
 const ANSWER = 'packages/server/src/node/kv/batching/uncommitted-answer.ts';
 
-/** Updates of one strong key share a commit, and each ends as it would alone. */
+/** Updates of the same strong keys share a commit, and each ends as it would alone. */
 export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'burst-not-batched': {
     rule: 'updates that wait for a key share the next commit',
     edits: [{ file: QUEUES, find: 'isAlone: !mayShare(options)', replacement: 'isAlone: true' }],
     foundBy: scenario('bursts', 'aRateLimiterInOneRegion'),
+  },
+  'queue-depends-on-key-order': {
+    rule: 'updates share a commit in whatever order they name their keys',
+    edits: [{ file: QUEUES, find: 'keys.toSorted()', replacement: 'keys' }],
+    foundBy: scenario('bursts', 'aSlidingWindowInOneRegion'),
+  },
+  'batch-mixes-up-keys': {
+    rule: 'each update of a batch gets its values in the order of its own keys',
+    edits: [{ file: BATCH, find: 'answers = read.map(', replacement: 'answers = this.read.map(' }],
+    foundBy: scenario('bursts', 'aSlidingWindowInOneRegion'),
+  },
+  'batch-forgets-earlier-writes': {
+    rule: 'a batch commits the last write of each key, whichever update has made it',
+    edits: [
+      {
+        file: BATCH,
+        find: 'const writes = writesOf(ending);',
+        replacement: 'const writes = writesOf(ending);\nlastWrites.clear();',
+      },
+    ],
+    foundBy: scenario('bursts', 'aScriptThatFailsOnItsSecondKey'),
+  },
+  'queue-mixes-locks': {
+    rule: 'updates share a queue only if they lock the same keys',
+    edits: [{ file: QUEUES, find: '[read, locked, options.readOnlyKeys ?? []]', replacement: '[read]' }],
+    foundBy: scenario('bursts', 'onlyAReadOnlyKeyIsNotWaitedFor'),
   },
   'batch-runs-on-read-value': {
     rule: 'each update of a batch runs on the value that the one before it has left',
@@ -22,7 +48,8 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
       {
         file: BATCH,
         find: 'endings.push(ending);',
-        replacement: "endings.push(ending);\nif ('result' in ending && !mutation) update.resolve(ending.result);",
+        replacement:
+          "endings.push(ending);\nif ('result' in ending && writes.length === 0) update.resolve(ending.result);",
       },
     ],
     foundBy: seeds('bursts+calm+plain'),
@@ -54,7 +81,7 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-creates-and-deletes': {
     rule: 'a batch does not delete a key that it has created',
-    edits: [{ file: BATCH, find: 'read.values.length === 0', replacement: 'false' }],
+    edits: [{ file: BATCH, find: '!hasValue(read, key)', replacement: 'false' }],
     foundBy: scenario('bursts', 'watchSeesAKeyThatCameAndWent'),
   },
   'batch-takes-overdue-update': {
@@ -84,12 +111,14 @@ export const BURST_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'batch-shows-expired-value': {
     rule: 'no update runs on an uncommitted value that is about to expire',
-    edits: [{ file: BATCH, find: 'found !== read && this.#expiresSoon(found)', replacement: 'false' }],
+    edits: [{ file: BATCH, find: 'this.#expiresSoon(found.get(key) as ReadAnswer)', replacement: 'false' }],
     foundBy: scenario('bursts', 'valuesThatExpireWithinABatch'),
   },
   'batch-commits-expired-value': {
     rule: 'an update whose value is about to expire does not fail the ones before it',
-    edits: [{ file: BATCH, find: '!isFirst && this.#expiresSoon(next)', replacement: 'false' }],
+    edits: [
+      { file: BATCH, find: '!isFirst && next.some((answer) => this.#expiresSoon(answer))', replacement: 'false' },
+    ],
     foundBy: scenario('bursts', 'valuesThatExpireWithinABatch'),
   },
   'batch-drops-options': {

@@ -1,4 +1,4 @@
-// Many scripts arrive for one strong key at once, with the demo's delays. They share commits, and each must end as it would alone.
+// Many scripts arrive for the same strong keys at once, with the demo's delays. They share commits, and each must end as it would alone.
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { permissionsOf } from '@meridian/core/cluster/access/permissions';
@@ -7,7 +7,7 @@ import { guardedService } from '@meridian/server/node/access/guarded-service';
 import type { Updater } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Service } from '@meridian/server/node/service/service';
-import { GuessDeclined, type KeysUpdater } from '@meridian/server/node/service/several-keys';
+import { GuessDeclined, type KeysUpdater, type KeyUpdated } from '@meridian/server/node/service/several-keys';
 import { codeOf, type TestCluster, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import { NODES, strongOptions } from '../../../packages/server/src/node/strong/registers/strong-cluster.testing.ts';
@@ -92,6 +92,105 @@ export function aRateLimiterInOneRegion(): Promise<void> {
 
 export function aRateLimiterInAllRegions(): Promise<void> {
   return inDemo((cluster) => countAt(cluster, NODES, 16));
+}
+
+/** Each request reads the counter of the last window, and increments that of the present one. Every other one names them in reverse. */
+async function slideAt(cluster: TestCluster, nodes: readonly string[], tripsMax: number): Promise<void> {
+  const script = "return redis.call('GET', ARGV[1]) / 2 + redis.call('INCR', ARGV[2])";
+  await connect(cluster)(['SET', 'last', '2000']);
+  const counts: unknown[] = [];
+  const count = async (node: string, keys: readonly string[]) =>
+    counts.push(await connect(cluster, node)(['EVAL', script, '2', ...keys, 'last', 'k']));
+  const burst = (node: string) => times(60, (at) => count(node, at % 2 ? ['k', 'last'] : ['last', 'k']));
+  const ms = await msOf(cluster, () => Promise.all(nodes.flatMap(burst)));
+  deepStrictEqual(new Set(counts), new Set(times(60 * nodes.length, (at) => 1001 + at)));
+  deepStrictEqual(await stored(cluster), String(counts.length));
+  ok(ms < tripsMax * TRIP_MS, `the burst takes ${ms} ms`);
+}
+
+export function aSlidingWindowInOneRegion(): Promise<void> {
+  return inDemo((cluster) => slideAt(cluster, ['ap-1'], 3));
+}
+
+export function aSlidingWindowInAllRegions(): Promise<void> {
+  return inDemo((cluster) => slideAt(cluster, NODES, 20));
+}
+
+/** Each pair of keys overlaps with both others, and their orders form a cycle. */
+export function multiOnOverlappingKeys(): Promise<void> {
+  const sets = [['k', 'l'], ['l', 'm'], ['m', 'k'], ['m', 'l', 'k'], ['k']];
+  return inDemo(async (cluster) => {
+    const counts: string[] = [];
+    const count = async (keys: readonly string[]) => {
+      const reply = await connect(cluster)(...multi(...keys.map((key) => ['INCR', key])));
+      ok(Array.isArray(reply), `EXEC has returned ${String(reply)}`);
+      counts.push(...keys.map((key, at) => `${key} ${reply[at]}`));
+    };
+    await Promise.all(times(20, () => sets.map(count)).flat());
+    const expected = Object.entries({ k: 80, l: 60, m: 60 }).flatMap(([key, n]) =>
+      times(n, (at) => `${key} ${at + 1}`),
+    );
+    deepStrictEqual(counts.sort(), expected.sort());
+  });
+}
+
+/** Appends a letter to `k`, and does `more` to other keys. Its result is the new text, or the code of its error. */
+function updateBoth(
+  cluster: TestCluster,
+  letter: string,
+  more: readonly KeyUpdated[] = [],
+  options: Partial<RequestOptions> = {},
+): Promise<unknown> {
+  const decide: KeysUpdater<string>['decide'] = async ([found], namespace) => {
+    const { result, mutation } = await appending(letter).decide(found!, namespace);
+    return { result, writes: [{ key: 'k', mutation }, ...more] };
+  };
+  const { severalKeys } = cluster.node('ap-1').service;
+  const updating = severalKeys.update('bank', { read: ['k', 'l'] }, { decide }, optionsOf(options));
+  return updating.catch(() => codeOf(updating));
+}
+
+export function aScriptThatFailsOnItsSecondKey(): Promise<void> {
+  return inDemo(
+    async (cluster) => {
+      await cluster.put('ap-1', 'l', 'text', { in: 'bank' });
+      const value = { body: Buffer.alloc(20_000), contentType: 'text/plain' };
+      const calls = [
+        () => updateBoth(cluster, 'a'),
+        () => updateBoth(cluster, 'x', [{ key: 'l', edits: [{ kind: 'increment', by: 1 }] }]),
+        () => updateBoth(cluster, 'y', [{ key: 'l', mutation: { kind: 'put', value } }]),
+        () => updateBoth(cluster, 'b', [{ key: 'l', mutation: { kind: 'delete' } }]),
+        () => updateBoth(cluster, 'c'),
+      ];
+      deepStrictEqual(await inOneBurst(cluster, calls), ['a', 'WRONG_TYPE', 'QUOTA_EXCEEDED', 'ab', 'abc']);
+      deepStrictEqual(await connect(cluster, 'eu-1')(['MGET', 'k', 'l']), ['abc', null]);
+    },
+    { quotaBytes: 10_000 },
+  );
+}
+
+/** A client that may only read `l` takes no lock on it. Another client, which may write `l`, must not share its queue and skip that lock. */
+export function onlyAReadOnlyKeyIsNotWaitedFor(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const { time } = cluster;
+    const decide = () => time.sleep(3_000).then(() => ({ result: '' }));
+    const holding = cluster.node('ap-1').service.keyValues.update('bank', 'l', { decide }, optionsOf());
+    const waits = async (options: Partial<RequestOptions>) =>
+      (await msOf(cluster, () => updateBoth(cluster, 'a', [], options))) > 3_000;
+    deepStrictEqual(await Promise.all([waits({ readOnlyKeys: ['l'] }), waits({})]), [false, true]);
+    deepStrictEqual(await stored(cluster), 'aa');
+    await holding;
+  });
+}
+
+export function aScriptThatHasWaitedTooLongForOneKey(): Promise<void> {
+  return inDemo(async (cluster) => {
+    const slow = update(cluster, { decide: () => cluster.time.sleep(6_000).then(() => ({ result: '' })) });
+    const early = updateBoth(cluster, 'early');
+    await cluster.time.sleep(3_000);
+    deepStrictEqual(await Promise.all([early, updateBoth(cluster, 'late')]), ['RATE_LIMITED', 'late']);
+    await slow;
+  });
 }
 
 export function scriptsOnAHash(): Promise<void> {

@@ -81,6 +81,46 @@ const WAYS: Readonly<Record<string, (call: Call) => Promise<Told>>> = {
   GET: async ({ redis, key }) => ({ hasAppended: false, text: String(checked(await redis()(['GET', key])) ?? '') }),
 };
 
+/** A script on a key and its copy, which it names in the order of `keysOf`. If the two differ, its text is one that the key never had. */
+function appendingToBoth(keysOf: (key: string, copy: string) => readonly string[]) {
+  const script = `local key, copy, word = unpack(ARGV)
+    redis.call('APPEND', key, word) redis.call('APPEND', copy, word)
+    return redis.call('GET', key) == redis.call('GET', copy) and redis.call('GET', key) or 'torn'`;
+  return async ({ redis, key, word }: Call): Promise<Told> => {
+    const keys = keysOf(key, copyOf(key));
+    const reply = await redis()(['EVAL', script, String(keys.length), ...keys, key, copyOf(key), word]);
+    return { hasAppended: true, text: String(checked(reply)) };
+  };
+}
+
+const copyOf = (key: string): string => `${key} copy`;
+
+/** The ways for a key whose copy must always have the same text. */
+const WAYS_WITH_COPY: typeof WAYS = {
+  EVAL: appendingToBoth((key, copy) => [key, copy]),
+  'EVAL in reverse': appendingToBoth((key, copy) => [copy, key]),
+  'EVAL with a third key': appendingToBoth((key, copy) => ['third', copy, key]),
+  MULTI: async ({ redis, key, word }) => {
+    const appends = [copyOf(key), key].map((one) => ['APPEND', one, word]);
+    const reply = checked(await redis()(['MULTI'], ...appends, ['GET', copyOf(key)], ['EXEC']));
+    return { hasAppended: true, text: String((reply as readonly Reply[])[2]) };
+  },
+  WATCH: async ({ redis: connect, key, word }) => {
+    const redis = connect();
+    checked(await redis(['WATCH', copyOf(key)]));
+    const text = String(checked(await redis(['GET', copyOf(key)])) ?? '') + word;
+    const reply = checked(await redis(['MULTI'], ['APPEND', key, word], ['SET', copyOf(key), text], ['EXEC']));
+    return reply === null ? { hasAppended: false } : { hasAppended: true, text };
+  },
+  'an update that only reads': ({ node, key, options }) => {
+    const decide = async ([found]: readonly ReadAnswer[]) => ({
+      result: { hasAppended: false, text: textOf(found as ReadAnswer) },
+      writes: [],
+    });
+    return node.service.severalKeys.update(NAMESPACE, { read: [copyOf(key), key] }, { decide }, options);
+  },
+};
+
 interface Ended extends Told {
   readonly word: string;
   /** The length of the longest text that any client had seen when the call began. */
@@ -89,6 +129,7 @@ interface Ended extends Told {
 
 interface Log {
   readonly key: string;
+  readonly ways: typeof WAYS;
   readonly ended: Ended[];
   readonly story: string[];
   sent: number;
@@ -98,7 +139,7 @@ interface Log {
 /**
  * Bursts of scripts arrive at one node, and at several at once. They append words to one strong key, and return its text. So the final
  * text is the order of all writes: it has each acknowledged word once and no rejected one, it begins with each text that was returned,
- * and no call returns less than was known when it began.
+ * and no call returns less than was known when it began. Every other key has a copy, so that its scripts use several keys.
  */
 export class BurstWorkload implements Workload {
   readonly namespaces: readonly SimulatedNamespace[];
@@ -130,7 +171,7 @@ export class BurstWorkload implements Workload {
 
   async #send(log: Log, member: Member, random: SeededRandom): Promise<void> {
     const { time } = this.#run.cluster;
-    const [name, way] = random.pick(Object.entries(WAYS));
+    const [name, way] = random.pick(Object.entries(log.ways));
     const [word, options] = [`<${this.#requests.next()}>`, this.#requests.options('strong')];
     const { key, knownLength } = log;
     const sent = `${Math.round(time.nowMs)} ${member.name} ${name} ${word}`;
@@ -148,7 +189,8 @@ export class BurstWorkload implements Workload {
   #nextLog(): Log {
     const last = this.#logs.at(-1);
     if (last && last.sent < CALLS_OF_A_KEY) return last;
-    const log = { key: `k${this.#logs.length}`, ended: [], story: [], sent: 0, knownLength: 0 };
+    const ways = this.#logs.length % 2 === 0 ? WAYS : WAYS_WITH_COPY;
+    const log = { key: `k${this.#logs.length}`, ways, ended: [], story: [], sent: 0, knownLength: 0 };
     this.#logs.push(log);
     return log;
   }

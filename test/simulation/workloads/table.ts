@@ -121,7 +121,7 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     excludes: ['two-regions'],
   },
   bursts: {
-    about: 'bursts of MULTI, scripts and updates on one strong key, which share commits',
+    about: 'bursts of MULTI, scripts and updates on the same strong keys, which share commits',
     create: (run, random) => new BurstWorkload(run, random),
     share: 0.08,
     round: 4,

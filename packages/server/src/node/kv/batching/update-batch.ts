@@ -1,9 +1,10 @@
 import { recordKey } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { Deadline } from '../../runtime/deadline.ts';
 import { Conflict, type ReadAnswer, type UpdateMutation, type Updater } from '../../service/key-values.ts';
 import type { RequestOptions } from '../../service/request.ts';
-import { GuessDeclined, type KeysUpdated, type KeysUpdater } from '../../service/several-keys.ts';
+import { GuessDeclined, type KeysUpdated, type KeysUpdater, type KeyUpdated } from '../../service/several-keys.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { isRefusal } from '../commit.ts';
 import type { QuotaCheck } from '../quota-check.ts';
@@ -11,11 +12,15 @@ import type { ValueReader } from '../seen-values.ts';
 import { wholeMutationOf } from '../whole-mutation.ts';
 import { answerAfter } from './uncommitted-answer.ts';
 
-export type ScheduledUpdater<Result> = KeysUpdater<Result> & Pick<Updater<Result>, 'schedule'>;
+export interface ScheduledUpdater<Result> extends KeysUpdater<Result>, Pick<Updater<Result>, 'schedule'> {
+  /** Called before each read of the keys. */
+  readonly onRead?: () => void;
+}
 
 export interface QueuedUpdate {
   readonly namespace: Namespace;
-  readonly key: string;
+  /** The updates of a batch have the same keys, but each in its own order. */
+  readonly read: readonly string[];
   readonly updater: ScheduledUpdater<unknown>;
   readonly options: RequestOptions;
   readonly deadline: Deadline;
@@ -30,9 +35,16 @@ export interface BatchDependencies {
   readonly quotaCheck: QuotaCheck;
 }
 
+interface Write {
+  readonly key: string;
+  readonly mutation: UpdateMutation;
+}
+
+/** What a read of each key returns. */
+type Answers = ReadonlyMap<string, ReadAnswer>;
+
 /** How one update has ended in the present attempt. Its caller learns that only if the attempt succeeds. */
-type Ending =
-  { readonly result: unknown; readonly mutation?: UpdateMutation | undefined } | { readonly error: unknown };
+type Ending = { readonly result: unknown; readonly writes: readonly Write[] } | { readonly error: unknown };
 
 /** No further update begins after this time. The earlier ones wait for it, and a turn on a busy key lasts one second. */
 const DECIDING_MS_MAX = 250;
@@ -42,12 +54,14 @@ const WRITTEN_BYTES_MAX = 1024 * 1024;
 const SHORT_LIFE_MS = 50;
 
 /**
- * Several updates of one strong key, as one update. Each runs on the value that the one before it has left, and only the last value is
- * committed, on the condition that the key is still as it was read. So they all take effect at that moment, in their order.
+ * Several updates of the same strong keys, as one update. Each runs on the values that the one before it has left, and only the last values
+ * are committed, on the condition that all keys are still as they were read. So they all take effect at that moment, in their order.
  *
  * A batch only shrinks. An update that it has deferred has had no effect, and runs again in a later one.
  */
 export class UpdateBatch implements ScheduledUpdater<undefined> {
+  readonly namespace: Namespace;
+  readonly read: readonly string[];
   /** For the read and the commit. */
   readonly options: RequestOptions;
   /** In their order. */
@@ -63,12 +77,18 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     this.#needs = needs;
     this.#updates = updates;
     const onDecompress = (bytes: number): void => this.#updates[0]?.options.onDecompress?.(bytes);
-    this.options = { ...(updates[0] as QueuedUpdate).options, onDecompress };
+    const { namespace, read, options } = updates[0] as QueuedUpdate;
+    this.namespace = namespace;
+    this.read = read;
+    this.options = { ...options, onDecompress };
   }
+
+  readonly onRead = (): void => {
+    this.#endings = [];
+  };
 
   /** The first update pays for each read, in time and memory. */
   readonly schedule: NonNullable<Updater<unknown>['schedule']> = (read) => {
-    this.#endings = [];
     const schedule = this.#updates[0]?.updater.schedule;
     return schedule ? schedule(read) : read();
   };
@@ -79,34 +99,38 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     isGuess = false,
   ): Promise<KeysUpdated<undefined>> => {
     if (this.#lastEndings) this.#rejectOverdue();
-    const read = answers[0] as ReadAnswer;
+    const read: Answers = new Map(this.read.map((key, at) => [key, answers[at] as ReadAnswer]));
     const deciding = new Deadline(this.#needs.context.clock, DECIDING_MS_MAX);
     const endings: Ending[] = [];
-    let [found, writtenBytes] = [read, 0];
-    let writes: KeysUpdated<undefined>['writes'] = [];
+    const found = new Map(read);
+    const lastWrites = new Map<string, Write>();
+    let writtenBytes = 0;
     for (const update of this.#updates) {
       const isFirst = endings.length === 0;
       if (!isFirst && (deciding.isOver || writtenBytes > WRITTEN_BYTES_MAX)) break;
-      if (found !== read && this.#expiresSoon(found)) break;
+      if ([...lastWrites.keys()].some((key) => this.#expiresSoon(found.get(key) as ReadAnswer))) break;
       const ending = await this.#run(update, found, isFirst, isGuess);
       if ('error' in ending && ending.error instanceof GuessDeclined) {
         if (isFirst) throw ending.error;
         break;
       }
-      const mutation = 'mutation' in ending ? ending.mutation : undefined;
-      if (mutation) {
-        // A key that is created and deleted in one commit would keep its version, so WATCH would miss both writes.
-        if (mutation.kind === 'delete' && read.values.length === 0) break;
-        const next = answerAfter(this.#needs.context, update.namespace, found, mutation);
-        if (!isFirst && this.#expiresSoon(next)) break;
-        [found, writes] = [next, [{ key: update.key, mutation }]];
-        writtenBytes += mutation.kind === 'put' ? mutation.value.body.length : 0;
+      const writes = writesOf(ending);
+      // A key that is created and deleted in one commit would keep its version, so WATCH would miss both writes.
+      if (writes.some(({ key, mutation }) => mutation.kind === 'delete' && !hasValue(read, key))) break;
+      const next = writes.map(({ key, mutation }) =>
+        answerAfter(this.#needs.context, this.namespace, found.get(key) as ReadAnswer, mutation),
+      );
+      if (!isFirst && next.some((answer) => this.#expiresSoon(answer))) break;
+      for (const [at, write] of writes.entries()) {
+        found.set(write.key, next[at] as ReadAnswer);
+        lastWrites.set(write.key, write);
+        writtenBytes += bytesOf(write);
       }
       endings.push(ending);
     }
     this.#defer((_update, at) => at >= endings.length);
     this.#endings = this.#lastEndings = endings;
-    return { result: undefined, writes };
+    return { result: undefined, writes: [...lastWrites.values()] };
   };
 
   /** Responds to the callers, once the last attempt is committed, or a linearizable read has confirmed what it has found. */
@@ -120,7 +144,7 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
 
   /**
    * A failed commit is the failure of the updates that it would have written, and these must not run again, because it may still take
-   * effect. A failed read is that of the first update. What the others have found may never have been the key's value.
+   * effect. A failed read is that of the first update. What the others have found may never have been the keys' values.
    */
   fail(error: unknown): void {
     if (isRefusal(error)) {
@@ -129,30 +153,49 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
       this.#defer(() => true);
       return;
     }
-    const hasWritten = this.#endings.map((ending) => 'mutation' in ending && ending.mutation !== undefined);
+    const hasWritten = this.#endings.map((ending) => writesOf(ending).length > 0);
     this.#defer((_update, at) => (hasWritten.includes(true) ? !hasWritten[at] : at > 0));
     for (const { reject } of this.#updates) reject(error);
   }
 
   /**
-   * The updater checks its own caller's permissions. For all but the first, the value counts as a guess, so that a slow script gives up
+   * The updater checks its own caller's permissions. For all but the first, the values count as a guess, so that a slow script gives up
    * early and does not delay the updates before it.
    */
-  async #run(update: QueuedUpdate, found: ReadAnswer, isFirst: boolean, isGuess: boolean): Promise<Ending> {
-    const { namespace, key, updater, options } = update;
+  async #run(update: QueuedUpdate, found: Answers, isFirst: boolean, isGuess: boolean): Promise<Ending> {
+    const { namespace, read, updater, options } = update;
+    const answers = read.map((key) => found.get(key) as ReadAnswer);
     try {
-      if (!isFirst) await updater.schedule?.(() => found);
-      const { result, writes } = await updater.decide([found], namespace, isGuess || !isFirst);
-      const [write] = writes;
-      if (!write || !(write.mutation || write.edits?.length)) return { result };
-      const mutation = wholeMutationOf(this.#needs.context, { namespace, key, found: found.values[0] }, write);
-      if (mutation.kind === 'delete') return found.values.length > 0 ? { result, mutation } : { result };
-      const planned = { key: recordKey(namespace.id, key), valueBytes: mutation.value.body.length };
-      const refusal = await this.#needs.quotaCheck.refusalOf(namespace, [planned], options);
-      return refusal ? { error: refusal } : { result, mutation };
+      if (!isFirst) await updater.schedule?.(() => answers[0] as ReadAnswer);
+      const decided = await updater.decide(answers, namespace, isGuess || !isFirst);
+      const writes = decided.writes.flatMap((write) => this.#asWhole(write, found));
+      const refusal = await this.#quotaRefusal(writes, options);
+      return refusal ? { error: refusal } : { result: decided.result, writes };
     } catch (error) {
       return { error };
     }
+  }
+
+  /** Returns one put or delete, or nothing if the key stays as it is. @throws what a refused edit throws */
+  #asWhole(write: KeyUpdated, found: Answers): readonly Write[] {
+    const { key } = write;
+    const answer = found.get(key);
+    invariant(answer !== undefined, 'an update of a batch writes only the keys that it has read');
+    if (!(write.mutation || write.edits?.length)) return [];
+    const before = { namespace: this.namespace, key, found: answer.values[0] };
+    const mutation = wholeMutationOf(this.#needs.context, before, write);
+    return mutation.kind === 'delete' && !hasValue(found, key) ? [] : [{ key, mutation }];
+  }
+
+  /** The puts of an update need room together, and can use that of its deletes. */
+  #quotaRefusal(writes: readonly Write[], options: RequestOptions): ReturnType<QuotaCheck['refusalOf']> | undefined {
+    const planned = writes.map((write) => ({
+      key: recordKey(this.namespace.id, write.key),
+      valueBytes: bytesOf(write),
+      isDelete: write.mutation.kind === 'delete',
+    }));
+    if (planned.every(({ isDelete }) => isDelete)) return undefined;
+    return this.#needs.quotaCheck.refusalOf(this.namespace, planned, options);
   }
 
   #expiresSoon({ values: [value] }: ReadAnswer): boolean {
@@ -172,4 +215,16 @@ export class UpdateBatch implements ScheduledUpdater<undefined> {
     this.deferred.unshift(...this.#updates.filter(isDeferred));
     this.#updates = this.#updates.filter((update, at) => !isDeferred(update, at));
   }
+}
+
+function writesOf(ending: Ending): readonly Write[] {
+  return 'writes' in ending ? ending.writes : [];
+}
+
+function hasValue(answers: Answers, key: string): boolean {
+  return (answers.get(key) as ReadAnswer).values.length > 0;
+}
+
+function bytesOf({ mutation }: Write): number {
+  return mutation.kind === 'put' ? mutation.value.body.length : 0;
 }

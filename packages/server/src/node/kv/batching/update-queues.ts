@@ -8,26 +8,28 @@ import { type BatchDependencies, type QueuedUpdate, type ScheduledUpdater, Updat
 
 type Dependencies = BatchDependencies['context'] & Pick<NodeContext, 'clock'>;
 
-/** A read-modify-write of one key. */
-export type OneKeyUpdate<Result = unknown> = Pick<QueuedUpdate, 'namespace' | 'key' | 'options' | 'deadline'> & {
+/** A read-modify-write that reads all keys that it writes. */
+type ReadingUpdate<Result> = Pick<QueuedUpdate, 'namespace' | 'read' | 'options' | 'deadline'> & {
   readonly updater: ScheduledUpdater<Result>;
 };
 
 interface Parts extends Omit<BatchDependencies, 'context'> {
   readonly locks: KeyLocks;
-  /** Reads, decides and commits, until no other write comes in between. The key is locked meanwhile. */
-  readonly run: <Result>(update: OneKeyUpdate<Result>) => Promise<Result>;
+  /** Reads, decides and commits, until no other write comes in between. The keys are locked meanwhile. */
+  readonly run: <Result>(update: ReadingUpdate<Result>) => Promise<Result>;
 }
 
 /** Bounds the work that a conflict repeats, and the requests that one unknown outcome affects. */
 const BATCH_UPDATES_MAX = 256;
 
 /**
- * The updates that wait for a key of a strong namespace at this node. Each commit holds the key for a round trip between regions, so all
- * that have arrived meanwhile share the next one (`update-batch.ts`). An update that finds no others waits for none.
+ * The updates that wait for keys of a strong namespace at this node. Each commit holds its keys for a round trip between regions, so all
+ * updates of the same keys that have arrived meanwhile share the next one (`update-batch.ts`). An update that finds no others waits for none.
+ *
+ * Queues whose keys overlap alternate. They wait for each other only in `KeyLocks`, which cannot deadlock.
  */
 export class UpdateQueues {
-  /** A key has a queue for as long as one of its updates waits or runs. */
+  /** A set of keys has a queue for as long as one of its updates waits or runs. */
   readonly #queues = new Map<string, QueuedUpdate[]>();
   readonly #context: Dependencies;
   readonly #parts: Parts;
@@ -37,31 +39,32 @@ export class UpdateQueues {
     this.#parts = parts;
   }
 
-  /** @throws RATE_LIMITED if it has waited for the key longer than its timeout, and what `Updates.run` throws */
+  /** @throws RATE_LIMITED if it has waited for the keys longer than its timeout, and what `Updates.run` throws */
   add<Result>(
     namespace: Namespace,
-    key: string,
+    { read, locked }: { readonly read: readonly string[]; readonly locked: readonly string[] },
     updater: ScheduledUpdater<Result>,
     options: RequestOptions,
   ): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const deadline = new Deadline(this.#context.clock, options.timeoutMs);
-    const update = { namespace, key, updater, options, deadline, resolve, reject, isAlone: !mayShare(options) };
-    const name = `${namespace.id} ${key}`;
+    const update = { namespace, read, updater, options, deadline, resolve, reject, isAlone: !mayShare(options) };
+    // A batch takes the locks and turns of its first update, so these must be the same for all.
+    const name =
+      namespace.id + JSON.stringify([read, locked, options.readOnlyKeys ?? []].map((keys) => keys.toSorted()));
     const queue = this.#queues.get(name);
     if (queue) queue.push(update);
-    else void this.#drain(name, update);
+    else void this.#drain(name, locked, update);
     return promise as Promise<Result>;
   }
 
-  /** The lock is released after each commit, so that a steady stream of updates does not keep other writes of the key out. */
-  async #drain(name: string, first: QueuedUpdate): Promise<void> {
+  /** The locks are released after each commit, so that a steady stream of updates does not keep other writes of the keys out. */
+  async #drain(name: string, locked: readonly string[], first: QueuedUpdate): Promise<void> {
     const queue = [first];
     this.#queues.set(name, queue);
     // Each update has its own timeout, which is checked when it is taken from the queue.
     const wanted = { namespace: first.namespace.name, isExclusive: true, timeoutMs: Number.POSITIVE_INFINITY };
-    const keys = [first.key];
-    while (queue.length > 0) await this.#parts.locks.hold(wanted, keys, () => this.#runNext(queue));
+    while (queue.length > 0) await this.#parts.locks.hold(wanted, locked, () => this.#runNext(queue));
     this.#queues.delete(name);
   }
 
@@ -74,8 +77,8 @@ export class UpdateQueues {
     const batch = new UpdateBatch({ context: this.#context, quotaCheck: this.#parts.quotaCheck }, updates);
     // With the first deadline, a key that is always overloaded would get no second attempt, which is the one that has a turn.
     const { deadline } = updates.at(-1) as QueuedUpdate;
-    const { namespace, key } = first;
-    await this.#parts.run({ namespace, key, deadline, updater: batch, options: batch.options }).then(
+    const { namespace, read } = batch;
+    await this.#parts.run({ namespace, read, deadline, updater: batch, options: batch.options }).then(
       () => batch.succeed(),
       (error: unknown) => batch.fail(error),
     );
