@@ -90,7 +90,20 @@ export const ABSENT_STORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'watcher-moves-to-starting-store': {
     rule: 'a store that is back becomes a source only once it gives pages',
-    edits: [{ file: `${NODE}/watch/views.ts`, find: 'isReturning && before', replacement: 'false && before' }],
+    edits: [
+      { file: `${NODE}/watch/views.ts`, find: 'isReturning && before', replacement: 'false && before' },
+      { file: `${NODE}/watch/moves.ts`, find: 'if (!detours) return', replacement: 'return' },
+    ],
     foundBy: scenario('watch-absent-stores', 'watcherOutlastsOutageOfSource'),
+  },
+  'watcher-moves-back-without-probe': {
+    rule: 'a watcher moves back only to stores that have a watermark',
+    edits: [{ file: `${NODE}/watch/moves.ts`, find: 'id === source || page.watermark.has(id)', replacement: 'id' }],
+    foundBy: scenario('watch-restarts', 'watcherMovesBackOnceThatIsSafe'),
+  },
+  'forced-move-to-restarted-store': {
+    rule: 'a forced move prefers stores that have a watermark',
+    edits: [{ file: `${NODE}/watch/moves.ts`, find: 'isSafe(nearest) ? nearest :', replacement: 'nearest ??' }],
+    foundBy: scenario('watch-restarts', 'strongWatchersOutlastRollingRestart'),
   },
 };

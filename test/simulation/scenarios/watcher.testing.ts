@@ -7,6 +7,7 @@ const CLIENT = { checkAhead: () => undefined };
 /** A client that follows which keys a namespace has under a prefix. It takes its keys and its cursor from one connection to the next. */
 export class Watcher {
   readonly resets: string[] = [];
+  moves = 0;
   stalenessMs: number | null = null;
   readonly #cluster: TestCluster;
   readonly #namespace: string;
@@ -74,6 +75,7 @@ export class Watcher {
   #take(event: WatchEvent): void {
     if (event.type === 'reset') this.#keys.clear();
     if (event.type === 'reset') this.resets.push(event.reason);
+    if (event.type === 'moved') this.moves += 1;
     if ('stalenessMs' in event) this.stalenessMs = event.stalenessMs;
     if (event.type === 'put') this.#keys.add(event.key);
     if (event.type === 'delete') this.#keys.delete(event.key);

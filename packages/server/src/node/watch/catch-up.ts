@@ -12,6 +12,7 @@ import { isInScope } from '@meridian/core/replication/watch/scope';
 import { assertGoesOn } from '@meridian/core/replication/watch/watch-invariants';
 import type { Clock } from '../../ports/clock.ts';
 import { yieldToOthers } from '../runtime/timing.ts';
+import type { Moves } from './moves.ts';
 import type { WantedKeys } from './page.ts';
 import { type FetchedPage, type PageEntry, type Pages, partsUntilMsOf } from './pages.ts';
 import { afterPage, offsetIn, progressAt, type WatchProgress, withOffset, withPartsUntil } from './progress.ts';
@@ -28,6 +29,7 @@ type Next = 'again' | 'later' | 'blocked' | 'caught up';
 interface CatchUpParts {
   readonly clock: Clock;
   readonly views: Views;
+  readonly moves: Moves;
   readonly pages: Pages;
   readonly readersMax: number;
   readonly onReset: () => void;
@@ -73,9 +75,16 @@ export class WatcherCatchUp {
   /** Reads one page from each source. */
   async #turn(watcher: Watcher): Promise<Next> {
     if (!watcher.takesEvents()) return 'blocked';
-    const { views, pages } = this.#parts;
+    const { views, moves, pages } = this.#parts;
+    const { namespace, own } = watcher;
     const { scope } = watcher.asked;
-    const { view, focus } = views.of(watcher.namespace, scope);
+    const next =
+      typeof own === 'string' || !watcher.takesDetours
+        ? views.of(namespace, scope)
+        : moves.next(namespace, scope, own.checkpoint, watcher.view);
+    if (next instanceof Promise) return next.then(() => 'again');
+    const { view, focus } = next;
+    watcher.view = view;
     const keys: WantedKeys = { scopes: [scope], has: (key) => isInScope(key, scope) };
     const begun = await this.#begin(watcher, view, keys, focus);
     if (!begun) return 'later';

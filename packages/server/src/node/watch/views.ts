@@ -31,14 +31,37 @@ const RETURNING_MS = 2 * PING_MS;
 const RESTARTING_MS = 5_000;
 /** The phases `switched`, `cleaning` and `stable` of one change come before the first of the next. */
 const LAST_PHASES = 3;
+/** When no store has come or gone for this long, a rolling restart is probably over. Watchers on a detour then try to move back this often. */
+const CALM_MS = 15_000;
+/** After this much calm, all watchers read the nearest sources, even at the cost of a reset. A source without a watermark may be lagging. */
+const DETOURS_MS_MAX = 120_000;
 
 export interface NamespaceView extends View {
   readonly of: Namespace;
+  /** The source of each partition, or the only one in a view of single partitions. */
+  readonly assigned: readonly StoreId[];
   readonly sourceOf: (key: RecordKey) => StoreId;
   /** Names the sources and the processes that answer for them. It changes when one of these may have restarted. */
   readonly servers: string;
   /** Only in a view for watchers of one partition each: the absent stores that hold none of their keys, and so must not hold them up. */
   readonly unrelated?: readonly StoreName[];
+}
+
+export interface ScopedView {
+  readonly view: NamespaceView;
+  readonly focus?: Focus;
+}
+
+/** A *detour* is a view with other sources than the nearest. Detours last until the nearest sources are chosen anew, or for `CALM_MS`. */
+export interface Detours {
+  readonly usable: readonly StoreId[];
+  /** Whether no store has come or gone for `CALM_MS`. */
+  readonly isCalm: boolean;
+  readonly endMs: number;
+  /** By what was asked for. `undefined` if there is no such detour. */
+  readonly found: Map<string, ScopedView | undefined>;
+  /** By their sources, so that watchers share a feed however they got there. */
+  readonly views: Map<string, NamespaceView>;
 }
 
 /** The sources of one namespace at the moment. */
@@ -54,6 +77,11 @@ interface Sourcing {
   readonly whole: NamespaceView | undefined;
   /** The views of single partitions. Partitions share one if they have the same source and the same absent replicas. */
   readonly focused: Map<string, NamespaceView>;
+  readonly usable: readonly StoreId[];
+  /** Names the processes of the usable stores, which have been the same since `serversSinceMs`. */
+  readonly servers: string;
+  readonly serversSinceMs: number;
+  detours?: Detours;
 }
 
 /** Chooses the stores that the watchers of a namespace read: for each partition, its nearest fit replica. */
@@ -79,18 +107,13 @@ export class Views {
    * How a watcher of these keys reads the namespace. The view is the same object for as long as nothing changes for its watchers.
    * @throws NAMESPACE_NOT_FOUND, REPLICA_UNAVAILABLE
    */
-  of(name: string, scope: WatchScope): { readonly view: NamespaceView; readonly focus?: Focus } {
-    const { catalog, upgrade } = this.#context;
+  of(name: string, scope: WatchScope): ScopedView {
+    const { catalog } = this.#context;
     const sourcing = this.#sourcingOf(name);
     const { namespace, assigned, whole } = sourcing;
-    const isFocused =
-      catalog.hasRegionOfSeveralStores &&
-      isOfOnePartition(scope, namespace.partitionBy) &&
-      upgrade.isOn(FOCUSED_WATCHES_SINCE);
-    if (!isFocused && whole) return { view: whole };
-    const partition = isFocused
-      ? catalog.partitionIn(namespace, recordKey(namespace.id, scope.text))
-      : (assigned.indexOf(undefined) as Partition);
+    const only = this.#onlyPartitionOf(namespace, scope);
+    if (only === undefined && whole) return { view: whole };
+    const partition = only ?? (assigned.indexOf(undefined) as Partition);
     const replicas = catalog.replicasAt(namespace, partition, this.#servingSide());
     const source = assigned[partition];
     if (!source) throw noSourceReached(replicas);
@@ -102,11 +125,89 @@ export class Views {
     return { view, focus: { replicas: names, wholeAssignment: whole?.assignment } };
   }
 
+  /** `undefined` if all watchers must read the nearest sources, as during a layout change. */
+  detoursIn(name: string): Detours | undefined {
+    const { catalog, clock } = this.#context;
+    const sourcing = this.#sourcingOf(name);
+    const isOver = clock.monotonicMs() - sourcing.serversSinceMs >= DETOURS_MS_MAX;
+    return catalog.change || isOver ? undefined : this.#detoursOf(sourcing);
+  }
+
+  /** The detour with the sources of an earlier view, unless one of them is no longer a fit replica. */
+  keeping(former: NamespaceView, scope: WatchScope): ScopedView | undefined {
+    return this.#detour(former.of.name, scope, `keeping ${former.assignment}`, ({ namespace }, fit) => (partition) => {
+      const id = former.assigned[former.sources.length === 1 ? 0 : partition] as StoreId;
+      const replicas = this.#context.catalog.replicasAt(namespace, partition, this.#servingSide());
+      return fit.includes(id) && replicas.some(({ store }) => store === storeNameOf(id)) ? id : undefined;
+    });
+  }
+
+  /** The detour that reads these stores only for partitions that have no other fit replica. */
+  avoiding(name: string, scope: WatchScope, avoided: readonly StoreId[]): ScopedView {
+    return this.#detour(name, scope, `avoiding ${avoided.join()}`, (sourcing, fit) => {
+      const others = this.#assign(
+        sourcing.namespace,
+        fit.filter((id) => !avoided.includes(id)),
+        sourcing,
+      );
+      return (partition) => others[partition] ?? sourcing.assigned[partition];
+    }) as ScopedView;
+  }
+
+  #detour(
+    name: string,
+    scope: WatchScope,
+    asked: string,
+    chooser: (sourcing: Sourcing, fit: readonly StoreId[]) => (partition: Partition) => StoreId | undefined,
+  ): ScopedView | undefined {
+    const { view: nearest, focus } = this.of(name, scope);
+    const sourcing = this.#sourcingOf(name);
+    const { namespace, ids, usable } = sourcing;
+    const { found, views } = this.#detoursOf(sourcing);
+    const only = this.#onlyPartitionOf(namespace, scope);
+    const title = `${asked} ${only}`;
+    if (found.has(title)) return found.get(title);
+    const fit = usable.filter((id) => this.#gradeOf(id, undefined) <= SLOW);
+    const assigned = (only === undefined ? ALL_PARTITIONS : [only]).map(chooser(sourcing, fit));
+    found.set(title, undefined);
+    if (!assigned.every((id) => id !== undefined)) return undefined;
+    const made = { ...this.#viewOf(namespace, ids, assigned), ...(focus && { unrelated: nearest.unrelated }) };
+    const view = views.get(detourTitleOf(made)) ?? made;
+    views.set(detourTitleOf(view), view);
+    // A cursor of all partitions has the offset of this partition in its nearest source, not in this one.
+    found.set(title, { view, ...(focus && { focus: { ...focus, wholeAssignment: undefined } }) });
+    return found.get(title);
+  }
+
+  #detoursOf(sourcing: Sourcing): Detours {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (sourcing.detours && nowMs < sourcing.detours.endMs) return sourcing.detours;
+    const calmAtMs = sourcing.serversSinceMs + CALM_MS;
+    const isCalm = nowMs >= calmAtMs;
+    const endMs = isCalm ? nowMs + CALM_MS : calmAtMs;
+    sourcing.detours = { usable: sourcing.usable, isCalm, endMs, found: new Map(), views: new Map() };
+    return sourcing.detours;
+  }
+
+  /** `undefined` if a watcher of these keys reads all partitions. */
+  #onlyPartitionOf(namespace: Namespace, scope: WatchScope): Partition | undefined {
+    const { catalog, upgrade } = this.#context;
+    const isFocused =
+      catalog.hasRegionOfSeveralStores &&
+      isOfOnePartition(scope, namespace.partitionBy) &&
+      upgrade.isOn(FOCUSED_WATCHES_SINCE);
+    return isFocused ? catalog.partitionIn(namespace, recordKey(namespace.id, scope.text)) : undefined;
+  }
+
   /** Whether watchers still read their namespace in this way. */
   isCurrent(view: NamespaceView): boolean {
     try {
-      const { whole, focused } = this.#sourcingOf(view.of.name);
-      return view === whole || view === focused.get(titleOf(view.sources, view.unrelated));
+      const sourcing = this.#sourcingOf(view.of.name);
+      return (
+        view === sourcing.whole ||
+        view === sourcing.focused.get(titleOf(view.sources, view.unrelated)) ||
+        view === this.#detoursOf(sourcing).views.get(detourTitleOf(view))
+      );
     } catch (error) {
       if (error instanceof MeridianError) return false;
       throw error;
@@ -127,7 +228,8 @@ export class Views {
     const stores = placement.allStores().filter(({ region }) => replicasPerRegion(namespace, region) > 0);
     const ids = stores.flatMap((store) => this.#idOf(store.name) ?? []);
     const usable = ids.filter((id) => this.#isUsable(storeNameOf(id)));
-    const state = `${catalog.fingerprint} ${ids.join()} ${this.#serversOf(usable)} ${usable.map((id) => this.#gradeOf(id, before)).join()}`;
+    const servers = this.#serversOf(usable);
+    const state = `${catalog.fingerprint} ${ids.join()} ${servers} ${usable.map((id) => this.#gradeOf(id, before)).join()}`;
     if (before?.state === state) return before;
     const assigned = this.#assign(namespace, usable, before);
     const present = new Set(usable.map(storeNameOf));
@@ -136,7 +238,9 @@ export class Views {
     const isUnchanged = made !== undefined && before?.whole !== undefined && isSame(before.whole, made);
     const keepsFocused = isUnchanged && before.absent.join() === absent.join();
     const focused = keepsFocused ? before.focused : new Map<string, NamespaceView>();
-    const sourcing = { namespace, state, ids, assigned, absent, whole: isUnchanged ? before.whole : made, focused };
+    const whole = isUnchanged ? before.whole : made;
+    const serversSinceMs = before?.servers === servers ? before.serversSinceMs : clock.monotonicMs();
+    const sourcing = { namespace, state, ids, assigned, absent, whole, focused, usable, servers, serversSinceMs };
     this.#byName.set(name, sourcing);
     return sourcing;
   }
@@ -223,6 +327,7 @@ export class Views {
       assignment: Number(BigInt.asUintN(32, hashes.text(assigned.join()))),
       ids,
       sources,
+      assigned,
       servers: this.#serversOf(sources),
       staysFromEpoch: since - LAST_PHASES,
       // Only in the second phase of a change is it certain that all stores send their writes to the new replicas too.
@@ -240,6 +345,10 @@ export class Views {
 
 function titleOf(sources: readonly StoreId[], unrelated: readonly StoreName[] = []): string {
   return [...sources, ...unrelated].join();
+}
+
+function detourTitleOf({ assignment, unrelated }: NamespaceView): string {
+  return `${assignment} ${unrelated?.join()}`;
 }
 
 function isSame(one: NamespaceView, other: NamespaceView): boolean {

@@ -15,6 +15,7 @@ import type { Cursors } from './cursors.ts';
 import type { PageEntry } from './pages.ts';
 import { stalenessOf, type WatchProgress } from './progress.ts';
 import type { Review } from './review.ts';
+import type { NamespaceView } from './views.ts';
 
 export interface WatcherParts {
   readonly clock: Clock;
@@ -46,6 +47,10 @@ export class Watcher {
   /** Whether it gets the whole state, and so takes a key for absent if that does not come before `ready`. */
   getsAllKeys = false;
   isOver = false;
+  /** The view that it has read last. */
+  view: NamespaceView | undefined;
+  /** A long poll takes no detours: its events trigger reads of the nearest replica, which may get a write later than another one. */
+  takesDetours = true;
   /** The `servers` of the view whose sources know when parts of its keys expire. */
   knownTo: string | undefined;
   review: Review | undefined;

@@ -19,6 +19,7 @@ import type { Strong } from '../strong/strong.ts';
 import { WatcherCatchUp } from './catch-up.ts';
 import { Cursors } from './cursors.ts';
 import { Feed, type FeedParts } from './feed.ts';
+import { Moves } from './moves.ts';
 import { requestIn, resultOf } from './page.ts';
 import { Pages } from './pages.ts';
 import { progressAt, type WatchProgress } from './progress.ts';
@@ -96,6 +97,7 @@ export class Watches implements WatchService {
     const catchUp = new WatcherCatchUp({
       clock,
       views,
+      moves: new Moves(views, pages),
       pages,
       readersMax: limits.readersMax,
       onReset: () => this.#resets++,
@@ -126,7 +128,17 @@ export class Watches implements WatchService {
     return { watchers: this.#seats.taken, resets: this.#resets };
   }
 
-  async open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
+  open(namespace: string, asked: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
+    return this.#open(namespace, asked, sink, options, true);
+  }
+
+  async #open(
+    namespace: string,
+    asked: WatchRequest,
+    sink: WatchSink,
+    options: RequestOptions,
+    takesDetours: boolean,
+  ): Promise<Watch> {
     const { cursors } = this.#watcherParts;
     const { cursor } = asked;
     await this.#parts.namespaces.find(namespace, options);
@@ -148,6 +160,7 @@ export class Watches implements WatchService {
       options,
       this.#watcherParts,
     );
+    watcher.takesDetours = takesDetours;
     this.#seats.add(watcher);
     this.#catchUp.add(watcher);
     return watcher;
@@ -193,7 +206,7 @@ export class Watches implements WatchService {
         client?.checkAhead({ verb: 'read', namespace, key }, options);
         return this.#parts.keyValues.get(namespace, key, { ...options, level });
       },
-      watch: (sink) => this.open(namespace, asked, sink, options),
+      watch: (sink) => this.#open(namespace, asked, sink, options, false),
       poll: () => {
         this.#ensureRunning();
         return this.#seats.addPolling(namespace);
