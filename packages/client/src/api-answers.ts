@@ -190,6 +190,13 @@ export interface RegionStatus {
       readonly bytesFree: number | null;
       readonly operationsPerSecond: number | null;
     } | null;
+    readonly engine?: string | null;
+    readonly cache?: {
+      /** Reads that the cache could have served, including those that bypassed it. */
+      readonly reads: number;
+      readonly hits: number;
+      readonly hitRate: number | null;
+    } | null;
     readonly state?: string | null;
     /** Problems on the node that need an operator's attention, such as a full disk or a wrong clock. One phrase per problem. */
     readonly problems: readonly string[];
@@ -693,6 +700,8 @@ export interface RestoreCounts {
 export interface MetricsSummary {
   readonly node: string;
   readonly region: string;
+  /** `leveldb` or `postgres`. */
+  readonly engine?: string;
   readonly uptimeSeconds: number;
   /** Key operations since the node started. */
   readonly operationsTotal: number;
@@ -716,6 +725,12 @@ export interface MetricsSummary {
     /** Operations by error code, including client errors. */
     readonly errors: Readonly<Record<string, number>>;
   };
+  readonly cache?: {
+    /** Reads that the cache could have served, including those that bypassed it. */
+    readonly reads: number;
+    readonly hits: number;
+    readonly hitRate: number | null;
+  } | null;
   /** The highest current lag to each region. Null if unknown. */
   readonly replicationLagMs: Readonly<Record<string, number | null>>;
   readonly unreachablePeers: readonly string[];

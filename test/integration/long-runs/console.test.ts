@@ -137,6 +137,19 @@ describe('the console of the demo', () => {
     await eventually(isShown, { what: 'the load of eu-central-1' });
   });
 
+  it("shows each node's engine, and the hit rate if a node has a cache", async () => {
+    const page = await open(demo.urls['us-east']);
+    await page.getByRole('row', { name: /^eu-central-1 .* leveldb / }).waitFor();
+    expect(await page.getByText('Cache hits').count()).toBe(0);
+    const storage = { engine: 'postgres', cache: { reads: 4, hits: 3, hitRate: 0.75 } };
+    const regions = (await demo.client('us-east').regions()).map((region) => ({
+      ...region,
+      nodes: region.nodes.map((node) => ({ ...node, ...storage })),
+    }));
+    await page.route('**/admin/regions', (route) => route.fulfill({ json: { regions } }));
+    await page.getByRole('row', { name: /^eu-central-1 .* postgres 75% / }).waitFor();
+  });
+
   it('draws the operations that the node has counted', async () => {
     const client = demo.client('us-east');
     await client.put('counted', 1);
@@ -414,14 +427,17 @@ function withManyNodes(region: RegionStatus): RegionStatus {
   return { ...region, nodes: Array.from({ length: 34 }, (_, at) => ({ ...node, name: `${region.name}-${at + 1}` })) };
 }
 
-it('shows the load of a node of 0.8.0 as unknown, and both nodes still get the size of the other', async () => {
+it.each([
+  ['0.8.0', /^eu-1 eu 0\.8\.0 – – – – – .*B$/],
+  ['0.9.0', /^eu-1 eu 0\.9\.0 – \S+ [\d.]+ [MG]iB .*B$/],
+])('shows what a node of %s does not report as unknown, and both get the size of the other', async (release, row) => {
   const cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'] });
   onTestFinished(() => cluster.remove());
-  await cluster.startAll({ executable: await releasedProgram('0.8.0') });
+  await cluster.startAll({ executable: await releasedProgram(release) });
   await cluster.process('us-1').stop();
   await cluster.start('us-1');
   const page = await open(cluster.url('us-1'));
-  await page.getByRole('row', { name: /^eu-1 eu 0\.8\.0 – – – – .*B$/ }).waitFor();
+  await page.getByRole('row', { name: row }).waitFor();
   await eventually(async () => (await cluster.client('eu-1').regions()).every(({ bytes }) => bytes !== null), {
     what: 'the size of us-1',
   });

@@ -212,6 +212,24 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
     expect(output).toContain('all 3 regions answer');
   });
 
+  it("reports each store's engine and the cache's hit rate", async () => {
+    const client = cluster.client('eu-1', { session: false });
+    await client.put('counted', 1);
+    const hasHits = async () => {
+      await client.get('counted');
+      return Number((await client.metricsSummary()).cache?.hitRate) > 0;
+    };
+    await eventually(hasHits, { what: 'a hit in the summary' });
+    expect(await client.metricsSummary()).toMatchObject({ engine: 'postgres' });
+    expect(await cluster.client('us-1').metricsSummary()).toMatchObject({ engine: 'leveldb', cache: null });
+    const { stdout } = await runMeridian(['status', '--endpoint', cluster.url('us-1')], { folder: cluster.folder });
+    expect(stdout.filter((line) => /^(engine|cache) /.test(line))).toEqual([
+      'engine leveldb: us-1',
+      expect.stringMatching(/^engine postgres: (eu, ap-1|ap-1, eu)$/),
+      expect.stringMatching(/^cache of eu: hit rate \d+% of [\d,]+ reads? in the last minute$/),
+    ]);
+  });
+
   it('reads through the cache of a region, and works without it', async () => {
     const shared = ['eu-1', 'eu-2'] as const;
     expect((await put(url('eu-1', 'cached'), 'once')).status).toBe(201);

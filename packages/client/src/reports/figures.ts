@@ -41,6 +41,11 @@ export function coordinatesText(latitude: number, longitude: number): string {
   return `${part(latitude, 'N', 'S')} ${part(longitude, 'E', 'W')}`;
 }
 
+/** `92%`. It is rounded down, so that `100%` means that no read missed. */
+export function hitRateText({ reads, hits }: { readonly reads: number; readonly hits: number }): string {
+  return reads === 0 ? 'no reads' : `${Math.floor((100 * hits) / reads)}%`;
+}
+
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${countText(count)} ${count === 1 ? one : many}`;
 }

@@ -1,5 +1,5 @@
 import { isWell, knownLagMs } from '@meridian/client/reports/attention';
-import { bytesText, countText, durationText } from '@meridian/client/reports/figures';
+import { bytesText, countText, durationText, hitRateText } from '@meridian/client/reports/figures';
 import type { NodeStatus, RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
@@ -22,6 +22,7 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
       ? all.toSorted((one, other) => Number(isWell(one.node)) - Number(isWell(other.node)))
       : all;
   const shown = isWhole ? sorted : sorted.slice(0, NODES_SHOWN);
+  const hasCache = all.some(({ node }) => node.cache);
   return (
     <section>
       <h2>Nodes</h2>
@@ -32,6 +33,12 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
               <th>Node</th>
               <th class="wide">Region</th>
               <th class="wide">Version</th>
+              <th class="wide">Engine</th>
+              {hasCache && (
+                <th class="figure" title="The share of reads that the Redis cache served in the last minute">
+                  Cache hits
+                </th>
+              )}
               <th class="figure" title="Average of the last minute. 100% is one core">
                 CPU
               </th>
@@ -56,6 +63,8 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
                 </td>
                 <td class="wide whole">{region}</td>
                 <td class="wide">{node.version ?? '–'}</td>
+                <td class="wide">{node.engine ?? '–'}</td>
+                {hasCache && <td class="figure">{node.cache ? hitRateText(node.cache) : '–'}</td>}
                 <LoadCells load={node.load} />
                 <td class="figure wide">
                   {node.name === asked ? 'here' : node.reachable ? durationText(node.rttMs) : '–'}

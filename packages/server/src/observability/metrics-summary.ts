@@ -1,18 +1,21 @@
+import { cacheUseOf } from '../node/service/status.ts';
 import { knownLagMs, type WatchedFigures } from './history/facts.ts';
-import type { RecentCounters } from './history/history.ts';
+import { cacheReadsIn, type RecentCounters } from './history/history.ts';
 import { bucketsBetween, figuresBetween, percentileMs } from './history/period.ts';
 
 /** The body of `GET /admin/metrics?format=summary`. The schema in `http/routes/metrics.ts` describes each field. */
 export function metricsSummary(
-  labels: { readonly node: string; readonly region: string },
+  labels: { readonly node: string; readonly region: string; readonly engine: string },
   { peers, namespaces }: Pick<WatchedFigures, 'peers' | 'namespaces'>,
   counters: RecentCounters,
 ) {
+  const cache = cacheReadsIn(counters);
   return {
     ...labels,
     uptimeSeconds: Math.floor(process.uptime()),
     operationsTotal: sum(counters.now.buckets),
     lastMinute: activityIn(counters),
+    cache: cache ? cacheUseOf(cache) : null,
     replicationLagMs: lagByRegion(peers),
     unreachablePeers: peers.filter(({ reachable }) => !reachable).map(({ node }) => node),
     keys: sumIfKnown(namespaces.map(({ keys }) => keys)),

@@ -30,6 +30,14 @@ export interface ProcessLoad {
   readonly memoryBytes: number;
   /** The key operations of this node's clients. */
   readonly operationsPerSecond: number;
+  /** `undefined` without a cache. */
+  readonly cache?: CacheReads | undefined;
+}
+
+/** The reads that a cache could have served, including those that bypassed it, and how many it did serve. */
+export interface CacheReads {
+  readonly reads: number;
+  readonly hits: number;
 }
 
 /** What `meridian doctor` asks of each node. A figure is `null` where it does not apply, or the system does not tell it. */

@@ -24,7 +24,7 @@ import { createHttpServer } from '../http/server.ts';
 import { leaveFormerCluster } from '../node/layout/layout.ts';
 import { MeridianNode } from '../node/node.ts';
 import type { AlertMetrics } from '../observability/alerts/figure-memory.ts';
-import { History } from '../observability/history/history.ts';
+import { cacheReadsIn, History } from '../observability/history/history.ts';
 import { openLog } from '../observability/log.ts';
 import { Metrics } from '../observability/metrics.ts';
 import { metricsSummary } from '../observability/metrics-summary.ts';
@@ -156,7 +156,7 @@ export async function assembleNode(options: NodeStart) {
   const placement = new PlacementTable(layoutOf(clusterFile), xxh3Hashes.text);
   const tcp = openTcp({ ...place, peer: settings.peerListen ?? place.peer }, placement, clusterFile, secrets, tls, log);
   const wan = settings.wanLab ? simulateWan(tcp, region, placement, clusterFile) : undefined;
-  const { store, storeMetrics, cacheProblem } = await openStore(
+  const { store, engine, storeMetrics, cacheProblem, cacheReads } = await openStore(
     place,
     placement.allStores().length > 1,
     settings,
@@ -204,6 +204,7 @@ export async function assembleNode(options: NodeStart) {
       cpuPercent: cpuLoad.processPercent(),
       memoryBytes: process.memoryUsage.rss(),
       operationsPerSecond: history.operationsPerSecond(),
+      cache: cacheReadsIn(history.lastMinute()),
     }),
     meter: metrics.meter,
     watchLimits: { watchersMax: settings.watchersMax },
@@ -254,9 +255,11 @@ export async function assembleNode(options: NodeStart) {
       sumMs: metrics.meter.sumMs(),
       outcomes: metrics.meter.outcomes(),
       refused: Object.values(refusals()).reduce((sum, count) => sum + count, 0),
+      cache: cacheReads?.(),
     }),
   });
-  const summary = (): MetricsSummary => metricsSummary({ node, region }, meridian.metrics(), history.lastMinute());
+  const summary = (): MetricsSummary =>
+    metricsSummary({ node, region, engine }, meridian.metrics(), history.lastMinute());
   const cpuLoad = new CpuLoad(systemClock);
   const machine = openMachine({
     clusterFile,

@@ -10,6 +10,7 @@ import { storePlace } from '../config/store-place.ts';
 import type { AdapterMetric } from '../ports/adapter-metric.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
+import type { CacheReads } from '../ports/machine.ts';
 import type { Random } from '../ports/random.ts';
 import type { Store } from '../ports/store.ts';
 
@@ -25,9 +26,12 @@ interface System {
 
 export interface OpenedStore {
   readonly store: Store;
+  readonly engine: 'leveldb' | 'postgres';
   /** What the store's adapters count. */
   readonly storeMetrics: readonly AdapterMetric[];
   readonly cacheProblem?: () => string | undefined;
+  /** Counts since the start. */
+  readonly cacheReads?: () => CacheReads;
 }
 
 type CacheSettings = RedisSettings & { readonly tls: ConnectionOptions };
@@ -85,7 +89,7 @@ async function openEmbedded(
         'an earlier release has written to this store, which continues from that state: the folder has what was written before, and other regions send it again',
       ),
   });
-  return { store, storeMetrics: [] };
+  return { store, engine: 'leveldb', storeMetrics: [] };
 }
 
 const REPORT_MS = 2_000;
@@ -116,7 +120,7 @@ async function openPostgres(
   const settings = parsePostgresUrl(place.store, process.env);
   const database = await openPostgresDatabase({ settings, storeName, ...system });
   const store = new SharedStore({ database, storeName, ...system, onError });
-  return { store, storeMetrics: postgresMetrics(database.counters) };
+  return { store, engine: 'postgres', storeMetrics: postgresMetrics(database.counters) };
 }
 
 /** @throws SettingError if the password file or a certificate cannot be read */
@@ -144,7 +148,7 @@ async function readCacheSettings(url: string): Promise<CacheSettings> {
 
 /** Does not wait for the cache: a node also starts while its cache cannot be reached. */
 async function addCache(opened: OpenedStore, settings: CacheSettings, system: System): Promise<OpenedStore> {
-  const [{ CachedStore }, { cacheMetrics }, { RedisCache }] = await Promise.all([
+  const [{ CachedStore }, { cacheMetrics, cacheReadsOf }, { RedisCache }] = await Promise.all([
     import('../adapters/cache/cached-store.ts'),
     import('../adapters/cache/metrics.ts'),
     import('../adapters/redis/redis-cache.ts'),
@@ -155,6 +159,7 @@ async function addCache(opened: OpenedStore, settings: CacheSettings, system: Sy
     ...opened,
     store,
     cacheProblem: () => store.cacheProblem,
+    cacheReads: () => cacheReadsOf(store.cacheMetrics),
     storeMetrics: [...opened.storeMetrics, ...cacheMetrics(() => store.cacheMetrics)],
   };
 }

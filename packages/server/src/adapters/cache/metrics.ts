@@ -1,5 +1,6 @@
 import type { AdapterMetric } from '../../ports/adapter-metric.ts';
 import type { CacheMetrics } from '../../ports/cache.ts';
+import type { CacheReads } from '../../ports/machine.ts';
 
 /** What a `CachedStore` counts; `CacheMetrics` explains each. */
 export class CacheCounters {
@@ -68,6 +69,11 @@ const COUNTERS: Readonly<Record<Counted, Names>> = {
     help: 'How often the node stopped asking the cache after failures',
   },
 };
+
+/** Bypasses count as reads, so that an unavailable cache has a hit rate of 0. */
+export function cacheReadsOf({ hits, misses, staleRefusals, bypasses }: CacheMetrics): CacheReads {
+  return { reads: hits + misses + staleRefusals + bypasses, hits };
+}
 
 export function cacheMetrics(metrics: () => CacheMetrics): readonly AdapterMetric[] {
   const counted = Object.entries(COUNTERS).map(([figure, names]) => ({

@@ -13,6 +13,7 @@ import { wanPlace } from '../../config/wan-places.ts';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import { jobLines } from './job-lines.ts';
+import { storageLines } from './storage-lines.ts';
 
 const REGION_COLUMNS: readonly Column[] = [
   { title: '  REGION' },
@@ -42,6 +43,7 @@ export function statusLines(
     ...table(REGION_COLUMNS, rows, style),
     '',
     ...(flags.links ? [...linkLines(health, style), ''] : []),
+    ...storageLines(regions.flatMap(({ nodes }) => nodes)).map((line) => style('dim', line)),
     ...jobLines(health, flags.jobs === true, style),
     ...attentionLines({ health, regions }, nowMs, style),
     ...(backups ? worstBackupLines(backups, nowMs, style) : backupLines(health, style)),

@@ -4,7 +4,17 @@ import { checkKey } from '../../admission/check-key.ts';
 import type { App, HttpContext } from '../http-context.ts';
 import { jsonRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { Consistency, Figure, model, NoQuery, nullable, Problems, strictObject, Warnings } from './schemas.ts';
+import {
+  CacheUse,
+  Consistency,
+  Figure,
+  model,
+  NoQuery,
+  nullable,
+  Problems,
+  strictObject,
+  Warnings,
+} from './schemas.ts';
 
 const NodeLoad = model('NodeLoad', {
   cpuPercent: nullable(
@@ -27,6 +37,8 @@ const RegionNode = model('NodeStatus', {
   keys: Figure,
   bytes: Figure,
   load: Type.Optional(nullable(NodeLoad)),
+  engine: Type.Optional(nullable(Type.String({ description: '`leveldb` or `postgres`. Null if unknown.' }))),
+  cache: Type.Optional(nullable(CacheUse)),
   state: Type.Optional(nullable(Type.String({ description: "As in the node's health report. Null if unknown." }))),
   problems: Problems,
   warnings: Warnings,

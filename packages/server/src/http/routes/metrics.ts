@@ -5,7 +5,7 @@ import { optionsOf, serviceOf } from '../request/call.ts';
 import { commonHeaders, JSON_TYPE, send } from '../response/send.ts';
 import { rawRoute } from '../response/typed-route.ts';
 import { jsonAnswer, responses } from './responses.ts';
-import { Figure, mapOf, model, NoQuery, nullable, oneOf, strictObject } from './schemas.ts';
+import { CacheUse, Figure, mapOf, model, NoQuery, nullable, oneOf, strictObject } from './schemas.ts';
 
 const tags = ['Administration'];
 
@@ -29,9 +29,11 @@ const RecentActivity = model('RecentActivity', {
 export const MetricsSummary = model('MetricsSummary', {
   node: Type.String(),
   region: Type.String(),
+  engine: Type.Optional(Type.String({ description: '`leveldb` or `postgres`.' })),
   uptimeSeconds: Type.Integer(),
   operationsTotal: Type.Integer({ description: 'Key operations since the node started.' }),
   lastMinute: RecentActivity,
+  cache: Type.Optional(nullable(CacheUse)),
   replicationLagMs: mapOf(Figure, {
     title: 'CurrentLagByRegion',
     description: 'The highest current lag to each region. Null if unknown.',

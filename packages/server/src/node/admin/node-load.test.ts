@@ -1,9 +1,18 @@
+import type { NodeName } from '@meridian/core/base/ids';
 import { STATUS, statusResult } from '@meridian/core/protocol/calls';
-import { loadedStatusResult, toldLoad } from '@meridian/core/protocol/extra-fields';
+import {
+  EXTRA,
+  loadedStatusResult,
+  storageStatusResult,
+  toldLoad,
+  withExtras,
+} from '@meridian/core/protocol/extra-fields';
+import { REQUEST, type Request } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { expect, it } from 'vitest';
 import { onCluster, THREE_REGIONS } from '../cluster.testing.ts';
-import { readLoad, tellLoad } from './node-load.ts';
+import { readLoad, readStorage, tellLoad, tellStorage } from './node-load.ts';
+import type { Status } from './status.ts';
 
 it('sends whole numbers, and keeps a rate below one per second', () => {
   const told = tellLoad({ cpuPercent: 12.4, memoryBytes: 9, operationsPerSecond: 0.25 }, Number.POSITIVE_INFINITY);
@@ -24,3 +33,23 @@ it('reports the load of peers, but no outdated one', { tags: ['ci'] }, () =>
     expect(await known()).toEqual([true, true, false]);
   }),
 );
+
+it("sends the cache's reads, and accepts a status of 0.9.0 without them", () => {
+  const load = { cpuPercent: 1, memoryBytes: 9, operationsPerSecond: 0, cache: { reads: 8, hits: 6 } };
+  const ofOlderNode = [1, 2, 3, tellLoad(load, 0)];
+  const told = tellStorage('postgres', load);
+  expect([ofOlderNode, [...ofOlderNode, told]].map(storageStatusResult.check)).toEqual([true, true]);
+  expect(readStorage(told)).toEqual({ engine: 'postgres', cache: { reads: 8, hits: 6, hitRate: 0.75 } });
+  expect(readStorage(undefined)).toEqual({ engine: null, cache: null });
+});
+
+it('reports the engine of each node, but not to a node of 0.9.0', () =>
+  onCluster(THREE_REGIONS, async (cluster) => {
+    const node = cluster.node('us-1');
+    const nodes = (await node.service.status.regions()).flatMap((region) => region.nodes);
+    expect(nodes).toMatchObject(Array(3).fill({ engine: 'simulated', cache: null }));
+    const request = withExtras<Request>([REQUEST, 7, 'r', 1_000, [STATUS]], [[EXTRA.wantsLoad, true]]);
+    const result = await (node.service.status as Status).calls[STATUS]([STATUS], 'eu-1' as NodeName, request);
+    expect(result).toHaveLength(4);
+    expect(loadedStatusResult.check(result)).toBe(true);
+  }));

@@ -1,6 +1,6 @@
-import type { ToldLoad } from '@meridian/core/protocol/extra-fields';
+import type { ToldLoad, ToldStorage } from '@meridian/core/protocol/extra-fields';
 import type { ProcessLoad } from '../../ports/machine.ts';
-import type { NodeLoad } from '../service/status.ts';
+import { type CacheUse, cacheUseOf, type NodeLoad } from '../service/status.ts';
 
 /** Messages have only whole numbers, so the rate is sent per minute. */
 export function tellLoad(load: ProcessLoad | undefined, bytesFree: number | null | undefined): ToldLoad {
@@ -15,6 +15,18 @@ export function tellLoad(load: ProcessLoad | undefined, bytesFree: number | null
 export function readLoad([cpuPercent, memoryBytes, bytesFree, perMinute]: ToldLoad): NodeLoad {
   const operationsPerSecond = perMinute === null ? null : Number((perMinute / 60).toFixed(2));
   return { cpuPercent, memoryBytes, bytesFree, operationsPerSecond };
+}
+
+export function tellStorage(engine: string, load: ProcessLoad | undefined): ToldStorage {
+  return [engine, load?.cache ? [load.cache.reads, load.cache.hits] : null];
+}
+
+export function readStorage(told: ToldStorage | undefined): { engine: string | null; cache: CacheUse | null } {
+  if (!told) return { engine: null, cache: null };
+  const [engine, cache] = told;
+  if (!cache) return { engine, cache };
+  const [reads, hits] = cache;
+  return { engine, cache: cacheUseOf({ reads, hits }) };
 }
 
 function rounded(figure: number | null | undefined): number | null {

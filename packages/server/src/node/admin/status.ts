@@ -4,7 +4,13 @@ import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import type { Size } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { STATUS } from '@meridian/core/protocol/calls';
-import { EXTRA, extraOf, loadedStatusResult, type ToldLoad } from '@meridian/core/protocol/extra-fields';
+import {
+  EXTRA,
+  extraOf,
+  storageStatusResult,
+  type ToldLoad,
+  type ToldStorage,
+} from '@meridian/core/protocol/extra-fields';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
 import { CallFailed } from '../cluster/calls.ts';
@@ -35,7 +41,7 @@ import type {
 import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { warningsOf } from '../store/health/warnings.ts';
-import { readLoad, tellLoad } from './node-load.ts';
+import { readLoad, readStorage, tellLoad, tellStorage } from './node-load.ts';
 import { regionRingsOf } from './region-rings.ts';
 import { ringOf } from './ring.ts';
 
@@ -72,7 +78,10 @@ const NEAR_QUOTA = 0.8;
 
 interface Holdings extends Size {
   readonly load?: ToldLoad | undefined;
+  readonly storage?: ToldStorage | undefined;
 }
+
+type Wanted = Readonly<Record<'wantsLoad' | 'wantsStorage', boolean | undefined>>;
 
 export interface StatusParts {
   readonly sender: StreamSender;
@@ -88,7 +97,11 @@ export interface StatusParts {
 /** Answers /health, /regions and /ring, for operators and load balancers. */
 export class Status implements StatusService {
   readonly calls: CallHandlers<typeof STATUS> = {
-    [STATUS]: (_call, _from, request) => this.#onStatus(extraOf(request, EXTRA.wantsLoad, flag) === true),
+    [STATUS]: (_call, _from, request) =>
+      this.#onStatus({
+        wantsLoad: extraOf(request, EXTRA.wantsLoad, flag),
+        wantsStorage: extraOf(request, EXTRA.wantsStorage, flag),
+      }),
   };
   readonly #context: Dependencies;
   readonly #parts: StatusParts;
@@ -304,6 +317,7 @@ export class Status implements StatusService {
       keys: size?.keys ?? null,
       bytes: size?.bytes ?? null,
       load: size?.load ? readLoad(size.load) : null,
+      ...readStorage(size?.storage),
       state: isSelf ? this.#context.status.state : (reachable && peer?.state) || null,
       problems:
         held === 'late' && problems.length === 0
@@ -320,31 +334,41 @@ export class Status implements StatusService {
     if (node.name !== self.node) {
       // Do not ask a node that has reported that its store does not answer.
       if (peers.get(node.name)?.isServing === false) return undefined;
-      const [keys, bytes, , load] = await calls.call(
+      const [keys, bytes, , load, storage] = await calls.call(
         node.name,
         'status',
         STATUS_TIMEOUT_MS,
         [STATUS],
-        loadedStatusResult,
-        [[EXTRA.wantsLoad, true]],
+        storageStatusResult,
+        [
+          [EXTRA.wantsLoad, true],
+          [EXTRA.wantsStorage, true],
+        ],
       );
       this.#lastHeld.set(node.name, { keys, bytes });
-      return { keys, bytes, load };
+      return { keys, bytes, load, storage };
     }
     const figures = await this.storeMetrics();
-    return figures && { keys: this.#keysIn(figures), bytes: bytesOfData(figures), load: this.#load(figures) };
+    return figures && this.#ownHoldings(figures);
   }
 
-  #load({ bytesFree }: StoreMetrics): ToldLoad {
-    return tellLoad(this.#context.processLoad?.(), bytesFree);
+  #ownHoldings(figures: StoreMetrics): Size & { readonly load: ToldLoad; readonly storage: ToldStorage } {
+    const load = this.#context.processLoad?.();
+    return {
+      keys: this.#keysIn(figures),
+      bytes: bytesOfData(figures),
+      load: tellLoad(load, figures.bytesFree),
+      storage: tellStorage(figures.engine, load),
+    };
   }
 
-  /** The load is sent only on request, because nodes of 0.8.0 reject a longer result. */
-  async #onStatus(wantsLoad: boolean): Promise<ValueOf<typeof loadedStatusResult>> {
+  /** The load and the storage are sent only on request, because nodes of 0.8.0 and 0.9.0 reject a longer result than they know. */
+  async #onStatus({ wantsLoad, wantsStorage }: Wanted): Promise<ValueOf<typeof storageStatusResult>> {
     const { store } = this.#context;
-    const figures = await store.metrics();
-    const status = [this.#keysIn(figures), bytesOfData(figures), store.sequence] as const;
-    return wantsLoad ? [...status, this.#load(figures)] : status;
+    const { keys, bytes, load, storage } = this.#ownHoldings(await store.metrics());
+    const status = [keys, bytes, store.sequence] as const;
+    if (!wantsLoad) return status;
+    return wantsStorage ? [...status, load, storage] : [...status, load];
   }
 
   async partitions(name: string, options: RequestOptions): Promise<HeldPartitions> {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { CacheReads } from '../../ports/machine.ts';
 import { metricsSummary } from '../metrics-summary.ts';
 import { OperationTimes } from '../operation-times.ts';
 import type { WatchedFigures } from './facts.ts';
@@ -8,7 +9,7 @@ const peer = (reachable: boolean, lagMs = 0, version: string | null = '0.4.0') =
   peers: [{ node: 'eu-1', region: 'eu', reachable, lagMs, version }],
 });
 
-function started() {
+function started(cache?: CacheReads) {
   const meter = new OperationTimes();
   const node = {
     figures: {
@@ -23,6 +24,7 @@ function started() {
       backups: [],
     },
     refused: 0,
+    cache,
   };
   let nowMs = 0;
   let due: { readonly atMs: number; readonly fire: () => void } | undefined;
@@ -41,6 +43,7 @@ function started() {
       sumMs: meter.sumMs(),
       outcomes: meter.outcomes(),
       refused: node.refused,
+      cache: node.cache,
     }),
   });
   history.start();
@@ -56,7 +59,11 @@ function started() {
   };
   const texts = () => history.read().events.map(({ text }) => text);
   const summary = () =>
-    metricsSummary({ node: 'us-1', region: 'us' }, node.figures as unknown as WatchedFigures, history.lastMinute());
+    metricsSummary(
+      { node: 'us-1', region: 'us', engine: 'postgres' },
+      node.figures as unknown as WatchedFigures,
+      history.lastMinute(),
+    );
   return { history, meter, node, pass, texts, summary };
 }
 
@@ -184,6 +191,15 @@ describe('the metrics summary', () => {
       replicationLagMs: { eu: 900, ap: null, sa: 0 },
       unreachablePeers: ['eu-1', 'ap-1'],
     });
+  });
+
+  it("has the engine, and the cache's hit rate of the last minute", () => {
+    expect(started().summary()).toMatchObject({ engine: 'postgres', cache: null });
+    const { node, pass, summary } = started({ reads: 10, hits: 0 });
+    node.cache = { reads: 14, hits: 3 };
+    expect(summary().cache).toEqual({ reads: 4, hits: 3, hitRate: 0.75 });
+    pass(80);
+    expect(summary().cache).toEqual({ reads: 0, hits: 0, hitRate: null });
   });
 
   it('adds up the namespaces once all are counted', () => {

@@ -1,6 +1,7 @@
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { HistoryEvent, HistoryPeriod, HistorySource, NodeHistory } from '../../ports/history.ts';
 import type { Log } from '../../ports/log.ts';
+import type { CacheReads } from '../../ports/machine.ts';
 import { type Facts, factsOf, knownLagMs, type News, newsOf, type WatchedFigures } from './facts.ts';
 import { figuresBetween, type HistoryCounters } from './period.ts';
 
@@ -20,6 +21,12 @@ export interface RecentCounters {
   readonly before: HistoryCounters;
   readonly now: HistoryCounters;
   readonly lengthMs: number;
+}
+
+/** The reads between the two readings, or `undefined` without a cache. */
+export function cacheReadsIn({ before, now }: RecentCounters): CacheReads | undefined {
+  if (!before.cache || !now.cache) return undefined;
+  return { reads: now.cache.reads - before.cache.reads, hits: now.cache.hits - before.cache.hits };
 }
 
 export interface HistoryParts {

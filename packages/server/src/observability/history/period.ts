@@ -1,5 +1,6 @@
 import { ERRORS } from '@meridian/core/base/errors';
 import type { HistoryPeriod } from '../../ports/history.ts';
+import type { CacheReads } from '../../ports/machine.ts';
 import { BUCKETS_MS } from '../operation-times.ts';
 
 /** Cumulative counters since the start of the node. */
@@ -12,6 +13,8 @@ export interface HistoryCounters {
   readonly outcomes: ReadonlyMap<string, number>;
   /** Requests that a limit has refused. */
   readonly refused: number;
+  /** `undefined` without a cache. */
+  readonly cache?: CacheReads | undefined;
 }
 
 /** Errors for which the client is not to blame. */

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { storageLines } from './storage-lines.ts';
+
+const cached = (store: string, reads: number, hits: number) => ({
+  store,
+  engine: 'postgres',
+  cache: { reads, hits, hitRate: null },
+});
+
+it('names the engine of each store, and adds up the reads of nodes that share a cache', () => {
+  const nodes = [
+    { store: 'us', engine: null, cache: null },
+    cached('us', 900, 900),
+    cached('us', 100, 99),
+    cached('eu', 0, 0),
+    { store: 'ap', engine: 'leveldb', cache: null },
+    { store: 'sa' },
+  ];
+  expect(storageLines(nodes)).toEqual([
+    'engine postgres: us, eu',
+    'engine leveldb: ap',
+    'engine unknown: sa',
+    'cache of us: hit rate 99% of 1,000 reads in the last minute',
+    'cache of eu: no reads in the last minute',
+  ]);
+});
+
+it('prints nothing for a cluster of 0.9.0', () => {
+  expect(storageLines([{ store: 'us' }, { store: 'eu' }])).toEqual([]);
+});
+
+it('counts many stores of one engine', () => {
+  const nodes = ['a', 'b', 'c', 'd'].map((store) => ({ store, engine: 'leveldb' }));
+  expect(storageLines(nodes)).toEqual(['engine leveldb: all 4 stores']);
+});
