@@ -10,6 +10,7 @@ import type { ClaimsOfLostStores } from './claims-of-lost-stores.ts';
 import type { StoreComparison } from './compare-stores.ts';
 import { PendingComparisons } from './pending-comparisons.ts';
 import type { RegularComparisons } from './regular-comparisons.ts';
+import type { RetirementComparisons } from './retirement-comparisons.ts';
 
 const EU = ['eu' as StoreName];
 
@@ -38,6 +39,7 @@ function started({ store, clock }: StoreAlone) {
     stub<StoreComparison>({ compareWith }),
     stub<ClaimsOfLostStores>({ due: () => [], reportOf: vi.fn(), onCompared }),
     stub<RegularComparisons>({ due: () => [], onCompared: vi.fn() }),
+    stub<RetirementComparisons>({ due: () => [], begin: vi.fn(), onCompared: vi.fn() }),
   );
   pending.job.start();
   return { pending, eu, compareWith, onCompared };
