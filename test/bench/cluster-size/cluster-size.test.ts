@@ -3,7 +3,7 @@
 // Holds the counts of the benchmark `cluster-size`. A change that lowers one lowers its bound here, and one that raises it says why.
 
 import { describe, expect, it } from 'vitest';
-import { type Counts, countsOf, loadOf } from './costs.ts';
+import { busySessionsOf, type Counts, countsOf, loadOf } from './costs.ts';
 import { chunksOf } from './digest-memory.ts';
 import { shapeOf } from './shape.ts';
 
@@ -15,6 +15,7 @@ const AT_MOST: Readonly<Record<keyof Counts | 'loadedPutMessages', readonly [at3
   promptSyncs: [7, 4],
   allSyncs: [7, 33],
   putMessages: [2, 2],
+  putProgressMessages: [11, 86],
   strongPutMessages: [6, 6],
   strongGetMessages: [4, 4],
   transactionMessages: [22, 60],
@@ -39,6 +40,12 @@ describe('the costs of a simulated cluster', () => {
       // A count of zero would mean that the benchmark has stopped measuring it.
       if (bound > 0) expect.soft(counts[name], name).toBeGreaterThan(0);
     }
+  });
+
+  it('include a busy session, whose values are larger and whose calls can wait for another region', async () => {
+    const { busyRowBytes, busySlowPercent } = await busySessionsOf(shapeOf('3x3'));
+    expect(busyRowBytes).toSatisfy((bytes: number) => bytes > 200 && bytes < 500);
+    expect(busySlowPercent).toSatisfy((percent: number) => percent > 0 && percent < 7);
   });
 
   it('include one digest per chunk and peer, with three replicas per region', () => {

@@ -1,4 +1,5 @@
 import { boundedReadsWithStoreDown } from './absent-store.ts';
+import { busySessions } from './busy-sessions.ts';
 import { onShape } from './counting-cluster.ts';
 import { digestMegabytes } from './digest-memory.ts';
 import { idleBytesWithLeases, idleTraffic, metricsSeries } from './idle.ts';
@@ -43,6 +44,10 @@ export function loadOf(shape: Shape, rounds = loadRoundsOf(shape)) {
   return onShape(shape, async (cluster) => putsUnderLoad(cluster, await cluster.create('loaded'), rounds));
 }
 
+export function busySessionsOf(shape: Shape) {
+  return onShape(shape, async (cluster) => busySessions(cluster, await cluster.create('busy')));
+}
+
 /** All figures, with those of CPU time and memory. */
 export async function costsOf(shape: Shape) {
   const stores = storesIn(shape);
@@ -52,6 +57,7 @@ export async function costsOf(shape: Shape) {
   return {
     stores,
     ...counts,
+    ...(await busySessionsOf(shape)),
     ...(await loadOf(shape)),
     digestMegabytes: await digestMegabytes(shape),
     joinStallMs: stores <= JOINED_STORES_MAX ? await onShape(shape, longestStallMs) : undefined,

@@ -2,6 +2,8 @@ import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { KIND } from '@meridian/core/protocol/message-fields';
+import { APPLIED, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-scan';
 import type { CommitChanges } from '@meridian/server/adapters/commit-batch';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
@@ -34,6 +36,8 @@ export interface Cost {
   messages: number;
   /** Those that are neither heartbeats nor reports of progress. */
   requestMessages: number;
+  /** Replication batches without rows, and acknowledgements of batches. */
+  progressMessages: number;
   /** Of the frames, before compression, and without TLS and TCP. It is counted only on request, because that takes CPU time. */
   bytes: number;
   syncs: number;
@@ -65,6 +69,7 @@ export class CountingCluster {
     network.inspect = (_from, _to, message) => {
       this.#cost.messages++;
       if (!isOnlyProgress(message)) this.#cost.requestMessages++;
+      else if (message[KIND] === REPLICATION_BATCH || message[KIND] === APPLIED) this.#cost.progressMessages++;
       if (this.#countsBytes) this.#cost.bytes += FRAME_HEADER_BYTES + packSmall(message).length;
     };
   }
@@ -133,10 +138,10 @@ export class CountingCluster {
     return this.routed(namespace, key).keyValues.get(namespace.name, key, optionsOf(more));
   }
 
-  /** As it is on the disk in the first region. */
-  rowOf(namespace: Namespace, key: string): Uint8Array | undefined {
+  /** As it is on the disk in that region. */
+  rowOf(namespace: Namespace, key: string, region = 0): Uint8Array | undefined {
     const stored: RecordKey = recordKey(namespace.id, key);
-    return this.replicasOf(namespace, key)[0]!.disk.durableRecord(stored);
+    return this.replicasOf(namespace, key)[region]!.disk.durableRecord(stored);
   }
 }
 
@@ -176,7 +181,7 @@ export function cpuMs(): number {
 }
 
 function noCost(): Cost {
-  return { messages: 0, requestMessages: 0, bytes: 0, syncs: 0 };
+  return { messages: 0, requestMessages: 0, progressMessages: 0, bytes: 0, syncs: 0 };
 }
 
 class CountingDisk extends SimulatedDisk {

@@ -13,6 +13,7 @@ export async function lonePut(cluster: CountingCluster, namespace: Namespace) {
   const later = await cluster.costOf(() => time.sleep(DEFERRED_MS - PROMPT_MS));
   return {
     putMessages: prompt.requestMessages + later.requestMessages,
+    putProgressMessages: prompt.progressMessages + later.progressMessages,
     promptSyncs: prompt.syncs,
     allSyncs: prompt.syncs + later.syncs,
   };

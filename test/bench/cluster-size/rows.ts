@@ -17,11 +17,13 @@ export const TARGET_STORES_MAX = 27;
 export const ROWS: readonly Row[] = [
   {
     of: 'rowBytes',
-    what: 'stored size of a 100-byte value, after deletes, with a session of writes 1.5 s old',
+    what: 'stored size of a 100-byte value, after deletes, from a session that paused for 1.5 s',
     unit: 'bytes',
     target: { atMost: 250 },
     line: 'stored bytes per key',
   },
+  { of: 'busyRowBytes', what: 'median stored size of a 100-byte value, from a busy session', unit: 'bytes' },
+  { of: 'busySlowPercent', what: 'calls of a busy session that take over 20 ms', unit: '%' },
   {
     of: 'tokenCharacters',
     what: 'tokens in one response, for a session that has read from all stores',
@@ -44,7 +46,8 @@ export const ROWS: readonly Row[] = [
   },
   { of: 'promptSyncs', what: 'all disks, within 2 s of a lone put', unit: 'syncs', target: { atMost: 15 } },
   { of: 'allSyncs', what: 'all disks, within 8 s of a lone put', unit: 'syncs', line: 'syncs after a lone put' },
-  { of: 'putMessages', what: 'a lone put', unit: 'messages' },
+  { of: 'putMessages', what: 'a lone put, to its replicas', unit: 'messages' },
+  { of: 'putProgressMessages', what: 'progress reports after a lone put', unit: 'messages' },
   { of: 'strongPutMessages', what: 'a strong put', unit: 'messages' },
   { of: 'strongGetMessages', what: 'a strong get', unit: 'messages' },
   { of: 'transactionMessages', what: 'a transaction on two keys', unit: 'messages' },
