@@ -17,6 +17,7 @@ import {
   Written,
 } from '../schemas.ts';
 import { ENVELOPE_FIELDS, IGNORED } from './envelope-fields.ts';
+import { warnOfIgnoredRegion } from './ignored-fields.ts';
 import { type WriteCalls, writeRoute } from './result-of.ts';
 
 const CreateEnvelope = strictModel('CreateEnvelope', { key: Type.String(), context: IGNORED, ...ENVELOPE_FIELDS });
@@ -69,6 +70,7 @@ async function create(
   const value = await valueOfEnvelope(envelope, http.limits.valueBytesMax);
   const namespace = namespaceOf(request);
   const kept = idempotencyKey === undefined ? options : { ...options, conditions: { idempotencyKey } };
+  warnOfIgnoredRegion(reply, [envelope]);
   const answer = await writes.create(namespace, key, value, contextOf(request), kept);
   const path =
     (request.params as { ns?: string }).ns === undefined ? '' : `/namespaces/${encodeURIComponent(namespace)}`;

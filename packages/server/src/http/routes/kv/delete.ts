@@ -6,7 +6,7 @@ import { headersWithoutBody, keyHeaders, sendKeyNotFound } from '../../response/
 import { send } from '../../response/send.ts';
 import { emptyAnswer, operationResponses } from '../responses.ts';
 import { KeyParams, type KeyPathBase, NamespaceKeyParams, OptionsQuery, OverwriteHeaders } from '../schemas.ts';
-import { warnOfIgnoredVersion } from './ignored-version.ts';
+import { warnOfIgnoredFields } from './ignored-fields.ts';
 import { type WriteCalls, writeRoute } from './result-of.ts';
 
 export function deleteValueRoute(app: App, http: HttpContext, base: KeyPathBase): void {
@@ -48,7 +48,7 @@ async function remove(
 ): Promise<void> {
   const key = keyOf(request);
   const options = overwriteOptionsOf(http, request);
-  warnOfIgnoredVersion(request, reply, [request.body]);
+  warnOfIgnoredFields(request, reply, [request.body]);
   const { existed, head } = await writes.delete(
     namespaceOf(request),
     key,

@@ -35,7 +35,12 @@ export const ENVELOPE_FIELDS = {
     }),
   ),
   time: IGNORED,
-  region: IGNORED,
+  region: Type.Optional(
+    Type.Unknown({
+      description:
+        'Ignored: it does not choose where the key is written. Accepted so that a response can be sent back as a request.',
+    }),
+  ),
   conflict: IGNORED,
   conflicts: IGNORED,
   overruled: IGNORED,

@@ -22,7 +22,7 @@ import {
   Written,
 } from '../schemas.ts';
 import { ENVELOPE_FIELDS } from './envelope-fields.ts';
-import { warnOfIgnoredVersion } from './ignored-version.ts';
+import { warnOfIgnoredFields } from './ignored-fields.ts';
 import { type WriteCalls, writeRoute } from './result-of.ts';
 
 const PutEnvelope = strictModel('PutEnvelope', {
@@ -90,7 +90,7 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
   const sent = putValueOf(http, request, key);
   const value = sent instanceof Promise ? await sent : sent;
   const context = contextOf(request) ?? contextOfEnvelope((request.body as SentEnvelope | undefined) ?? {});
-  warnOfIgnoredVersion(request, reply, [request.body]);
+  warnOfIgnoredFields(request, reply, [request.body]);
   const answer = await writes.put(namespace, key, value, context, options);
   sendWritten(http, request, reply, answer.existed ? 200 : 201, key, answer);
 }

@@ -35,6 +35,20 @@ describe.each(['PUT /kv/k', 'DELETE /kv/k', 'POST /kv/batch', 'POST /transaction
   it('does not warn of a version with a context', async () => {
     expect(await warningOf(line, { version: read.version, context: read.context })).toBeNull();
   });
+
+  it('warns of a region, unless it is part of a response that is written back', async () => {
+    expect(await warningOf(line, read)).toBeNull();
+    await opened.put(`${BANK}/kv/k`, { value: 1 });
+    expect(await warningOf(line, { region: 'eu-central' })).toContain('"region"');
+  });
+});
+
+it('warns of a region when a key is created', async () => {
+  const create = (body: object) => opened.call('POST', '/kv/', { headers: JSON_HEADERS, payload: JSON.stringify(body) });
+  const guessed = await create({ key: 'new', value: 1, region: 'eu-central' });
+  expect([guessed.statusCode, guessed.headers['meridian-warning']]).toEqual([201, expect.stringContaining('"region"')]);
+  const copied = await create({ ...(await opened.call('GET', '/kv/new')).json(), key: 'copy' });
+  expect([copied.statusCode, copied.headers['meridian-warning']]).toEqual([201, undefined]);
 });
 
 it('does not warn with another condition, or without a version', async () => {
