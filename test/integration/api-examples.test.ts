@@ -1,17 +1,22 @@
 // @module-tag ci
 
+import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { request as plainRequest } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
 import { FIRST_STEP } from '@meridian/server/http/routes/examples';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Demo, REDIS_PORT_OFFSET, startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
+import { ask } from '../support/http.ts';
+import { Section } from '../support/manual.ts';
 import { MeridianProcess } from '../support/meridian-process.ts';
+import { withPortsOf } from '../support/page-examples.ts';
 
 const JSON_MEDIA = 'application/json';
 
@@ -145,6 +150,24 @@ it('summarizes the examples in a short metrics response', async () => {
     operationsTotal: operationsTotal + 3,
     lastMinute: { failed: 0, errors: { WRONG_TYPE: 1 } },
   });
+});
+
+it('merges the records of the example and the manual, but none across a network partition', async () => {
+  const { demo, examples } = await newDemo();
+  expect(JSON.parse(await examples.send('replicate'))).toMatchObject({ applied: 1 });
+  expect(await demo.client('us-east').get('example:imported')).toMatchObject({ value: 'hello' });
+  expect(JSON.parse(await examples.send('replicate'))).toMatchObject({ applied: 0, ignored: 1 });
+
+  const section = new Section('reference/http-api.md', 'Merging records');
+  const { stdout } = await promisify(execFile)('sh', ['-ec', withPortsOf(demo, section.blocks('sh').join(''))]);
+  for (const shown of ['{"applied"', '"value"']) expect(stdout).toContain(section.quoted(shown));
+
+  await demo.isolate('eu-central');
+  await demo.client('us-east').put('carried', 1);
+  const { changes } = JSON.parse(await examples.send('getChanges')) as { changes: { record: { key: string } }[] };
+  const records = changes.map(({ record }) => record).filter(({ key }) => key === 'carried');
+  const merged = await ask(`${demo.urls['eu-central']}/replicate/`, { method: 'POST', body: { records } });
+  expect([merged.status, merged.body]).toMatchObject([503, { code: 'REPLICA_UNAVAILABLE' }]);
 });
 
 const OF_KEYS = ['getValue', 'watch'].flatMap((id) => [id, `${id}InNamespace`]).flatMap((id) => [id, `${id}Head`]);

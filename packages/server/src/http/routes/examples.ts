@@ -23,6 +23,22 @@ const TRANSACTION = {
     { op: 'put', key: 'example:order', value: { item: 'tea' } },
   ],
 };
+/** Its store is of another cluster, because a store of this one would reject a write that it has not made. */
+const FOREIGN_RECORD = {
+  namespace: 'default',
+  key: 'example:imported',
+  vector: { 'elsewhere.k3j9': 1 },
+  siblings: [
+    {
+      store: 'elsewhere.k3j9',
+      sequence: 1,
+      timeMs: 1_700_000_000_000,
+      body: btoa('"hello"'),
+      contentType: JSON_MEDIA,
+      expiresAtMs: null,
+    },
+  ],
+};
 const GRANTS = [{ verbs: ['read', 'list'], namespace: 'default', prefix: 'example:' }];
 const DEMO_REGIONS = ['us-east', 'eu-central', 'ap-northeast'];
 
@@ -91,8 +107,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
       'Create the namespace with `"conflict": "lww"`, and write the key in two regions at once. Then fill in an `id` from its ledger.',
   },
 
-  // Only a store can make a record, so none can be written down here.
-  replicate: { body: { records: [] } },
+  replicate: { body: { records: [FOREIGN_RECORD] } },
   syncRegions: { body: { namespace: 'default' } },
 
   getMetrics: { parameters: { format: 'summary' } },

@@ -52,8 +52,10 @@ export function replicationRoutes(app: App, http: HttpContext): void {
       operationId: 'replicate',
       summary: 'Merge versioned records',
       description:
-        'Merges records as replication between regions does. For bulk loads, offline transfer and other ' +
-        'tools. Idempotent. `records` takes the `record` of each change from `GET /replicate/changes`.',
+        'Merges records as replication between regions does, such as those of another cluster. Idempotent. ' +
+        '`records` takes the `record` of each change from `GET /replicate/changes`.\n\n' +
+        'It cannot carry writes across a network partition. A new write of a store of this cluster is checked ' +
+        'with that store, so the request fails with `503 REPLICA_UNAVAILABLE` while the store is unreachable.',
       querystring: OptionsQuery,
       headers: OptionsHeaders,
       body: PortableRecords,

@@ -44,7 +44,8 @@ describe.each(['PUT /kv/k', 'DELETE /kv/k', 'POST /kv/batch', 'POST /transaction
 });
 
 it('warns of a region when a key is created', async () => {
-  const create = (body: object) => opened.call('POST', '/kv/', { headers: JSON_HEADERS, payload: JSON.stringify(body) });
+  const create = (body: object) =>
+    opened.call('POST', '/kv/', { headers: JSON_HEADERS, payload: JSON.stringify(body) });
   const guessed = await create({ key: 'new', value: 1, region: 'eu-central' });
   expect([guessed.statusCode, guessed.headers['meridian-warning']]).toEqual([201, expect.stringContaining('"region"')]);
   const copied = await create({ ...(await opened.call('GET', '/kv/new')).json(), key: 'copy' });
