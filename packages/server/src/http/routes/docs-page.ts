@@ -30,6 +30,24 @@ const DOCS_STYLE = `
 .swagger-ui .parameters-col_description p { margin: 0 0 6px }
 `;
 
+const FIRST_GROUP = { name: 'Start here', description: 'The main endpoints. The groups below list all endpoints.' };
+/** The endpoints in the README's table. */
+const FIRST_OPERATIONS: ReadonlySet<string | undefined> = new Set([
+  ...['getHealth', 'createValue', 'getValue', 'putValue', 'deleteValue'],
+  ...['replicate', 'syncRegions', 'getMetrics', 'rebalance', 'getRegions'],
+]);
+
+interface TaggedDocument {
+  readonly paths?: Readonly<Record<string, Readonly<Record<string, { operationId?: string; tags?: string[] }>>>>;
+}
+
+/** Changes the page's own copy of the document. `/openapi.json` keeps its tags, because generated clients name their classes after them. */
+function withFirstGroup(document: TaggedDocument): object {
+  for (const operation of Object.values(document.paths ?? {}).flatMap((path) => Object.values(path)))
+    if (FIRST_OPERATIONS.has(operation.operationId)) operation.tags = [...(operation.tags ?? []), FIRST_GROUP.name];
+  return { ...document, tags: [FIRST_GROUP] };
+}
+
 interface SwaggerSystem {
   readonly React: { createElement(type: unknown, props: object, ...children: unknown[]): unknown };
 }
@@ -59,6 +77,8 @@ export async function installDocsPage(app: App): Promise<void> {
     ...(existsSync(BUNDLED_PAGE) ? { baseDir: BUNDLED_PAGE } : {}),
     theme: { title: 'Meridian API', css: [{ filename: 'meridian.css', content: DOCS_STYLE }] },
     routePrefix: '/docs',
+    transformSpecification: withFirstGroup,
+    transformSpecificationClone: true,
     staticCSP: DOCS_POLICY,
     uiConfig: { deepLinking: true, validatorUrl: null, defaultModelsExpandDepth: 0, plugins: [foldingPlugin] },
   });

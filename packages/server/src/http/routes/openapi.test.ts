@@ -1,5 +1,6 @@
 // @module-tag ci
 
+import { readFileSync } from 'node:fs';
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { JSON_HEADERS, type Opened, openHttp } from '../http.testing.ts';
@@ -7,6 +8,7 @@ import { extractModels } from './openapi-models.ts';
 
 interface Operation {
   readonly summary?: string;
+  readonly tags?: readonly string[];
   readonly operationId?: string;
   readonly parameters?: readonly {
     readonly name: string;
@@ -368,6 +370,24 @@ describe('/docs', () => {
     expect(links.length).toBeGreaterThan(3);
     for (const link of links) expect((await opened.call('GET', link)).statusCode, link).toBe(200);
     expect((await opened.call('GET', '/docs/json')).json().openapi).toBe('3.1.0');
+  });
+
+  it("lists the README's endpoints first, and leaves the tags of /openapi.json alone", async () => {
+    const readme = readFileSync(new URL('../../../../../README.md', import.meta.url), 'utf8');
+    const inReadme = [...readme.matchAll(/^\| (`[A-Z][A-Z`, ]+) (\/[^`?]*)/gm)].flatMap(([, methods = '', path]) =>
+      (methods.match(/[A-Z]+/g) ?? []).map((method) => `${method} ${path}`),
+    );
+    const { tags, paths } = (await opened.call('GET', '/docs/json')).json();
+    const first = Object.entries(paths as typeof document.paths).flatMap(([path, methods]) =>
+      Object.entries(methods)
+        .filter(([, operation]) => operation.tags?.includes(tags[0].name))
+        .map(([method]) => `${method.toUpperCase()} ${path}`),
+    );
+    expect(first).toHaveLength(10);
+    expect(first.toSorted()).toEqual(inReadme.toSorted());
+    const fresh = await openHttp();
+    await fresh.call('GET', '/docs/json');
+    expect((await fresh.call('GET', '/openapi.json')).payload).not.toContain(tags[0].name);
   });
 
   it('works without the trailing slash', async () => {
