@@ -140,7 +140,7 @@ class Churn {
       usedMb: Math.round(Number(store.bytesUsed) / 1e6),
       memoryMb: Math.round((await memoryOf(this.#cluster.process(node).pid)) / 1e6),
       listMs: Math.round(listMs),
-      keys: Number(store.keys),
+      keys: Number(store.records),
     };
   }
 
@@ -181,7 +181,7 @@ async function main(cluster: Cluster): Promise<boolean> {
   await cluster.waitUntilConnected();
   const isClean = async () => {
     const healths = await Promise.all(NODES.map((node) => cluster.client(node).health()));
-    return healths.every(({ store }) => store.keys === LIVE);
+    return healths.every(({ store }) => store.records === LIVE);
   };
   await eventually(isClean, { what: 'stores that hold only live keys', withinMs: SETTLE_MS, everyMs: 1_000 });
   await take();

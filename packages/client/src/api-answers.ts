@@ -19,6 +19,7 @@ export interface HealthAnswer {
     readonly engine: string;
     readonly sequence: number;
     readonly keys: number | null;
+    readonly records?: number | null;
     readonly bytesUsed: number | null;
     readonly bytesFree: number | null;
     readonly isFilled: boolean;

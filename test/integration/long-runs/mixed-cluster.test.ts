@@ -192,11 +192,10 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
         ['eu-1', 'eu'],
         ['eu-2', 'eu'],
       ]);
-      // Keys of a shared store are counted once. Deleted keys count until each store has removed them.
-      // A store may also have promises for the definitions that every cluster looks for, and that nobody has made.
+      // Keys of a shared store are counted once.
       const haveEqualCounts = async () => {
         const counts = (await cluster.client(node).regions()).map(({ keys }) => keys ?? Number.POSITIVE_INFINITY);
-        return Math.max(...counts) - Math.min(...counts) <= 3;
+        return Math.max(...counts) - Math.min(...counts) === 0;
       };
       await eventually(haveEqualCounts, { what: 'the same number of keys everywhere' });
     }

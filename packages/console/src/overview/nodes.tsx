@@ -49,7 +49,7 @@ export function Nodes({ regions, node: asked }: NodesProps): VNode {
               </th>
               <th class="figure wide">Round trip</th>
               <th class="figure">Lag</th>
-              <th class="figure wide" title="Includes namespaces, tokens, and deleted keys that are not yet purged">
+              <th class="figure wide" title="Keys with a value. The count can lag behind heavy writes">
                 Keys
               </th>
               <th class="figure">Size</th>

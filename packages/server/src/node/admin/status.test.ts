@@ -190,13 +190,12 @@ describe('regions', () => {
       expect(first).toMatchObject({ name: 'us-1', http: '-', store: 'us-1', reachable: true, rttMs: 0, lagMs: 0 });
       expect(second).toMatchObject({ name: 'us-2', reachable: true, lagMs: 0 });
       expect(second?.rttMs).toBeGreaterThan(0);
-      // The definition of the namespace is a record too, and every store has it.
-      expect(us?.keys).toBe(42);
-      expect((first?.keys ?? 0) + (second?.keys ?? 0)).toBe(42);
+      expect(us?.keys).toBe(40);
+      expect((first?.keys ?? 0) + (second?.keys ?? 0)).toBe(40);
       for (const node of [first, second]) expect(node?.keys).toBeGreaterThan(1);
       expect(us?.bytes).toBe((first?.bytes ?? 0) + (second?.bytes ?? 0));
       expect(us).toMatchObject({ reachable: true, rttMs: 0, lagMs: 0 });
-      expect(eu).toMatchObject({ reachable: true, keys: 1, lagMs: 0 });
+      expect(eu).toMatchObject({ reachable: true, keys: 0, lagMs: 0 });
       expect(eu?.rttMs).toBeGreaterThan(second?.rttMs ?? 0);
     }));
 

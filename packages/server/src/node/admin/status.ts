@@ -41,6 +41,7 @@ import type {
 import type { NodeContext } from '../store/context.ts';
 import { type ProblemSources, problemsOf } from '../store/health/problems.ts';
 import { warningsOf } from '../store/health/warnings.ts';
+import { KeyCount } from './key-count.ts';
 import { readLoad, readStorage, tellLoad, tellStorage } from './node-load.ts';
 import { regionRingsOf } from './region-rings.ts';
 import { ringOf } from './ring.ts';
@@ -106,6 +107,7 @@ export class Status implements StatusService {
   readonly #context: Dependencies;
   readonly #parts: StatusParts;
   readonly #version: string;
+  readonly #keyCount: KeyCount;
   readonly #startedAtMs: number;
   /** The name of the storage engine, as the store last reported it. */
   #engine = 'unknown';
@@ -115,6 +117,7 @@ export class Status implements StatusService {
     this.#context = context;
     this.#parts = parts;
     this.#version = version;
+    this.#keyCount = new KeyCount(context);
     this.#startedAtMs = context.clock.monotonicMs();
   }
 
@@ -190,7 +193,8 @@ export class Status implements StatusService {
         name: self.store,
         engine: this.#engine,
         sequence: store.sequence,
-        keys: figures ? this.#keysIn(figures) : null,
+        keys: figures ? this.#keyCount.read(figures) : null,
+        records: figures ? this.#keyCount.records(figures) : null,
         bytesUsed: figures?.bytesUsed ?? null,
         bytesFree: figures?.bytesFree ?? null,
         isFilled: bootstrap.isBootstrapped(),
@@ -235,12 +239,6 @@ export class Status implements StatusService {
     const share = ({ bytes, quotaBytes }: QuotaUsage) => bytes / quotaBytes;
     const near = this.#context.quotas.usage().filter((usage) => share(usage) >= NEAR_QUOTA);
     return near.sort((one, other) => share(other) - share(one));
-  }
-
-  /** The number of keys to report. It leaves out the catalog's rows for the layout and `default`, so that an empty cluster has none. */
-  #keysIn({ records }: StoreMetrics): number {
-    const { layout, rowsOfDefault } = this.#context.catalog;
-    return records - layout.rows - rowsOfDefault;
   }
 
   #removalHealth(): GcHealth {
@@ -349,13 +347,15 @@ export class Status implements StatusService {
       return { keys, bytes, load, storage };
     }
     const figures = await this.storeMetrics();
-    return figures && this.#ownHoldings(figures);
+    if (!figures) return undefined;
+    await this.#keyCount.refresh(figures);
+    return this.#ownHoldings(figures);
   }
 
   #ownHoldings(figures: StoreMetrics): Size & { readonly load: ToldLoad; readonly storage: ToldStorage } {
     const load = this.#context.processLoad?.();
     return {
-      keys: this.#keysIn(figures),
+      keys: this.#keyCount.read(figures),
       bytes: bytesOfData(figures),
       load: tellLoad(load, figures.bytesFree),
       storage: tellStorage(figures.engine, load),
@@ -365,7 +365,10 @@ export class Status implements StatusService {
   /** The load and the storage are sent only on request, because nodes of 0.8.0 and 0.9.0 reject a longer result than they know. */
   async #onStatus({ wantsLoad, wantsStorage }: Wanted): Promise<ValueOf<typeof storageStatusResult>> {
     const { store } = this.#context;
-    const { keys, bytes, load, storage } = this.#ownHoldings(await store.metrics());
+    const figures = await store.metrics();
+    // An import asks only for the sequence.
+    if (wantsLoad) await this.#keyCount.refresh(figures);
+    const { keys, bytes, load, storage } = this.#ownHoldings(figures);
     const status = [keys, bytes, store.sequence] as const;
     if (!wantsLoad) return status;
     return wantsStorage ? [...status, load, storage] : [...status, load];

@@ -1,0 +1,61 @@
+import type { StoreMetrics } from '../../ports/store.ts';
+import { within } from '../runtime/timing.ts';
+import type { NodeContext } from '../store/context.ts';
+
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'storeChunks'>;
+
+/** A larger store is left to the background scan, so that polling its status adds no load. */
+const RECOUNTED_RECORDS_MAX = 10_000;
+/** A recount begins no further chunk after this time. */
+const RECOUNT_FOR_MS = 50;
+/** How long a status waits for a recount. It is a small part of the time that a peer has to respond. */
+const RECOUNT_WAIT_MS = 250;
+
+/**
+ * Counts users' keys in this node's store: those with a value. The store's own count of records also has deleted keys, idempotency
+ * records and the catalog.
+ */
+export class KeyCount {
+  readonly #context: Dependencies;
+  /** How many records were no keys at the last complete count. */
+  #otherRecords = 0;
+  #recounting: Promise<void> | undefined;
+
+  constructor(context: Dependencies) {
+    this.#context = context;
+  }
+
+  /** It leaves out the catalog's rows for the layout and `default`, so that an empty cluster has none. */
+  records({ records }: StoreMetrics): number {
+    const { layout, rowsOfDefault } = this.#context.catalog;
+    return records - layout.rows - rowsOfDefault;
+  }
+
+  /** Until every namespace is scanned, as during a layout change, it is estimated from the number of records. */
+  read(figures: StoreMetrics): number {
+    const { catalog, storeChunks } = this.#context;
+    const records = this.records(figures);
+    const sizes = catalog.held().map(({ id }) => storeChunks.usage(id));
+    if (sizes.some(({ isComplete }) => !isComplete)) return Math.max(0, records - this.#otherRecords);
+    const keys = sizes.reduce((sum, size) => sum + size.keys, 0);
+    this.#otherRecords = Math.max(0, records - keys);
+    return keys;
+  }
+
+  /** Scans what has changed in a small store, where a user would notice that the last write is missing. It never rejects. */
+  async refresh({ records }: StoreMetrics): Promise<void> {
+    if (records > RECOUNTED_RECORDS_MAX) return;
+    this.#recounting ??= this.#recount().finally(() => {
+      this.#recounting = undefined;
+    });
+    await within(this.#context.clock, RECOUNT_WAIT_MS, this.#recounting, () => new Error('late')).catch(
+      () => undefined,
+    );
+  }
+
+  async #recount(): Promise<void> {
+    const { catalog, clock, storeChunks } = this.#context;
+    const untilMs = clock.monotonicMs() + RECOUNT_FOR_MS;
+    for (const { id } of catalog.held()) await storeChunks.of(id)?.scanStale(untilMs);
+  }
+}
