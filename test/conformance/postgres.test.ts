@@ -11,6 +11,7 @@ import { runs } from '../support/runs.ts';
 import { systemRandom } from '../support/system-random.ts';
 import { describeDistributedEngines } from './distributed-engines.ts';
 import { describePostgresGuards } from './postgres-guards.ts';
+import { describePostgresLargeRows } from './postgres-large-rows.ts';
 import { describeSharedNodes } from './shared-nodes.ts';
 import { describeStore, STORE_NAME } from './store.ts';
 
@@ -47,4 +48,5 @@ describeStore('postgres', makeMedium, { isExclusive: false, propertyRuns: runs(2
 describeSharedNodes('postgres', makeMedium, (delayMs) => setTimeout(delayMs));
 
 describePostgresGuards(() => server);
+describePostgresLargeRows(() => server);
 describeDistributedEngines(() => server);

@@ -245,6 +245,8 @@ export interface Shared {
   followTimeline(timeline: Timeline): void;
   /** Set while this process could return from a timeline to the previous primary, and after it has returned. */
   readonly unusedTimeline?: UnusedTimeline | undefined;
+  /** Drops the copies of rows that this process keeps to read faster, which may hold values that the database no longer has. */
+  forgetRows(): void;
   /** The weaknesses that the last inspection of the database has found. */
   readonly warnings: readonly DatabaseWarning[];
 }

@@ -24,6 +24,7 @@ export class HeldStore extends SimulatedStore {
     isAnswering: true,
     timeline: undefined,
     followTimeline: () => undefined,
+    forgetRows: () => undefined,
     warnings: [],
     notesAsOfMs: 0,
     wokeAtMs: Number.NEGATIVE_INFINITY,

@@ -1,6 +1,7 @@
 /** PostgreSQL's object identifiers of the element types. */
 const BYTEA = 17;
 const BIGINT = 20;
+const TEXT = 25;
 /** Number of dimensions, flag for nulls, element type, length, first index. */
 const HEADER_BYTES = 20;
 const TWO_TO_32 = 0x1_0000_0000;
@@ -9,9 +10,20 @@ const TWO_TO_32 = 0x1_0000_0000;
  * Encodes an array parameter in PostgreSQL's binary format, which takes half the bytes of its text and needs no quotes.
  */
 export function byteaArray(values: readonly Uint8Array[]): Buffer {
+  return arrayOfBytes(BYTEA, values);
+}
+
+export function textArray(values: readonly string[]): Buffer {
+  return arrayOfBytes(
+    TEXT,
+    values.map((value) => Buffer.from(value)),
+  );
+}
+
+function arrayOfBytes(elementType: number, values: readonly Uint8Array[]): Buffer {
   let length = HEADER_BYTES;
   for (const value of values) length += 4 + value.length;
-  const target = arrayOf(BYTEA, values.length, length);
+  const target = arrayOf(elementType, values.length, length);
   let at = HEADER_BYTES;
   for (const value of values) {
     at = target.writeInt32BE(value.length, at);

@@ -8,6 +8,7 @@ import { DeadRows } from './dead-rows.ts';
 import { storeError } from './failures.ts';
 import { findOrCreateStore, type OpeningOptions } from './find-or-create-store.ts';
 import { Inspection } from './inspection.ts';
+import { LargeRows } from './large-rows.ts';
 import { newCounters, type PostgresCounters } from './metrics.ts';
 import { migrate } from './migrations.ts';
 import { type DatabaseUser, Presence } from './presence.ts';
@@ -62,7 +63,8 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
     abort,
   );
   const retries = new Retries({ clock, random, withinMs: retryMs });
-  const parts = { connections, statements, random, clock, retries, counters, transactionsKept, crashSafety };
+  const largeRows = new LargeRows();
+  const parts = { connections, statements, largeRows, random, clock, retries, counters, transactionsKept, crashSafety };
   const transactions = new PostgresTransactions(parts);
   const reads = new PostgresReads(parts);
   const deadRows = new DeadRows(reads, statements.dead);
@@ -121,6 +123,7 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
         connections.lookForPromotionIfDue();
         return reads.readState(seen);
       }),
+    forgetRows: () => largeRows.clear(),
     requireVersion: (version) => whileOpen(() => migrateTo(version)),
     metrics: () => whileOpen(() => measureStore(reads, settings.schema, inspection.isDistributed)),
     close: () => {

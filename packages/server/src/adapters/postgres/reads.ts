@@ -12,6 +12,7 @@ import type { FoundState, SharedRows } from '../shared-store/shared-database.ts'
 import { byteaArray } from './binary-array.ts';
 import type { Connection, Connections } from './connections.ts';
 import { storeError } from './failures.ts';
+import type { LargeRows } from './large-rows.ts';
 import type { PostgresCounters } from './metrics.ts';
 import { type BoundStatement, bind, type Parameter, type StatementAnswer, StatementPipeline } from './pipeline.ts';
 import type { Retries } from './retries.ts';
@@ -33,6 +34,7 @@ type ViewCells = [id: StoreId, version: number, transaction: string, seenTransac
 export interface ReadsOptions {
   readonly connections: Connections;
   readonly statements: Statements;
+  readonly largeRows: LargeRows;
   readonly retries: Retries;
   readonly counters: PostgresCounters;
 }
@@ -74,15 +76,14 @@ export class PostgresReads {
   }
 
   async #get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows> {
-    const answer = await this.run(this.#options.statements.view, byteaArray(keys.map(keyBytes)), seen.version);
+    const { statements, largeRows } = this.#options;
+    const { parameters, complete } = largeRows.recall(keys);
+    const view = parameters ? statements.viewUnlessKept : statements.view;
+    const answer = await this.run(view, byteaArray(keys.map(keyBytes)), seen.version, ...(parameters ?? []));
     if (answer[0] === undefined) throw new StoreFailedError(NO_STORE);
     const [id, version, transaction, seenTransaction] = answer[0] as ViewCells;
-    const rows = new Map<RecordKey, StoredRow>();
-    for (const cells of answer) {
-      if (cells[4] === null) continue;
-      const row = rowOf(cells.slice(4));
-      rows.set(row.key, row);
-    }
+    const found = answer.filter((cells) => cells[4] !== null).map((cells) => cells.slice(4));
+    const rows = complete({ id, version, transaction }, found);
     return {
       id,
       version,
@@ -101,6 +102,7 @@ export class PostgresReads {
       keyBytes(to),
     );
     const rows = answer.map(rowOf);
+    this.#options.largeRows.compareWith(rows);
     return { rows, isComplete: rows.length === Number(answer[0]?.[3] ?? 0) };
   }
 
@@ -108,6 +110,7 @@ export class PostgresReads {
     const answer = await this.run(this.#options.statements.changes, after, ...pageValues(limits));
     const rows: StoredRow[] = [];
     for (const cells of answer) if (cells[1] !== null) rows.push(rowOf(cells.slice(1)));
+    this.#options.largeRows.compareWith(rows);
     const isComplete = rows.length === Number(answer[0]?.[4] ?? 0);
     const sequence = (answer[0]?.[0] ?? after) as Sequence;
     return { rows, isComplete, upTo: isComplete ? sequence : (rows[rows.length - 1]?.sequence ?? after) };

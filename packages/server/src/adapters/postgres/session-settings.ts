@@ -11,6 +11,8 @@ type Setting = readonly [name: string, value: string | number];
 /** Some engines report an unknown setting this way. */
 const FEATURE_NOT_SUPPORTED = '0A000';
 const IS_STANDBY = 'pg_catalog.pg_is_in_recovery()';
+/** The default, pglz, takes several times as long for a large record, and runs while the store is locked. */
+const LZ4: Setting = ['default_toast_compression', 'lz4'];
 
 /**
  * Applies the settings that every session needs. Behind a pooler it changes nothing, and returns the statement that has to apply them in
@@ -25,14 +27,16 @@ export async function setUpSession(
   const wanted = sessionSettings(settings);
   const ask = (text: string) => client.query({ text, rowMode: 'array' }).then(({ rows }) => rows, unlessUnknown);
   // Outside a transaction, a local setting ends at once. So behind a pooler this only tests whether the engine has it.
-  const [recovery, ...answers] = await Promise.all([
+  const [recovery, lz4, ...answers] = await Promise.all([
     ask(`SELECT ${IS_STANDBY}`),
+    ask(lz4IfAvailable(isPooled)),
     ...wanted.map((one) => ask(isPooled ? `SELECT ${locally(one)}` : `SET ${one[0]} = ${one[1]}`)),
   ]);
   refuseStandby({ rows: recovery ?? [] });
   if (!isPooled) return undefined;
   prepareNothingOn(client);
   const known = wanted.filter((_setting, at) => answers[at] !== undefined);
+  if (lz4?.length) known.push(LZ4);
   return bind({
     name: 'local_settings',
     text: `SELECT ${[recovery ? IS_STANDBY : 'false', ...known.map(locally)].join()}`,
@@ -62,6 +66,13 @@ async function isBehindPooler(client: ClientBase, { statementTimeoutMs }: Postgr
   const text = `SET LOCAL statement_timeout = ${statementTimeoutMs}; SELECT pg_catalog.pg_backend_pid() AS pid`;
   const answers = (await client.query(text).catch(unlessUnknown)) as QueryResult<{ pid: unknown }>[] | undefined;
   return Number(answers?.[1]?.rows[0]?.pid) !== (client as ClientBase & { processID?: number }).processID;
+}
+
+/** Returns a row if it has applied `LZ4`. An operator's choice is kept, because a standby may be built without lz4, and could not read it. */
+function lz4IfAvailable(isLocal: boolean): string {
+  const [name, value] = LZ4;
+  return `SELECT pg_catalog.set_config(name, '${value}', ${isLocal}) FROM pg_catalog.pg_settings
+    WHERE name = '${name}' AND source = 'default' AND '${value}' = ANY(enumvals)`;
 }
 
 function locally([name, value]: Setting): string {

@@ -55,20 +55,10 @@ export function statementsFor(schema: string) {
         FROM "${schema}".turns ORDER BY version DESC LIMIT 1`,
       [asText, Number, Number],
     ),
-    rows: named('rows', `SELECT key, sequence, record FROM "${schema}".records WHERE key = ANY($1::bytea[])`, [
-      bytesOf,
-      Number,
-      bytesOf,
-    ]),
-    // Rows, and the state that they belong to. Without rows, only the state.
-    view: named(
-      'view',
-      `SELECT last.id, last.version, last.writer, (SELECT writer FROM "${schema}".turns WHERE version = $2),
-        records.key, records.sequence, records.record
-        FROM (SELECT id, version, writer FROM "${schema}".turns ORDER BY version DESC LIMIT 1) AS last
-        LEFT JOIN "${schema}".records ON records.key = ANY($1::bytea[])`,
-      [asText, Number, asText, asText, bytesOf, Number, bytesOf],
-    ),
+    rows: rowsStatement('rows', schema, 'record'),
+    rowsUnlessKept: rowsStatement('rows_unless_kept', schema, recordUnlessKept(schema, 2)),
+    view: viewStatement('view', schema, 'records.record'),
+    viewUnlessKept: viewStatement('view_unless_kept', schema, recordUnlessKept(schema, 3)),
     put: named(
       'put',
       `INSERT INTO "${schema}".records (key, sequence, record)
@@ -101,6 +91,35 @@ export function statementsFor(schema: string) {
     changes: named('changes', changesText(schema), [Number, bytesOf, Number, bytesOf, Number]),
     dead: deadStatementsFor(schema),
   };
+}
+
+function rowsStatement(name: string, schema: string, record: string): Statement {
+  const text = `SELECT key, sequence, ${record} FROM "${schema}".records WHERE key = ANY($1::bytea[])`;
+  return named(name, text, [bytesOf, Number, bytesOf]);
+}
+
+/** Rows, and the state that they belong to. Without rows, only the state. */
+function viewStatement(name: string, schema: string, record: string): Statement {
+  return named(
+    name,
+    `SELECT last.id, last.version, last.writer, (SELECT writer FROM "${schema}".turns WHERE version = $2),
+        records.key, records.sequence, ${record}
+        FROM (SELECT id, version, writer FROM "${schema}".turns ORDER BY version DESC LIMIT 1) AS last
+        LEFT JOIN "${schema}".records ON records.key = ANY($1::bytea[])`,
+    [asText, Number, asText, asText, bytesOf, Number, bytesOf],
+  );
+}
+
+/**
+ * A row's record, or NULL if the node's copy is current (see `LargeRows`). The server then does not even read the record. The three
+ * parameters from number `first` on list the sequences of the copies, and the versions and names of their witnesses.
+ */
+function recordUnlessKept(schema: string, first: number): string {
+  return `CASE WHEN records.sequence = ANY(ARRAY(
+      SELECT kept.sequence
+      FROM unnest($${first}::bigint[], $${first + 1}::bigint[], $${first + 2}::text[]) AS kept (sequence, version, witness)
+      WHERE kept.witness = (SELECT turns.id || ' ' || turns.writer FROM "${schema}".turns WHERE turns.version = kept.version)
+    )) THEN NULL ELSE records.record END`;
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import { type StoredRow, StoreFailedError, type TransactionRef } from '../../ports/store.ts';
+import { StoreFailedError, type TransactionRef } from '../../ports/store.ts';
 import type { CommitChanges } from '../commit-batch.ts';
 import type {
   LatestTransaction,
@@ -13,9 +13,10 @@ import { byteaArray } from './binary-array.ts';
 import { isCitus } from './citus.ts';
 import type { CrashSafety } from './crash-safety.ts';
 import { failureOf, isTimeout, PostgresFailure, storeError } from './failures.ts';
+import type { Recalled } from './large-rows.ts';
 import { bind, type StatementAnswer } from './pipeline.ts';
 import type { ReadsOptions } from './reads.ts';
-import { keyBytes, rowOf } from './rows.ts';
+import { keyBytes } from './rows.ts';
 import { Session } from './session.ts';
 import { POOL_IDLE_MS } from './settings.ts';
 import { type FoundRow, StateRow } from './state-row.ts';
@@ -29,6 +30,11 @@ export interface TransactionsOptions extends ReadsOptions {
   readonly random: Random;
   readonly transactionsKept: number;
   readonly crashSafety: CrashSafety;
+}
+
+interface WantedRows {
+  readonly keys: readonly Uint8Array[];
+  readonly recalled: Recalled;
 }
 
 const NOT_ON_STANDBYS = new PostgresFailure(
@@ -119,15 +125,22 @@ export class PostgresTransactions {
     decide: TransactionDecision,
     latest: LatestTransaction,
   ): Promise<SharedState> {
-    const { retries, counters, connections } = this.#options;
+    const { retries, counters, connections, largeRows } = this.#options;
     counters.transactions++;
-    const bytes = keys.map(keyBytes);
+    const recalled = largeRows.recall(keys);
+    const wanted = { keys: keys.map(keyBytes), recalled };
+    let changes: CommitChanges | undefined;
+    const deciding: TransactionDecision = (transaction) => {
+      changes = decide(transaction);
+      return changes;
+    };
     try {
       const after = await retries.run(
-        () => this.#attempt(bytes, decide, latest),
+        () => this.#attempt(wanted, deciding, latest),
         () => counters.retries++,
       );
       connections.timelines.see(after);
+      if (changes) recalled.onCommit(after, changes);
       return after;
     } catch (error) {
       if (error instanceof DecisionFailure) throw error.cause;
@@ -135,13 +148,9 @@ export class PostgresTransactions {
     }
   }
 
-  async #attempt(
-    keys: readonly Uint8Array[],
-    decide: TransactionDecision,
-    latest: LatestTransaction,
-  ): Promise<SharedState> {
+  async #attempt(wanted: WantedRows, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
     try {
-      return await this.#transact(keys, decide, latest);
+      return await this.#transact(wanted, decide, latest);
     } catch (error) {
       if (!(error instanceof UnknownOutcome)) throw error;
       this.#options.counters.doubts++;
@@ -152,16 +161,12 @@ export class PostgresTransactions {
     }
   }
 
-  async #transact(
-    keys: readonly Uint8Array[],
-    decide: TransactionDecision,
-    latest: LatestTransaction,
-  ): Promise<SharedState> {
+  async #transact(wanted: WantedRows, decide: TransactionDecision, latest: LatestTransaction): Promise<SharedState> {
     const session = await this.#connect();
     const seen = await latest(session !== this.#lastSession);
     this.#lastSession = session;
     try {
-      const transaction = await this.#begin(session, keys, seen);
+      const transaction = await this.#begin(session, wanted, seen);
       if (!transaction.state.hasSeen && !this.#options.connections.confirmsLossOf(seen)) throw MAY_BE_REPLACED;
       const changes = decideOn(transaction, decide);
       if (changes !== undefined) return await this.#commit(session, transaction.found, changes);
@@ -176,13 +181,14 @@ export class PostgresTransactions {
 
   async #begin(
     session: Session,
-    keys: readonly Uint8Array[],
+    { keys, recalled: { parameters, complete } }: WantedRows,
     seen: TransactionRef,
   ): Promise<SharedTransaction & { readonly found: FoundRow }> {
     const { statements } = this.#options;
     const { known } = this.#stateRow;
     const readState = bind(statements.readState, known.tag, seen.version);
-    const readRows = keys.length > 0 ? [bind(statements.rows, byteaArray(keys))] : [];
+    const select = parameters ? statements.rowsUnlessKept : statements.rows;
+    const readRows = keys.length > 0 ? [bind(select, byteaArray(keys), ...(parameters ?? []))] : [];
     const [begun, answers] = await allOf(
       session.together(() => [
         this.#lock(session),
@@ -194,11 +200,7 @@ export class PostgresTransactions {
       this.#options.crashSafety.check(begun[1] as StatementAnswer);
     const [last, read] = answers?.toReversed() ?? [];
     const found = this.#stateRow.parse(last as StatementAnswer, known, seen);
-    const rows = new Map<RecordKey, StoredRow>();
-    for (const cells of read?.rows ?? []) {
-      const row = rowOf(cells);
-      rows.set(row.key, row);
-    }
+    const rows = complete(found.state, read?.rows ?? []);
     return { state: found.state, found, read: (key) => rows.get(key) };
   }
 

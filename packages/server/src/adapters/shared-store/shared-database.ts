@@ -69,6 +69,8 @@ export interface SharedDatabase
   get(keys: readonly RecordKey[], seen: TransactionRef): Promise<SharedRows>;
   /** The latest committed state. */
   readState(seen: TransactionRef): Promise<FoundState>;
+  /** See `Shared.forgetRows`. A database that keeps no rows in memory omits it. */
+  forgetRows?(): void;
   /** Closes its connections. Requests in progress get some time to finish. */
   close(): Promise<void>;
 }

@@ -115,6 +115,10 @@ export class SharedView implements Shared {
     this.#database.followTimeline(timeline);
   }
 
+  forgetRows(): void {
+    this.#database.forgetRows?.();
+  }
+
   get unusedTimeline(): UnusedTimeline | undefined {
     return this.#database.unusedTimeline;
   }

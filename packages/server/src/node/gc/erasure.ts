@@ -116,6 +116,7 @@ export class Erasure implements ErasureService {
       this.#state = { ...this.#state, phase: 'rewriting' };
       const unerased = await eraseLiveRows(this.#context, upTo);
       this.#state = { ...this.#state, unerased };
+      store.shared?.forgetRows();
       await leftoverBytes.eraseNow();
       const copies = (await store.olderCopies?.()) ?? [];
       if (copies.length > 0)

@@ -1,0 +1,136 @@
+import type { RecordKey, Sequence } from '@meridian/core/base/ids';
+import { invariant } from '@meridian/core/base/invariant';
+import type { StoredRow, TransactionRef } from '../../ports/store.ts';
+import type { CommitChanges } from '../commit-batch.ts';
+import { bigintArray, textArray } from './binary-array.ts';
+import { type Cells, keyBytes, rowOf } from './rows.ts';
+
+/** The database sends a smaller record about as fast as it confirms one. */
+export const LARGE_RECORD_BYTES = 16 * 1024;
+/** The memory for all copies of one store. */
+export const LARGE_ROWS_BYTES_MAX = 32 * 1024 * 1024;
+/** So that one record cannot evict all others. */
+const RECORD_BYTES_MAX = LARGE_ROWS_BYTES_MAX / 4;
+/** An upper estimate for the objects and the transaction name of one copy. */
+const OVERHEAD_BYTES = 1024;
+
+interface Copy {
+  readonly row: StoredRow;
+  /** The latest transaction after which the database is known to have had this row. */
+  readonly witness: TransactionRef;
+}
+
+/** The copies for the keys of one statement. */
+export interface Recalled {
+  /** The last parameters of a statement that omits confirmed records. `undefined` if there is no copy to confirm. */
+  readonly parameters: readonly Buffer[] | undefined;
+  /** Parses the rows that the statement has found in the state `found`, and fills in the omitted records. */
+  complete(found: TransactionRef, answer: readonly Cells[]): Map<RecordKey, StoredRow>;
+  /** Call it if the statement's transaction has committed. */
+  onCommit(after: TransactionRef, changes: CommitChanges): void;
+}
+
+/**
+ * Copies of the large rows that this node has read or written. Every read still asks the database, which omits a record if the row has
+ * the copy's sequence and the copy's witness is in its history. The sequence alone would not do, because a database that has lost commits
+ * assigns it again. So a copy needs no invalidation, and an outdated one only takes memory.
+ */
+export class LargeRows {
+  /** Least recently used first. */
+  readonly #copies = new Map<RecordKey, Copy>();
+  #bytes = 0;
+  /** Counts the calls of `clear`, so that a statement in flight does not bring an erased row back. */
+  #generation = 0;
+
+  recall(keys: readonly RecordKey[]): Recalled {
+    const generation = this.#generation;
+    const copies = this.#copies.size === 0 ? [] : keys.flatMap((key) => this.#copies.get(key) ?? []);
+    return {
+      parameters: copies.length === 0 ? undefined : parametersOf(copies),
+      complete: (found, answer) => {
+        const rows = rowsIn(answer, copies);
+        if (generation !== this.#generation) return rows;
+        for (const { row } of copies) if (!rows.has(row.key)) this.#drop(row.key);
+        for (const row of rows.values()) this.#keep(row, found);
+        return rows;
+      },
+      onCommit: (after, { rows, removed }) => {
+        for (const { key } of removed) this.#drop(key);
+        for (const row of rows) {
+          if (generation === this.#generation) this.#keep(row, after);
+          else this.#drop(row.key);
+        }
+      },
+    };
+  }
+
+  /** Drops the copies that differ from these rows of a scan. A copy would otherwise hide a corrupted row from its repair. */
+  compareWith(rows: readonly StoredRow[]): void {
+    if (this.#copies.size === 0) return;
+    for (const { key, record } of rows) {
+      const copy = this.#copies.get(key);
+      if (copy && Buffer.compare(copy.row.record, record) !== 0) this.#drop(key);
+    }
+  }
+
+  clear(): void {
+    this.#copies.clear();
+    this.#bytes = 0;
+    this.#generation++;
+  }
+
+  #keep(row: StoredRow, { id, version, transaction }: TransactionRef): void {
+    const before = this.#drop(row.key);
+    if (row.record.length < LARGE_RECORD_BYTES || row.record.length > RECORD_BYTES_MAX) return;
+    const kept = before?.row === row ? row : detached(row);
+    this.#copies.set(kept.key, { row: kept, witness: { id, version, transaction } });
+    this.#bytes += retainedBytes(kept);
+    while (this.#bytes > LARGE_ROWS_BYTES_MAX) this.#drop(this.#copies.keys().next().value as RecordKey);
+  }
+
+  #drop(key: RecordKey): Copy | undefined {
+    const copy = this.#copies.size === 0 ? undefined : this.#copies.get(key);
+    if (!copy) return undefined;
+    this.#copies.delete(key);
+    this.#bytes -= retainedBytes(copy.row);
+    return copy;
+  }
+}
+
+function parametersOf(copies: readonly Copy[]): readonly Buffer[] {
+  return [
+    bigintArray(copies.map(({ row }) => row.sequence)),
+    bigintArray(copies.map(({ witness }) => witness.version)),
+    // The first transaction of a store has no name, so the store's id is compared too.
+    textArray(copies.map(({ witness }) => `${witness.id} ${witness.transaction}`)),
+  ];
+}
+
+function rowsIn(answer: readonly Cells[], copies: readonly Copy[]): Map<RecordKey, StoredRow> {
+  const rows = new Map<RecordKey, StoredRow>();
+  for (const cells of answer) {
+    const row = cells[2] === null ? confirmed(rowOf(cells).key, cells[1] as Sequence, copies) : rowOf(cells);
+    rows.set(row.key, row);
+  }
+  return rows;
+}
+
+function confirmed(key: RecordKey, sequence: Sequence, copies: readonly Copy[]): StoredRow {
+  const copy = copies.find(({ row }) => row.sequence === sequence && row.key === key);
+  invariant(copy !== undefined, 'the database omits only records that this node has');
+  return copy.row;
+}
+
+/**
+ * A row that retains nothing else. The original may refer to the row that it has replaced, directly or through a `WeakMap`, and its key
+ * and record may be slices of a much larger request.
+ */
+function detached({ key, sequence, record }: StoredRow): StoredRow {
+  const own = Buffer.allocUnsafeSlow(record.length);
+  own.set(record);
+  return { key: keyBytes(key).toString('utf8') as RecordKey, sequence, record: own };
+}
+
+function retainedBytes({ key, record }: StoredRow): number {
+  return record.length + 2 * key.length + OVERHEAD_BYTES;
+}
