@@ -52,6 +52,17 @@ describe('a change of the layout', () => {
     expect((await opened.call('GET', '/health/')).json().layout).toMatchObject(state);
   });
 
+  it('takes a correction for a store that joins almost empty', async () => {
+    const withCorrection = (correction: number) => ({
+      regions: [
+        { ...LAYOUT.regions[0], stores: [{ name: 'us-east-1' }, { name: 'us-east-2', joined: 2, correction }] },
+      ],
+    });
+    expect((await post({ layout: withCorrection(0) })).statusCode).toBe(400);
+    expect((await post({ layout: withCorrection(0.01) })).statusCode).toBe(200);
+    expect(opened.node.argumentsOf('layout.plan').at(-1)?.[0]).toMatchObject([{ stores: [{}, { correction: 0.01 }] }]);
+  });
+
   it('evens out the stores if no layout is given', async () => {
     const { version } = (await post({})).json();
     expect((await post({ dryRun: false, version })).json()).toMatchObject({ phase: 'stable' });

@@ -47,6 +47,13 @@ const StoreFields = {
   capacity: Type.Optional(Type.Number({ exclusiveMinimum: 0, maximum: 1_000, default: 1 })),
   joined: Type.Optional(Type.Integer({ minimum: 1, default: 1 })),
 };
+const Correction = Type.Number({
+  minimum: 0.01,
+  maximum: 1,
+  description:
+    'A factor on the capacity, which the next rebalance adjusts. With 0.01, a new store joins almost empty. ' +
+    'If omitted, an existing store keeps its factor.',
+});
 
 export const WantedLayout = model(
   'WantedLayout',
@@ -56,7 +63,14 @@ export const WantedLayout = model(
         name: Name,
         latitude: Type.Optional(Type.Number({ minimum: -90, maximum: 90 })),
         longitude: Type.Optional(Type.Number({ minimum: -180, maximum: 180 })),
-        stores: Type.Array(strictModel('WantedStore', { ...StoreFields, zone: Type.Optional(Name) }), { minItems: 1 }),
+        stores: Type.Array(
+          strictModel('WantedStore', {
+            ...StoreFields,
+            zone: Type.Optional(Name),
+            correction: Type.Optional(Correction),
+          }),
+          { minItems: 1 },
+        ),
         formerStores: Type.Optional(
           Type.Array(strictModel('WantedFormerStore', { ...StoreFields, left: LayoutVersion })),
         ),
