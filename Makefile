@@ -11,10 +11,10 @@ override STORE_URL := $(value STORE_URL)
 export STORE_URL
 
 .PHONY: run test check lint format package test-ci test-release test-long coverage conformance sim soak bug-seeds chaos bench duel setup clean help
-## Start three regions on this machine. Options: ENGINE=postgres, FLAGS="--base-port 8101"
+## Start three regions on this machine. Options: ENGINE=postgres, CACHE=redis, FLAGS="--base-port 8101"
 run:
 	@$(SETUP) --demo
-	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE)) $(FLAGS)
+	@exec npm run --silent demo -- $(if $(ENGINE),--engine $(ENGINE)) $(if $(CACHE),--cache $(CACHE)) $(FLAGS)
 ## Run the quick tests, which need no network or root. ONLY=text selects files by path
 test: setup
 	@exec npm run --silent test -- $(ONLY)

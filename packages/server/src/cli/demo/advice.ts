@@ -14,9 +14,9 @@ function isRunByNpmStart(env: Environment): boolean {
 }
 
 /** The same `make run` with more flags. `make` passes the variables of its command line on in the environment. */
-function makeRun({ ENGINE, FLAGS = '' }: Environment, flags: string): string {
+function makeRun({ ENGINE, CACHE, FLAGS = '' }: Environment, flags: string): string {
   const all = `${FLAGS} ${flags}`.trim().replaceAll(/["$`\\]/g, '\\$&');
-  return `make run ${ENGINE ? `ENGINE=${ENGINE} ` : ''}FLAGS="${all}"`;
+  return `make run ${ENGINE ? `ENGINE=${ENGINE} ` : ''}${CACHE ? `CACHE=${CACHE} ` : ''}FLAGS="${all}"`;
 }
 
 /** What to do if one of the demo's addresses is taken. */

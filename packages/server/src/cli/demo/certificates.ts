@@ -10,25 +10,28 @@ export interface DemoCertificateFiles {
   readonly ca: string;
   certificateOf(node: string): string;
   keyOf(node: string): string;
+  /** Makes the certificate of a further node. */
+  add(node: string): Promise<void>;
 }
 
 /**
- * Makes a certificate for each node, for connections on this machine. The key of the authority is stored nowhere, so
- * nobody can sign more certificates with it.
+ * Makes a certificate for each node, for connections on this machine. The key of the authority is only in memory, so
+ * nobody else can sign more certificates with it.
  */
 export async function makeCertificates(folder: string, nodes: readonly string[]): Promise<DemoCertificateFiles> {
+  const authority = await newAuthority('Meridian demo', VALID_DAYS);
   const files: DemoCertificateFiles = {
     ca: join(folder, 'ca.pem'),
     certificateOf: (node) => join(folder, `${node}.pem`),
     keyOf: (node) => join(folder, `${node}.key`),
+    add: async (node) => {
+      const { certificate, key } = await newNodeCertificate(authority, node, ['localhost', '127.0.0.1'], VALID_DAYS);
+      writeFileSync(files.keyOf(node), key, { mode: 0o600 });
+      writeFileSync(files.certificateOf(node), certificate);
+    },
   };
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const authority = await newAuthority('Meridian demo', VALID_DAYS);
   writeFileSync(files.ca, authority.certificate);
-  for (const node of nodes) {
-    const { certificate, key } = await newNodeCertificate(authority, node, ['localhost', '127.0.0.1'], VALID_DAYS);
-    writeFileSync(files.keyOf(node), key, { mode: 0o600 });
-    writeFileSync(files.certificateOf(node), certificate);
-  }
+  for (const node of nodes) await files.add(node);
   return files;
 }

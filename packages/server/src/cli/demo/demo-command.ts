@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { settingsOfScope } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
-import { addSettings, examples } from '../input/options.ts';
+import { addSettings, examples, settingOption } from '../input/options.ts';
 
 export function addDemoCommand(root: Command, dependencies: Dependencies): void {
   const demo = root
@@ -17,13 +17,43 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
       'nodes in each region, up to 6: each with its own store, in up to three zones',
       '1',
     )
-    .option('--engine <ENGINE>', 'the storage engine: leveldb or postgres', 'leveldb')
+    .option(
+      '--engine <ENGINE>',
+      'the storage engine: leveldb (the default) or postgres. Each has its own default data directory, and a directory keeps its engine',
+    )
+    .option(
+      '--cache <CACHE>',
+      'with postgres, cache reads in a redis-server or valkey-server from the PATH: redis or off',
+      'off',
+    )
     .option('--secure', 'use TLS, and access control with one token for an administrator and one for a reader')
     .option('--reset', 'first delete earlier demo data from the data directory')
     .option('--verbose', 'show all log lines of the nodes, not only warnings and errors')
     .addHelpText(
       'after',
-      examples('meridian demo', 'meridian demo --regions us-east,eu-west --base-port 9001 --data-dir /tmp/two'),
+      examples(
+        'meridian demo',
+        'meridian demo --engine postgres --cache redis',
+        'meridian demo --regions us-east,eu-west --base-port 9001 --data-dir /tmp/two',
+      ),
     )
     .action(async (flags) => (await import('./demo.ts')).demo(flags, dependencies));
+
+  demo
+    .command('add-node')
+    .summary('add a node to the running demo')
+    .description(
+      'Adds a node with its own store to the running demo. It joins almost empty, so that a rebalance then moves keys to it. Restarts keep it.',
+    )
+    .argument('[REGION]', 'the region of the node (default: the first)')
+    .addOption(settingOption('dataDir'))
+    .option('--base-port <PORT>', 'the base port of the demo, if several run with their default data directories')
+    .addHelpText('after', examples('meridian demo add-node', 'meridian demo add-node eu-central --data-dir /tmp/two'))
+    .action(async (region: string | undefined, _flags, command: Command) => {
+      // Commander gives the flags after `add-node` to `demo`, if `demo` has them too.
+      const given = demo.options.filter((option) => demo.getOptionValueSource(option.attributeName()) === 'cli');
+      const other = given.find(({ long }) => long !== '--data-dir' && long !== '--base-port');
+      if (other) command.error(`unknown option '${other.long}'`);
+      await (await import('./add-node.ts')).addNode(region, command.optsWithGlobals(), dependencies);
+    });
 }

@@ -1,7 +1,7 @@
-import { join, resolve } from 'node:path';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import type { ClusterFile } from '../../config/cluster-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { variableOf } from '../../config/settings.ts';
 import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -9,41 +9,39 @@ import { onParentGone, onStopSignals } from '../input/stop-signals.ts';
 import { styles } from '../output/print.ts';
 import { makeFolder } from '../setup/folders.ts';
 import { adviceOnPorts, withAdviceOnFlags } from './advice.ts';
+import { cacheAddress, findCacheProgram } from './cache-server.ts';
+import { CONTROL_FILE, serveControl } from './control.ts';
+import { chooseDataDir } from './data-dir.ts';
 import { checkOpenToFetch, checkPorts } from './free-ports.ts';
-import { shownLogLine } from './log-line.ts';
-import {
-  addressesOf,
-  databasePort,
-  type Engine,
-  hasFiles,
-  nodeNameOf,
-  placeOf,
-  prepareDemo,
-  resetDemo,
-} from './plan.ts';
-import { type Protection, protect, UNPROTECTED } from './protection.ts';
+import { growDemo, joinLateNodes, type RunningDemo } from './growth.ts';
+import { nodesOf } from './nodes.ts';
+import { LOCK_FILE } from './own-files.ts';
+import { addressesOf, checkIsForDemo, hasFiles, placeOf, prepareDemo, resetDemo } from './plan.ts';
+import { DemoProcesses, type NodeFlags } from './processes.ts';
+import { protect, UNPROTECTED } from './protection.ts';
 import { redisAddresses } from './redis-ports.ts';
-import { deleteOrphanedDatabase, hasPassword, RegionDatabase } from './region-database.ts';
-import { RESTART_MS, RegionProcess } from './region-process.ts';
-import { waitUntilHealthy, waitUntilReady } from './wait-for-regions.ts';
+import { deleteOrphanedDatabase, hasPassword } from './region-database.ts';
+import type { DemoSettings, Engine } from './settings.ts';
+import { waitUntilHealthy } from './wait-for-regions.ts';
 import { welcomeLines } from './welcome.ts';
 
 interface DemoFlags {
   /** False with `--no-wan`. */
   readonly wan: boolean;
-  readonly engine: string;
+  readonly dataDir?: string;
+  readonly engine?: string;
+  readonly cache?: string;
   readonly nodesPerRegion?: string;
   readonly secure?: boolean;
   readonly verbose?: boolean;
   readonly reset?: boolean;
 }
 
-interface RegionFlags extends DemoFlags {
-  /** Where each region takes clients of Redis. Empty if they take none. */
-  readonly redis: readonly string[];
-  readonly console: 'on' | 'off';
-  readonly allowedHosts: readonly string[];
-  readonly corsOrigins: readonly string[];
+/** What the demo needs besides the settings that shape its cluster file. */
+interface RunOptions extends NodeFlags {
+  readonly redisListen: string | undefined;
+  readonly cacheProgram: string | undefined;
+  readonly hasOwnDataDir: boolean;
 }
 
 const PORTS_WAIT_MS = 3_000;
@@ -62,212 +60,153 @@ export async function demo(flags: DemoFlags, dependencies: Dependencies): Promis
 }
 
 async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
-  const engine = engineOf(flags.engine);
-  const nodesPerRegion = nodeCountOf(flags.nodesPerRegion);
-  const {
-    regions,
-    basePort,
-    dataDir,
-    redisListen,
-    console,
-    allowedHosts = LOOPBACK_HOSTS,
-    corsOrigins: givenOrigins = [],
-  } = settingsFor(
-    ['regions', 'basePort', 'dataDir', 'redisListen', 'console', 'allowedHosts', 'corsOrigins'],
-    flags,
-    dependencies,
-  );
-  const folder = resolve(dependencies.folder, dataDir);
-  const places = regions.map(placeOf);
-  makeFolder(folder, '--data-dir');
-  const lock = dependencies.lockFile(join(folder, 'demo.lock'));
+  const { settings, options } = settingsOf(flags, dependencies);
+  const { dataDir } = settings;
+  checkIsForDemo(dataDir);
+  makeFolder(dataDir, '--data-dir');
+  const lock = dependencies.lockFile(join(dataDir, LOCK_FILE));
   if (!lock) {
-    const inUse = `Another demo uses ${folder}. Stop it, or choose another --data-dir.`;
+    const inUse = `Another demo uses ${dataDir}. Stop it, or choose another --data-dir.`;
     throw new CommandFailure(EXIT.usage, inUse);
   }
   try {
-    if (flags.reset) resetDemo(folder);
-    const settings = { places, basePort, nodesPerRegion, dataDir: folder, engine, isSecure: flags.secure ?? false };
-    const isNew = engine === 'postgres' && !hasPassword(folder);
+    if (flags.reset) resetDemo(dataDir);
+    const isNew = settings.engine === 'postgres' && !hasPassword(dataDir);
     const file = prepareDemo(settings);
-    if (isNew) await deleteOrphanedDatabases(file, folder);
-    const addresses = addressesOf(file, settings);
-    await checkPorts(addresses, PORTS_WAIT_MS, () => adviceOnPorts(addresses, basePort, dependencies.env));
-    await checkOpenToFetch(file.regions.flatMap(({ nodes }) => nodes.map(({ http }) => http)));
-    const redis = await redisAddresses(redisListen, basePort, places.length * nodesPerRegion);
-    const databases = engine === 'postgres' ? databasesOf(file, folder, basePort, dependencies) : [];
-    try {
-      await startDatabases(databases, dependencies);
-      const names = file.regions.flatMap(({ nodes }) => nodes.map(({ name }) => name));
-      const protection = settings.isSecure ? await protect(folder, names) : UNPROTECTED;
-      const corsOrigins = [...givenOrigins, ...originsOf(file, settings.isSecure)];
-      await runRegions(file, folder, protection, { ...flags, redis, console, allowedHosts, corsOrigins }, dependencies);
-    } finally {
-      // The databases stop last, because the nodes still write to them while they stop.
-      await Promise.all(databases.map((database) => database.stop()));
-    }
+    // A killed demo leaves this file behind.
+    rmSync(join(dataDir, CONTROL_FILE), { force: true });
+    if (isNew) await deleteOrphanedDatabases(file, dataDir);
+    await checkAddresses(file, settings, dependencies);
+    await runCluster(file, settings, options, dependencies);
   } finally {
     lock.free();
   }
 }
 
-/** Each node's console may use the other nodes, so that one page shows both sides of a network partition. */
-function originsOf({ regions }: ClusterFile, isSecure: boolean): readonly string[] {
-  const addresses = regions.flatMap(({ nodes }) => nodes.flatMap(({ http }) => [http, `localhost:${portOf(http)}`]));
-  return addresses.map((address) => new URL(`${isSecure ? 'https' : 'http'}://${address}`).origin);
+function settingsOf(flags: DemoFlags, dependencies: Dependencies): { settings: DemoSettings; options: RunOptions } {
+  const wanted = engineOf(flags.engine);
+  const nodesPerRegion = nodeCountOf(flags.nodesPerRegion);
+  const {
+    regions,
+    basePort,
+    redisListen,
+    console,
+    allowedHosts = LOOPBACK_HOSTS,
+    corsOrigins = [],
+  } = settingsFor(
+    ['regions', 'basePort', 'redisListen', 'console', 'allowedHosts', 'corsOrigins'],
+    flags,
+    dependencies,
+  );
+  const places = regions.map(placeOf);
+  const { dataDir, engine, isGiven } = chooseDataDir(wanted, flags, dependencies);
+  const hasCache = isCacheWanted(flags.cache, engine);
+  const cacheProgram = hasCache ? findCacheProgram(dependencies.env) : undefined;
+  const { wan, verbose = false, secure: isSecure = false } = flags;
+  return {
+    settings: { places, basePort, nodesPerRegion, dataDir, engine, hasCache, isSecure },
+    options: { wan, verbose, console, allowedHosts, corsOrigins, redisListen, cacheProgram, hasOwnDataDir: isGiven },
+  };
+}
+
+async function checkAddresses(file: ClusterFile, settings: DemoSettings, { env }: Dependencies): Promise<void> {
+  const { basePort, hasCache } = settings;
+  const addresses = [...addressesOf(nodesOf(file), settings), ...(hasCache ? [cacheAddress(basePort)] : [])];
+  await checkPorts(addresses, PORTS_WAIT_MS, () => adviceOnPorts(addresses, basePort, env));
+  await checkOpenToFetch(nodesOf(file).map(({ http }) => http));
 }
 
 /** Deletes databases of an earlier demo whose folder was deleted. Their password was in that folder. */
-async function deleteOrphanedDatabases({ regions }: ClusterFile, folder: string): Promise<void> {
-  const nodes = regions.map(({ name }) => nodeNameOf(name)).filter((node) => !hasFiles(node, folder));
-  await Promise.all(nodes.map((node) => deleteOrphanedDatabase(node, folder)));
+async function deleteOrphanedDatabases(file: ClusterFile, folder: string): Promise<void> {
+  const nodes = nodesOf(file).filter(({ name }) => !hasFiles(name, folder));
+  await Promise.all(nodes.map(({ name }) => deleteOrphanedDatabase(name, folder)));
 }
 
-function databasesOf(
+async function runCluster(
   file: ClusterFile,
-  folder: string,
-  basePort: number,
-  dependencies: Dependencies,
-): readonly RegionDatabase[] {
-  const { out } = styles(dependencies);
-  return file.regions.map(({ name }, at) => {
-    const node = nodeNameOf(name);
-    const say = (text: string) => dependencies.stdout.write(`${out('yellow', `${node} PostgreSQL`)} ${text}\n`);
-    return new RegionDatabase({
-      node,
-      folder,
-      port: databasePort(basePort, at),
-      onDeath: (how) => say(`ended (${how}), restarting in ${RESTART_MS / 1_000} s`),
-      onRestart: (pid) => say(`restarted as process ${pid}`),
-    });
-  });
-}
-
-async function startDatabases(databases: readonly RegionDatabase[], { stdout }: Dependencies): Promise<void> {
-  if (databases.length === 0) return;
-  stdout.write(`starting ${databases.length} PostgreSQL servers\n`);
-  // Wait for all of them, even if one fails: a server that is stopped while it creates its data would still start
-  // afterwards.
-  const outcomes = await Promise.allSettled(databases.map((database) => database.start()));
-  const failed = outcomes.find((outcome) => outcome.status === 'rejected');
-  if (failed) throw new CommandFailure(EXIT.failed, (failed.reason as Error).message);
-}
-
-async function runRegions(
-  file: ClusterFile,
-  folder: string,
-  protection: Protection,
-  flags: RegionFlags,
+  settings: DemoSettings,
+  options: RunOptions,
   dependencies: Dependencies,
 ): Promise<void> {
+  const { dataDir, basePort } = settings;
+  const nodes = nodesOf(file);
+  const redis = await redisAddresses(options.redisListen, basePort, nodes.length);
+  const protection = settings.isSecure
+    ? await protect(
+        dataDir,
+        nodes.map(({ name }) => name),
+      )
+    : UNPROTECTED;
+  const processes = new DemoProcesses(settings, protection, options, dependencies);
   const stopping = new AbortController();
-  const nodes = file.regions
-    .flatMap((region) => region.nodes)
-    .sort((one, other) => portOf(one.http) - portOf(other.http));
-  const regions = nodes.map(({ name }, at) =>
-    regionProcess(name, at, file.path, folder, protection, flags, dependencies),
-  );
-  const release = onStopSignals(
-    dependencies.signals,
-    () => stopping.abort(),
-    () => {
-      for (const region of regions) region.kill();
-    },
-  );
-  onParentGone(dependencies.signals, () => stopping.abort());
-  const stopped = new Promise<void>((resolveStop) => stopping.signal.addEventListener('abort', () => resolveStop()));
+  const { signal } = stopping;
+  const stopped = new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
+  const running: RunningDemo = { file, settings, protection, processes, redisListen: options.redisListen, signal };
+  let release = (): void => {};
   try {
-    for (const region of regions) region.start();
-    const clients = nodes.map(({ http }) => protection.clientOf(http));
-    await Promise.all(
-      clients.map((client, at) => waitUntilReady(client, regions[at] as RegionProcess, stopping.signal)),
+    await processes.startDatabases(nodes);
+    if (options.cacheProgram !== undefined) await processes.startCache(options.cacheProgram);
+    release = onStopSignals(
+      dependencies.signals,
+      () => stopping.abort(),
+      () => processes.kill(),
     );
-    await Promise.all(clients.map((client) => waitUntilHealthy(client, stopping.signal)));
-    if (!stopping.signal.aborted) welcome(file, regions, protection, flags, dependencies);
+    onParentGone(dependencies.signals, () => stopping.abort());
+    for (const [at, node] of nodes.entries()) processes.startNode(node, file, redis[at]);
+    await processes.waitUntilReady(
+      nodes.filter(({ joined }) => joined === 1),
+      signal,
+    );
+    await joinLateNodes(running, (text) => dependencies.stdout.write(`${text}\n`));
+    await Promise.all(nodes.map(({ http }) => waitUntilHealthy(protection.clientOf(http), signal)));
+    const control = await serveControl(settings, async (region) => {
+      const added = await growDemo(running, region);
+      dependencies.stdout.write(`${added.node} has joined at ${added.url}\n`);
+      return added;
+    });
+    if (!signal.aborted) welcome(running, redis, options, dependencies);
     await stopped;
     dependencies.stdout.write('stopping\n');
+    await control.close();
   } finally {
     stopping.abort();
-    await Promise.all(regions.map((region) => region.stop()));
+    await processes.stop();
     release();
   }
 }
 
 function welcome(
-  file: ClusterFile,
-  regions: readonly RegionProcess[],
-  protection: Protection,
-  flags: RegionFlags,
+  { file, protection, processes }: RunningDemo,
+  redis: readonly string[],
+  { wan, console, hasOwnDataDir }: RunOptions,
   dependencies: Dependencies,
 ): void {
   const { out } = styles(dependencies);
   const { stdout } = dependencies;
-  const offers = { hasWan: flags.wan, hasConsole: flags.console === 'on', redis: flags.redis };
+  const nodes = nodesOf(file);
+  const ofRegions = file.regions.flatMap(
+    ({ nodes: [first] }) => redis[nodes.findIndex(({ name }) => name === first?.name)] ?? [],
+  );
+  const offers = { hasWan: wan, hasConsole: console === 'on', redis: ofRegions, hasOwnDataDir };
   stdout.write(`${welcomeLines(file, protection, offers, dependencies, out).join('\n')}\n`);
   // Many nodes would not fit on a line. Each has its process id in a file of the data folder.
-  const processes =
-    regions.length > file.regions.length
+  const ids =
+    nodes.length > file.regions.length
       ? 'are in the .pid files of the data folder'
-      : regions.map(({ node, pid }) => `${node} ${pid}`).join(', ');
-  stdout.write(`${out('dim', `processes ${processes}`)}
-${out('dim', 'Press Ctrl-C to stop.')}
-`);
+      : nodes.map(({ name }) => `${name} ${processes.pidOf(name)}`).join(', ');
+  stdout.write(`${out('dim', `processes ${ids}`)}\n${out('dim', 'Press Ctrl-C to stop.')}\n`);
   stdout.write('ready\n');
 }
 
-function regionProcess(
-  node: string,
-  at: number,
-  clusterPath: string,
-  folder: string,
-  protection: Protection,
-  flags: RegionFlags,
-  dependencies: Dependencies,
-): RegionProcess {
-  const { out, err } = styles(dependencies);
-  const say = (text: string) => dependencies.stdout.write(`${out('yellow', node)} ${text}\n`);
-  return new RegionProcess({
-    node,
-    folder,
-    command: [
-      ...dependencies.self,
-      'serve',
-      '--cluster',
-      clusterPath,
-      '--node',
-      node,
-      ...(flags.wan ? ['--wan-lab'] : []),
-      '--redis-listen',
-      flags.redis[at] ?? 'off',
-      '--console',
-      flags.console,
-      '--allowed-hosts',
-      flags.allowedHosts.join(','),
-      '--cors-origins',
-      flags.corsOrigins.join(','),
-      ...protection.flagsOf(node),
-    ],
-    env: childEnvironment(dependencies.env),
-    onLine: (line) => {
-      const shown = shownLogLine(node, line, flags.verbose ?? false, err);
-      if (shown !== undefined) dependencies.stderr.write(`${shown}\n`);
-    },
-    onDeath: (how) => say(`ended (${how}), restarting in ${RESTART_MS / 1_000} s`),
-    onRestart: (pid) => say(`restarted as process ${pid}`),
-  });
-}
-
-/** The flags of the child process set these, so its environment must not. */
-const DECIDED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(variableOf);
-
-/** The demo reads the log lines of its nodes, so they must be JSON. */
-function childEnvironment(env: Dependencies['env']): Record<string, string | undefined> {
-  const kept = Object.entries(env).filter(([variable]) => !DECIDED_BY_FLAGS.includes(variable));
-  return { ...Object.fromEntries(kept), [variableOf('logFormat')]: 'json' };
-}
-
-function portOf(address: string): number {
-  return Number(address.slice(address.lastIndexOf(':') + 1));
+function isCacheWanted(cache: string | undefined, engine: Engine): boolean {
+  if (cache === undefined || cache === 'off') return false;
+  if (cache !== 'redis') throw new SettingError('--cache', `expected redis or off, found '${cache}'`);
+  if (engine !== 'postgres')
+    throw new SettingError(
+      '--cache',
+      'only PostgreSQL has a cache; add --engine postgres, or ENGINE=postgres to make run',
+    );
+  return true;
 }
 
 function nodeCountOf(text = '1'): number {
@@ -276,8 +215,8 @@ function nodeCountOf(text = '1'): number {
   return Number(text);
 }
 
-function engineOf(engine: string): Engine {
-  if (engine === 'leveldb' || engine === 'postgres') return engine;
+function engineOf(engine: string | undefined): Engine | undefined {
+  if (engine === undefined || engine === 'leveldb' || engine === 'postgres') return engine;
   // Earlier releases had another embedded engine, and scripts may still name it.
   if (engine === 'lmdb') return 'leveldb';
   throw new SettingError('--engine', `expected leveldb or postgres, found '${engine}'`);

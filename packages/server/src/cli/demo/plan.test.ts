@@ -4,11 +4,14 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
 import { lockFile } from '../../adapters/system/file-lock.ts';
+import { linkRttMs } from '../../config/cluster-file.ts';
 import { runCommand } from '../command-line.testing.ts';
 import { clusterFileOf, folderWith, listening, PLAIN } from '../fixtures.testing.ts';
-import { addressesOf, type DemoSettings, placeOf, prepareDemo, resetDemo } from './plan.ts';
+import { nodesOf } from './nodes.ts';
+import { addressesOf, fixPorts, placeOf, prepareDemo, resetDemo } from './plan.ts';
 import { protect, UNPROTECTED } from './protection.ts';
 import { hasPassword } from './region-database.ts';
+import type { DemoSettings } from './settings.ts';
 import { welcomeLines } from './welcome.ts';
 
 let dataDir: string;
@@ -48,7 +51,7 @@ describe('the folder of a demo', () => {
     afterDemo({ engine: 'postgres', isSecure: true });
     const before = secrets.map(read);
     const grown = settings({ engine: 'postgres', isSecure: true, places: [...places, placeOf('sa-east')] });
-    expect(addressesOf(prepareDemo(grown), grown).slice(6)).toEqual(['127.0.0.1:9003']);
+    expect(addressesOf(nodesOf(prepareDemo(grown)), grown).slice(6)).toEqual(['127.0.0.1:9003']);
     expect([hasPassword(dataDir), secrets.map(read)]).toEqual([true, before]);
     for (const name of secrets) expect(statSync(join(dataDir, name)).mode & 0o777).toBe(0o600);
   });
@@ -60,10 +63,52 @@ describe('the folder of a demo', () => {
 
   it('loses all files of the demo in a reset, and no others', () => {
     afterDemo({ engine: 'postgres', isSecure: true });
-    for (const name of ['notes.txt', 'us-east-1-copy']) writeFileSync(join(dataDir, name), 'mine');
+    for (const name of ['notes.txt', 'us-east-1-copy', 'us-east-1.notes', 'tls/mine.pem'])
+      writeFileSync(join(dataDir, name), 'mine');
     resetDemo(dataDir);
     resetDemo(dataDir);
-    expect(readdirSync(dataDir)).toEqual(['notes.txt', 'us-east-1-copy']);
+    expect(readdirSync(dataDir, { recursive: true }).sort()).toEqual([
+      '.gitignore',
+      'notes.txt',
+      'tls',
+      'tls/mine.pem',
+      'us-east-1-copy',
+      'us-east-1.notes',
+    ]);
+  });
+
+  it('keeps the ports of its nodes when a region is added before them', () => {
+    afterDemo({ nodesPerRegion: 2 });
+    const file = prepareDemo(settings({ nodesPerRegion: 2, places: [placeOf('sa-east'), ...places] }));
+    expect(nodesOf(file).map(({ name, http, joined }) => `${name} ${http.slice(-4)} ${joined}`)).toEqual([
+      'us-east-1 7001 1',
+      'eu-west-1 7002 1',
+      'us-east-2 7003 1',
+      'eu-west-2 7004 1',
+      'sa-east-1 7005 2',
+      'sa-east-2 7006 2',
+    ]);
+  });
+
+  it('keeps the sections, comments and round-trip times of its user', () => {
+    afterDemo();
+    const added = '# Mine.\nlimits:\n  perAddress: { perSecond: 5 }\nalerts:\n  webhook: http://127.0.0.1:1/hook\n';
+    writeFileSync(join(dataDir, 'cluster.yaml'), read('cluster.yaml').replace(/(\|\S+:) \d+/, '$1 7') + added);
+    for (const isSecure of [true, false]) {
+      const file = prepareDemo(settings({ isSecure, places: [...places, placeOf('sa-east')] }));
+      expect(read('cluster.yaml')).toContain(added);
+      expect(read('cluster.yaml').match(/Written by/g)).toHaveLength(1);
+      expect([linkRttMs(file, 'us-east', 'eu-west'), file.access !== undefined]).toEqual([7, isSecure]);
+    }
+  });
+
+  it('keeps access settings of its user, which need --secure', () => {
+    afterDemo({ isSecure: true });
+    writeFileSync(join(dataDir, 'cluster.yaml'), `${read('cluster.yaml')}  anonymous: [ reader ]\n`);
+    const before = read('cluster.yaml');
+    expect(() => prepareDemo(settings())).toThrow('add --secure');
+    prepareDemo(settings({ isSecure: true }));
+    expect(read('cluster.yaml')).toBe(before);
   });
 });
 
@@ -91,8 +136,16 @@ describe('meridian demo leaves the data alone', () => {
     ['--engine postgres', 'holds data of the engine leveldb'],
     ['--nodes-per-region 6', 'holds data for --nodes-per-region 1'],
     ['--reset --nodes-per-region 7', 'from 1 to 6'],
+    ['--reset --cache redis', 'only PostgreSQL has a cache'],
+    ['--reset --cache memcached', 'expected redis or off'],
+    ['--reset --engine postgres --cache redis', 'apt install redis-server'],
     ['--reset --regions us-est', "did you mean 'us-east'"],
   ])('and refuses %s', (flags, why) => expectRefusal(flags, why));
+
+  it('and refuses other ports after it has changed its layout', async () => {
+    fixPorts(dataDir);
+    await expectRefusal('--regions us-east,eu-west', 'use --base-port 7001');
+  });
 
   it('of another cluster, despite --reset', async () => {
     writeFileSync(join(dataDir, 'cluster.yaml'), clusterFileOf('a.example:1'));

@@ -1,73 +1,134 @@
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hint } from '@meridian/core/base/nearest';
-import { stringify } from 'yaml';
-import { type ClusterFile, parseClusterFile } from '../../config/cluster-file.ts';
+import { orUndefined } from '@meridian/core/base/or-undefined';
+import { type ClusterFile, type ClusterNode, parseClusterFile } from '../../config/cluster-file.ts';
 import { makeSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
-import { linkName, measuredRttMs, type WanPlace, wanPlace, wanPlaces } from '../../config/wan-places.ts';
-
-import { SUPERUSER } from '../postgres/postgres-server.ts';
-import { makeTokens, TLS_FOLDER, TOKEN_FILES } from './protection.ts';
+import { type WanPlace, wanPlace, wanPlaces } from '../../config/wan-places.ts';
+import { CACHE_FILES } from './cache-server.ts';
+import { CLUSTER, clusterText, HEADING_START, SECRET_FILE } from './cluster-text.ts';
+import { CONTROL_FILE } from './control.ts';
+import { basePortOf, firstNodesOf, nodesOf, plannedNodes } from './nodes.ts';
+import { filesOfNode, foreignFile, OwnFiles } from './own-files.ts';
+import { certificateFiles, makeTokens, TOKEN_FILES } from './protection.ts';
 import { PASSWORD_FILE, passwordFileIn } from './region-database.ts';
+import type { DemoSettings, Engine } from './settings.ts';
 
-const CLUSTER = 'demo';
 const CLUSTER_FILE = 'cluster.yaml';
-const SECRET_FILE = 'cluster.secret';
-/** The peer port of a node is its HTTP port plus this. */
-export const PEER_PORT_OFFSET = 1_000;
-/** The port of its database is its HTTP port plus this. */
-const DATABASE_PORT_OFFSET = 2_000;
-const ZONES = ['a', 'b', 'c'];
-const LOOPBACK = '127.0.0.1';
-
-export interface DemoSettings {
-  readonly places: readonly WanPlace[];
-  readonly basePort: number;
-  /** With PostgreSQL, they share the region's database. */
-  readonly nodesPerRegion: number;
-  /** An absolute path to an existing folder. */
-  readonly dataDir: string;
-  readonly engine: Engine;
-  /** Whether its nodes use TLS and access control. */
-  readonly isSecure: boolean;
-}
-
-export type Engine = 'leveldb' | 'postgres';
+const PARTIAL_FILE = `${CLUSTER_FILE}.partial`;
+/** Exists once the demo has changed its layout online. The nodes then take their peers' addresses from the agreed layout. */
+const FIXED_PORTS_FILE = 'demo.fixed-ports';
 
 /**
  * Writes the cluster file of the demo, and its secret at the first start. A later start may add regions and change
  * ports. It may not remove regions, because data that only they hold would be missing.
- * @throws SettingError if the folder has data of regions that are not in `settings`
+ * @throws SettingError, having written nothing, if the settings do not fit the data, or a user's file is in the way
  */
 export function prepareDemo(settings: DemoSettings): ClusterFile {
-  const path = join(settings.dataDir, CLUSTER_FILE);
-  checkOldRegions(path, settings);
-  const secretPath = join(settings.dataDir, SECRET_FILE);
-  if (!existsSync(secretPath)) makeSecret(secretPath);
-  if (settings.isSecure) makeTokens(settings.dataDir);
-  const text = clusterText(settings);
-  const file = parseClusterFile(path, text);
-  writeFileSync(`${path}.partial`, text);
-  renameSync(`${path}.partial`, path);
+  const { dataDir } = settings;
+  const old = readDemoFile(dataDir);
+  const regions = old ? regionsWithData(old.file, dataDir) : [];
+  checkOldRegions(regions, settings);
+  const text = clusterText(plannedNodes(regions, settings), settings, old?.text);
+  const { file, write } = claimCluster(text, settings);
+  write();
   return file;
 }
 
-/**
- * Deletes the files of earlier demos in a folder, and no others.
- * @throws SettingError if the cluster file there does not belong to a demo
- */
-export function resetDemo(dataDir: string): void {
+/** Checks a cluster file, and claims the files that its nodes need. `write` installs the file and its secrets. */
+export function claimCluster(text: string, { dataDir, engine, hasCache, isSecure }: DemoSettings) {
   const path = join(dataDir, CLUSTER_FILE);
-  if (!existsSync(path)) return;
-  const { cluster, regions } = parseClusterFile(path, readFileSync(path, 'utf8'));
-  if (cluster !== CLUSTER)
-    throw new SettingError('--reset', `${path} does not belong to a demo, so nothing was deleted`);
-  const nodes = regions.flatMap((region) => region.nodes.map(({ name }) => name));
-  const entries = readdirSync(dataDir).filter((entry) => nodes.some((node) => belongsTo(node, entry)));
-  // The cluster file is deleted last, so that an interrupted reset can be repeated.
-  for (const entry of [...entries, TLS_FOLDER, ...Object.values(TOKEN_FILES), PASSWORD_FILE, SECRET_FILE, CLUSTER_FILE])
-    rmSync(join(dataDir, entry), { recursive: true, force: true });
+  const file = parseClusterFile(path, text);
+  const nodes = nodesOf(file).map(({ name }) => name);
+  const secrets = [
+    SECRET_FILE,
+    ...(isSecure ? Object.values(TOKEN_FILES) : []),
+    ...(engine === 'postgres' ? [PASSWORD_FILE] : []),
+  ];
+  ownFilesIn(dataDir).claim([
+    ...[CLUSTER_FILE, PARTIAL_FILE, CONTROL_FILE, FIXED_PORTS_FILE],
+    // A secret that the user has put there is only read, and stays the user's.
+    ...secrets.filter((name) => !existsSync(join(dataDir, name))),
+    ...nodes.flatMap(filesOfNode),
+    ...(isSecure ? certificateFiles(nodes) : []),
+    ...(hasCache ? CACHE_FILES : []),
+  ]);
+  const write = (): void => {
+    if (!existsSync(join(dataDir, SECRET_FILE))) makeSecret(join(dataDir, SECRET_FILE));
+    if (isSecure) makeTokens(dataDir);
+    if (engine === 'postgres') passwordFileIn(dataDir);
+    // A user's section may hold a secret, such as the URL of a webhook.
+    writeFileSync(join(dataDir, PARTIAL_FILE), text, { mode: 0o600 });
+    renameSync(join(dataDir, PARTIAL_FILE), path);
+  };
+  return { file, write };
+}
+
+/** Deletes the files of earlier demos in a folder, and no others. @throws SettingError if it has another cluster's file */
+export function resetDemo(dataDir: string): void {
+  ownFilesIn(dataDir).deleteAll(CLUSTER_FILE);
+}
+
+/** @throws SettingError if the directory has a cluster file that no demo wrote */
+export function checkIsForDemo(dataDir: string): void {
+  demoTextIn(dataDir);
+}
+
+/** @throws SettingError if the cluster file is invalid, or not a demo's */
+export function readDemoFile(dataDir: string): { text: string; file: ClusterFile } | undefined {
+  const text = demoTextIn(dataDir);
+  return text === undefined ? undefined : { text, file: parseClusterFile(join(dataDir, CLUSTER_FILE), text) };
+}
+
+/** The name alone proves nothing, because `meridian init demo` gives it too. */
+function demoTextIn(dataDir: string): string | undefined {
+  const path = join(dataDir, CLUSTER_FILE);
+  if (!existsSync(path)) return undefined;
+  const text = readFileSync(path, 'utf8');
+  const cluster = orUndefined(() => parseClusterFile(path, text).cluster) ?? CLUSTER;
+  if (cluster !== CLUSTER || !text.includes(HEADING_START)) throw foreignFile(path);
+  return text;
+}
+
+/** Demos up to release 0.9.0 listed nothing, so their files are inferred from the cluster file. */
+function ownFilesIn(dataDir: string): OwnFiles {
+  checkIsForDemo(dataDir);
+  // An invalid cluster file must not prevent a reset.
+  const isListed = OwnFiles.isListed(dataDir);
+  const file = (isListed ? orUndefined(() => readDemoFile(dataDir)) : readDemoFile(dataDir))?.file;
+  if (!file) return new OwnFiles(dataDir);
+  const nodes = nodesOf(file).map(({ name }) => name);
+  const inferred = [CLUSTER_FILE, PARTIAL_FILE, ...nodes.flatMap(filesOfNode)];
+  if (isListed) return new OwnFiles(dataDir, inferred);
+  const wasSecure = certificateFiles(nodes.slice(0, 1)).every((name) => existsSync(join(dataDir, name)));
+  return new OwnFiles(dataDir, [
+    ...inferred,
+    SECRET_FILE,
+    ...(engineOfNodes(nodesOf(file)) === 'postgres' ? [PASSWORD_FILE] : []),
+    ...(wasSecure ? [...certificateFiles(nodes), ...Object.values(TOKEN_FILES)] : []),
+  ]);
+}
+
+/** The engine of the demo's data in a directory. `undefined` if it has none, or no valid cluster file of a demo. */
+export function engineIn(dataDir: string): Engine | undefined {
+  const file = orUndefined(() => readDemoFile(dataDir))?.file;
+  const regions = file ? regionsWithData(file, dataDir) : [];
+  return regions.length === 0 ? undefined : engineOfNodes(nodesOf({ regions }));
+}
+
+function engineOfNodes(nodes: readonly ClusterNode[]): Engine {
+  return nodes.some(({ store }) => store.includes('://')) ? 'postgres' : 'leveldb';
+}
+
+/** The file is written before the regions start, and their start may have failed. */
+function regionsWithData({ regions }: ClusterFile, dataDir: string): ClusterFile['regions'] {
+  return regions.filter(({ nodes }) => nodes.some(({ name }) => hasFiles(name, dataDir)));
+}
+
+/** Call this before an online layout change. */
+export function fixPorts(dataDir: string): void {
+  writeFileSync(join(dataDir, FIXED_PORTS_FILE), '');
 }
 
 /** @throws SettingError for an unknown region */
@@ -81,25 +142,27 @@ export function placeOf(region: string): WanPlace {
   );
 }
 
-function checkOldRegions(path: string, { places, dataDir, engine, nodesPerRegion }: DemoSettings): void {
-  if (!existsSync(path)) return;
-  const oldFile = parseClusterFile(path, readFileSync(path, 'utf8'));
-  // Ignore regions without data: the file is written before the regions start, and their start may have failed.
-  const oldRegions = oldFile.regions.filter(({ nodes }) => nodes.some(({ name }) => hasFiles(name, dataDir)));
-  if (oldRegions.length === 0) return;
-  const oldEngine = oldRegions.some(({ nodes }) => nodes.some(({ store }) => store.includes('://')))
-    ? 'postgres'
-    : 'leveldb';
+function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSettings): void {
+  const { places, dataDir, engine, nodesPerRegion, basePort } = settings;
+  const [first] = oldRegions;
+  if (!first) return;
+  const oldEngine = engineOfNodes(nodesOf({ regions: oldRegions }));
   if (oldEngine !== engine)
     throw new SettingError(
       dataDir,
       `holds data of the engine ${oldEngine}; use --engine ${oldEngine}, or another --data-dir`,
     );
-  const oldCount = oldRegions[0]?.nodes.length;
+  const oldCount = firstNodesOf(first).length;
   if (oldCount !== nodesPerRegion)
     throw new SettingError(
       dataDir,
       `holds data for --nodes-per-region ${oldCount}; use that or another --data-dir, or delete the data with --reset`,
+    );
+  const oldPort = basePortOf({ regions: oldRegions });
+  if (oldPort !== basePort && existsSync(join(dataDir, FIXED_PORTS_FILE)))
+    throw new SettingError(
+      dataDir,
+      `has a changed layout, which fixes its ports; use --base-port ${oldPort}, or delete the data with --reset`,
     );
   const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);
@@ -121,67 +184,16 @@ function belongsTo(node: string, entry: string): boolean {
   return entry === node || entry.startsWith(`${node}.`);
 }
 
-/** The cluster file: the nodes of each region, and the round-trip times between regions. The first nodes of all regions get the first ports. */
-function clusterText({ places, basePort, dataDir, engine, isSecure, nodesPerRegion }: DemoSettings): string {
-  const regions = places.map(({ name, latitude, longitude }, at) => ({
-    name,
-    latitude,
-    longitude,
-    nodes: Array.from({ length: nodesPerRegion }, (_none, place) => {
-      const [node, port] = [nodeNameOf(name, place), basePort + place * places.length + at];
-      return {
-        name: node,
-        http: `${LOOPBACK}:${port}`,
-        peer: `${LOOPBACK}:${port + PEER_PORT_OFFSET}`,
-        store: engine === 'leveldb' ? `./${node}` : databaseUrl(dataDir, databasePort(basePort, at)),
-        ...(engine === 'leveldb' && nodesPerRegion > 1 ? { zone: ZONES[place % ZONES.length] } : {}),
-      };
-    }),
-  }));
-  const rtt = Object.fromEntries(
-    places.flatMap((one, at) =>
-      places.slice(at + 1).map(({ name: other }) => [linkName(one.name, other), measuredRttMs(one.name, other) ?? 0]),
-    ),
-  );
-  const head = '# Written by `meridian demo` at each start. Round-trip times are in milliseconds, from measurements.\n';
-  const tokens = Object.entries(TOKEN_FILES).map(([role, file]) => ({
-    name: role,
-    tokenFile: `./${file}`,
-    roles: [role],
-  }));
-  const document = {
-    cluster: CLUSTER,
-    secretFile: `./${SECRET_FILE}`,
-    regions,
-    wan: { rtt },
-    ...(isSecure ? { access: { tokens } } : {}),
-  };
-  return head + stringify(document, { lineWidth: 0 });
-}
-
 /**
  * The addresses that must be free: those of the nodes, and those of new databases. The server of an existing database
  * may still run after its demo was killed; `PostgresServer` stops it before it starts a new one.
  */
-export function addressesOf({ regions }: ClusterFile, settings: DemoSettings): readonly string[] {
-  const { basePort, dataDir, engine } = settings;
-  const nodes = regions.flatMap((region) => region.nodes.flatMap(({ http, peer }) => [http, peer]));
-  if (engine !== 'postgres') return nodes;
-  const databases = regions.flatMap(({ name }, at) =>
-    hasFiles(nodeNameOf(name), dataDir) ? [] : [`${LOOPBACK}:${databasePort(basePort, at)}`],
-  );
-  return [...nodes, ...databases];
+export function addressesOf(nodes: readonly ClusterNode[], { dataDir }: DemoSettings): readonly string[] {
+  const databases = nodes.filter((node) => hasOwnDatabase(node) && !hasFiles(node.name, dataDir));
+  return [...nodes.flatMap(({ http, peer }) => [http, peer]), ...databases.map(({ store }) => new URL(store).host)];
 }
 
-/** `at` is the index of the region in the list of regions. */
-export function databasePort(basePort: number, at: number): number {
-  return basePort + DATABASE_PORT_OFFSET + at;
-}
-
-function databaseUrl(dataDir: string, port: number): string {
-  return `postgres://${SUPERUSER}@${LOOPBACK}:${port}/postgres?password_file=${encodeURIComponent(passwordFileIn(dataDir))}`;
-}
-
-export function nodeNameOf(region: string, place = 0): string {
-  return `${region}-${place + 1}`;
+/** Whether this is the first node of a PostgreSQL store. The database's files have its name. */
+export function hasOwnDatabase({ name, store, storeName }: ClusterNode): boolean {
+  return store.includes('://') && name === storeName;
 }

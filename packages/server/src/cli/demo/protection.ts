@@ -4,7 +4,7 @@ import { MeridianClient } from '@meridian/client/client';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { newToken, readTokenFile } from '../../config/token-file.ts';
 
-export const TLS_FOLDER = 'tls';
+const TLS_FOLDER = 'tls';
 /** The tokens of a demo with access control: one for each of these roles, in files of the demo's folder. */
 export const TOKEN_FILES = { admin: 'admin.token', reader: 'reader.token' } as const;
 
@@ -29,12 +29,15 @@ export interface Protection {
   readonly clientOf: (http: string) => MeridianClient;
   /** Flags of `meridian serve`. */
   readonly flagsOf: (node: string) => readonly string[];
+  /** Makes what a further node needs. */
+  readonly add: (node: string) => Promise<void>;
 }
 
 export const UNPROTECTED: Protection = {
   urlOf: (http) => `http://${http}`,
   clientOf: (http) => new MeridianClient({ endpoint: `http://${http}`, session: false }),
   flagsOf: () => [],
+  add: async () => {},
 };
 
 /** Makes certificates for the nodes of a demo. Its tokens must exist. */
@@ -50,6 +53,7 @@ export async function protect(folder: string, nodes: readonly string[]): Promise
   const options = { session: false, ca: readFileSync(files.ca, 'utf8'), token: credentials.admin.token };
   return {
     credentials,
+    add: (node) => files.add(node),
     urlOf: (http) => `https://${http}`,
     clientOf: (http) => new MeridianClient({ endpoint: `https://${http}`, ...options }),
     flagsOf: (node) => [
@@ -59,6 +63,11 @@ export async function protect(folder: string, nodes: readonly string[]): Promise
       ...['--peer-tls', 'require'],
     ],
   };
+}
+
+/** The files that `protect` writes, relative to the demo's folder. */
+export function certificateFiles(nodes: readonly string[]): readonly string[] {
+  return ['ca.pem', ...nodes.flatMap((node) => [`${node}.pem`, `${node}.key`])].map((name) => `${TLS_FOLDER}/${name}`);
 }
 
 function readToken(file: string): TokenInFile {

@@ -7,23 +7,24 @@ const PORT_MAX = 65_535;
 
 /**
  * Where the regions take clients of Redis, in their order. `given` is the setting: the address of the first one, or `off`. Without it, a port
- * that is taken is replaced by a free one, because the user may have no need for it.
+ * that is taken is replaced by a free one, because the user may have no need for it. `from` nodes have their addresses already.
  */
 export async function redisAddresses(
   given: string | undefined,
   basePort: number,
   regions: number,
+  from = 0,
 ): Promise<readonly string[]> {
   if (given === 'off') return [];
-  const places = Array.from({ length: regions }, (_none, at) => at);
+  const places = Array.from({ length: regions }, (_none, at) => from + at);
   if (given === undefined) {
     const portOf = async (at: number) => (await freePort(basePort + REDIS_PORT_OFFSET + at)) ?? freePort(0);
     return Promise.all(places.map(async (at) => `127.0.0.1:${await portOf(at)}`));
   }
   const colon = given.lastIndexOf(':');
   const first = Number(given.slice(colon + 1));
-  if (first + regions - 1 > PORT_MAX)
-    throw new SettingError('--redis-listen', `the demo needs ${regions} ports from there on`);
+  if (first + from + regions - 1 > PORT_MAX)
+    throw new SettingError('--redis-listen', `the demo needs ${from + regions} ports from there on`);
   const addresses = places.map((at) => `${given.slice(0, colon)}:${first + at}`);
   await checkPorts(addresses, 0, () => 'Choose other ports with --redis-listen.');
   return addresses;

@@ -69,7 +69,8 @@ export class RegionProcess {
   start(): void {
     const [executable = '', ...args] = this.#options.command;
     const child = spawn(executable, args, {
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+      // The cache server knows no IPC channel, and stops when its standard input closes.
+      stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
       env: { ...this.#options.env },
       detached: true,
     });

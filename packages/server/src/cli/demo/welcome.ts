@@ -1,4 +1,4 @@
-import { relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { durationText } from '@meridian/client/reports/figures';
 import { type ClusterFile, linkRttMs } from '../../config/cluster-file.ts';
 import { wanPlace } from '../../config/wan-places.ts';
@@ -6,30 +6,38 @@ import type { Dependencies } from '../dependencies.ts';
 import { shellWord } from '../output/printable.ts';
 import type { Style } from '../output/style.ts';
 import { table } from '../output/table.ts';
+import { SUPERUSER } from '../postgres/postgres-server.ts';
+import { nodesOf } from './nodes.ts';
 import type { Credentials, Protection } from './protection.ts';
+import { PASSWORD_FILE } from './region-database.ts';
 
 interface Offers {
   readonly hasWan: boolean;
   readonly hasConsole: boolean;
   /** Where each region takes clients of Redis. */
   readonly redis: readonly string[];
+  /** Whether `add-node` needs `--data-dir` to find this demo. */
+  readonly hasOwnDataDir?: boolean;
 }
 
 /** What the demo prints when its regions are ready: their URLs, and commands to try. */
 export function welcomeLines(
   file: ClusterFile,
   protection: Protection,
-  { hasWan, hasConsole, redis }: Offers,
+  { hasWan, hasConsole, redis, hasOwnDataDir }: Offers,
   { self, folder }: Pick<Dependencies, 'self' | 'folder'>,
   style: Style,
 ): string[] {
-  // The command that started this process shows whether Meridian is installed as a package.
-  const command = self.some((part) => part.includes('node_modules/meridian/')) ? 'npx meridian' : 'bin/meridian';
+  const command = commandOf(self);
   const { credentials } = protection;
   const steps = credentials
     ? secureSteps(file, protection, credentials, command, folder)
     : openSteps(file, hasWan, command);
-  const lines = steps.flatMap(([what, line]) => [...(what === '' ? [] : [style('dim', `To ${what}:`)]), line]);
+  const dataDir = hasOwnDataDir ? ` --data-dir ${pathFrom(folder, dirname(file.path))}` : '';
+  const lines = suggestionLines(
+    [...steps, ['add a node', `${command} demo add-node${dataDir}`], ...databaseSteps(file, folder)],
+    style,
+  );
   const tokens = credentials
     ? ['', `administrator's token  ${credentials.admin.token}`, `reader's token         ${credentials.reader.token}`]
     : [];
@@ -42,6 +50,7 @@ export function welcomeLines(
     ...(redis.length > 0
       ? ['', `Redis clients, in this order: ${style('cyan', redis.slice(0, file.regions.length).join(' '))}`]
       : []),
+    ...cacheLines(file, style),
     ...tokens,
     '',
     ...lines,
@@ -49,9 +58,46 @@ export function welcomeLines(
   ];
 }
 
-function furtherNodeLines({ regions }: ClusterFile): readonly string[] {
-  const [count, last] = [regions[0]?.nodes.length ?? 1, regions.at(-1)?.nodes.at(-1)?.http.split(':').at(-1)];
-  return count === 1 ? [] : ['', `Each region has ${count} nodes. The others have the next ports, up to ${last}.`];
+/** The command that started this process shows whether Meridian is installed as a package. */
+export function commandOf(self: readonly string[]): string {
+  return self.some((part) => part.includes('node_modules/meridian/')) ? 'npx meridian' : 'bin/meridian';
+}
+
+export function suggestionLines(steps: readonly Suggestion[], style: Style): string[] {
+  return steps.flatMap(([what, line]) => [...(what === '' ? [] : [style('dim', `To ${what}:`)]), line]);
+}
+
+/** The shorter of the relative and the absolute path, as a word for the shell. */
+function pathFrom(folder: string, path: string): string {
+  const near = relative(folder, path) || '.';
+  return shellWord(near.length < path.length ? near : path);
+}
+
+function furtherNodeLines(file: ClusterFile): readonly string[] {
+  const { regions } = file;
+  const [count, last] = [regions[0]?.nodes.length ?? 1, nodesOf(file).at(-1)?.http.split(':').at(-1)];
+  if (regions.every(({ nodes }) => nodes.length === count))
+    return count === 1 ? [] : ['', `Each region has ${count} nodes. The others have the next ports, up to ${last}.`];
+  const further = regions.flatMap(({ nodes }) => nodes.slice(1));
+  return [
+    '',
+    `Further nodes: ${further.map(({ name, http }) => `${name} on port ${http.split(':').at(-1)}`).join(', ')}`,
+  ];
+}
+
+function cacheLines(file: ClusterFile, style: Style): readonly string[] {
+  const cache = nodesOf(file)[0]?.cache;
+  return cache === undefined ? [] : [`Redis cache in front of PostgreSQL: ${style('cyan', new URL(cache).host)}`];
+}
+
+function databaseSteps({ regions: [first], path }: ClusterFile, folder: string): readonly Suggestion[] {
+  const store = first?.nodes[0]?.store ?? '';
+  if (!store.includes('://')) return [];
+  const { hostname, port } = new URL(store);
+  const password = `PGPASSWORD=$(cat ${pathFrom(folder, join(dirname(path), PASSWORD_FILE))})`;
+  return [
+    [`open the PostgreSQL of ${first?.name}`, `${password} psql -h ${hostname} -p ${port} -U ${SUPERUSER} postgres`],
+  ];
 }
 
 /** More columns do not fit into 80 characters. */
@@ -78,7 +124,7 @@ function regionLines(file: ClusterFile, { urlOf }: Protection, hasWan: boolean, 
 }
 
 /** What a command does, and the command. Without a text, it belongs to the step before. */
-type Suggestion = readonly [what: string, command: string];
+export type Suggestion = readonly [what: string, command: string];
 
 function openSteps(file: ClusterFile, hasWan: boolean, command: string): readonly Suggestion[] {
   const [first, second] = file.regions;

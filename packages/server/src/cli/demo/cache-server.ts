@@ -1,0 +1,61 @@
+import { accessSync, constants, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
+import { orUndefined } from '@meridian/core/base/or-undefined';
+import type { Dependencies } from '../dependencies.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { passwordFileIn } from './region-database.ts';
+
+/** The name of the cache server in messages, and of its files. */
+export const CACHE = 'cache';
+export const CACHE_FILES = [`${CACHE}.conf`, `${CACHE}.log`, `${CACHE}.pid`];
+export const CACHE_READY = /ready to accept connections/i;
+const PROGRAMS = ['redis-server', 'valkey-server'];
+/** Above the ports of all databases, and below those of a demo whose base port is 100 higher. */
+const CACHE_PORT_OFFSET = 2_099;
+
+/** Becomes the server, which is stopped when its standard input closes. So it never outlives the demo, even a killed one. */
+const GUARDED = 'exec 4<&0; (cat <&4; kill $$) > /dev/null 2>&1 3<&- & exec "$0" "$@" 4<&-';
+
+/** All stores of a demo share one cache server. */
+export function cacheAddress(basePort: number): string {
+  return `127.0.0.1:${basePort + CACHE_PORT_OFFSET}`;
+}
+
+/** @throws CommandFailure that says how to install a server, if the PATH has none */
+export function findCacheProgram({ PATH = '' }: Dependencies['env']): string {
+  const directories = PATH.split(delimiter).filter((directory) => directory !== '');
+  const found = PROGRAMS.flatMap((program) => directories.map((directory) => resolve(directory, program))).find(
+    isProgram,
+  );
+  if (found !== undefined) return found;
+  throw new CommandFailure(
+    EXIT.usage,
+    'The cache needs redis-server or valkey-server on the PATH. Install one with "apt install redis-server", "dnf install valkey" or "brew install valkey".',
+  );
+}
+
+function isProgram(path: string): boolean {
+  const isFile = orUndefined(() => {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  });
+  return isFile ?? false;
+}
+
+/** Writes the server's settings to a file, because all users can read a command line. Returns the command. */
+export function prepareCache(program: string, dataDir: string, basePort: number): readonly string[] {
+  const path = join(dataDir, `${CACHE}.conf`);
+  const settings = {
+    bind: '127.0.0.1',
+    port: String(basePort + CACHE_PORT_OFFSET),
+    requirepass: readFileSync(passwordFileIn(dataDir), 'utf8').trim(),
+    save: '',
+    // Never written. With the default name, the server would load a user's dump from the working directory.
+    dbfilename: 'meridian-demo-cache.rdb',
+    maxmemory: '128mb',
+    'maxmemory-policy': 'allkeys-lru',
+  };
+  const lines = Object.entries(settings).map(([name, value]) => `${name} ${JSON.stringify(value)}\n`);
+  writeFileSync(path, lines.join(''), { mode: 0o600 });
+  return ['/bin/sh', '-c', GUARDED, program, path];
+}

@@ -1,0 +1,95 @@
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { type Document, isMap, isSeq, parseDocument } from 'yaml';
+import type { ClusterDocument } from '../../config/cluster-schema.ts';
+import { SettingError } from '../../config/setting-error.ts';
+import { byLinkName, linkName, measuredRttMs, type WanPlace } from '../../config/wan-places.ts';
+import { SUPERUSER } from '../postgres/postgres-server.ts';
+import { cacheAddress } from './cache-server.ts';
+import { firstNodesOf, type PlannedNode } from './nodes.ts';
+import { TOKEN_FILES } from './protection.ts';
+import { PASSWORD_FILE } from './region-database.ts';
+import type { DemoSettings } from './settings.ts';
+
+export const CLUSTER = 'demo';
+export const SECRET_FILE = 'cluster.secret';
+/** The demos of all releases have begun their cluster files with this. */
+export const HEADING_START = '# Written by `meridian demo`';
+const HEADING = `${HEADING_START}. Each start rewrites \`regions\`, and keeps the sections that you add.\n`;
+/** The peer port of a node is its HTTP port plus this. */
+export const PEER_PORT_OFFSET = 1_000;
+/** The port of a database is the HTTP port of its first node plus this. */
+const DATABASE_PORT_OFFSET = 2_000;
+const ZONES = ['a', 'b', 'c'];
+const LOOPBACK = '127.0.0.1';
+const TOKENS = Object.entries(TOKEN_FILES).map(([role, file]) => ({
+  name: role,
+  tokenFile: `./${file}`,
+  roles: [role],
+}));
+
+/**
+ * The cluster file for these nodes. It keeps what a user has added to the valid file `before`, with its comments.
+ * @throws SettingError if the user's additions need `--secure`
+ */
+export function clusterText(nodes: readonly PlannedNode[], settings: DemoSettings, before?: string): string {
+  const body = before?.split('\n').filter((line) => !line.startsWith(HEADING_START));
+  const document: Document = parseDocument(body?.join('\n') ?? `cluster: ${CLUSTER}\nsecretFile: ./${SECRET_FILE}\n`);
+  const written = document.toJS() as Partial<ClusterDocument>;
+  const order = nodes.map(({ region }) => region);
+  const places = settings.places.toSorted((one, other) => order.indexOf(one.name) - order.indexOf(other.name));
+  const regions = places.map(({ name, latitude, longitude }) => {
+    const own = nodes.filter(({ region }) => region === name);
+    return { name, latitude, longitude, nodes: own.map((node) => nodeEntry(node, own, settings)) };
+  });
+  document.set('regions', regions);
+  document.set('wan', { rtt: roundTrips(places, byLinkName(written.wan?.rtt ?? {})) });
+  setTokens(document, written.access, settings);
+  return HEADING + document.toString({ lineWidth: 0 });
+}
+
+/** With PostgreSQL, the first nodes of a region share a database, and each later one has its own. */
+function nodeEntry(node: PlannedNode, ofRegion: readonly PlannedNode[], settings: DemoSettings) {
+  const { basePort, dataDir, engine, hasCache, nodesPerRegion } = settings;
+  const { name, offset, joined } = node;
+  const first = firstNodesOf({ nodes: ofRegion });
+  const databasePort = basePort + DATABASE_PORT_OFFSET + (first.includes(node) ? (first[0] ?? node) : node).offset;
+  const password = `password_file=${encodeURIComponent(join(dataDir, PASSWORD_FILE))}`;
+  return {
+    name,
+    http: `${LOOPBACK}:${basePort + offset}`,
+    peer: `${LOOPBACK}:${basePort + offset + PEER_PORT_OFFSET}`,
+    store:
+      engine === 'leveldb' ? `./${name}` : `postgres://${SUPERUSER}@${LOOPBACK}:${databasePort}/postgres?${password}`,
+    ...(hasCache ? { cache: `redis://${cacheAddress(basePort)}/0?${password}` } : {}),
+    ...(engine === 'leveldb' && nodesPerRegion > 1 ? { zone: ZONES[ofRegion.indexOf(node) % ZONES.length] } : {}),
+    ...(joined > 1 ? { joined } : {}),
+  };
+}
+
+/** In milliseconds: those that the file had, or else measured ones. */
+function roundTrips(places: readonly WanPlace[], written: ReadonlyMap<string, number>): Record<string, number> {
+  return Object.fromEntries(
+    places.flatMap(({ name: one }, at) =>
+      places.slice(at + 1).map(({ name: other }) => {
+        const link = linkName(one, other);
+        return [link, written.get(link) ?? measuredRttMs(one, other) ?? 0];
+      }),
+    ),
+  );
+}
+
+/** The demo's tokens come and go with `--secure`. The rest of `access` is the user's. */
+function setTokens(document: Document, access: ClusterDocument['access'], { isSecure, dataDir }: DemoSettings): void {
+  const missing = TOKENS.filter((token) => !access?.tokens?.some(({ name }) => name === token.name));
+  if (isSecure) {
+    if (!isMap(document.get('access'))) document.set('access', document.createNode({}));
+    if (!isSeq(document.getIn(['access', 'tokens']))) document.setIn(['access', 'tokens'], document.createNode([]));
+    for (const token of missing) document.addIn(['access', 'tokens'], token);
+  } else if (isDeepStrictEqual(access, { tokens: TOKENS })) document.delete('access');
+  else if (access)
+    throw new SettingError(
+      dataDir,
+      "has your 'access' section in its cluster file; add --secure, or remove the section",
+    );
+}

@@ -1,0 +1,41 @@
+import { resolve } from 'node:path';
+import { readSettings } from '../../config/read-settings.ts';
+import { SETTINGS } from '../../config/settings.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { engineIn } from './plan.ts';
+import type { Engine } from './settings.ts';
+
+const USUAL = SETTINGS.dataDir.fallback;
+/** LevelDB needs its own only if the usual directory has data of PostgreSQL. */
+const OF_ENGINE = { postgres: '.meridian/postgres', leveldb: '.meridian/leveldb' };
+
+interface Flags {
+  readonly dataDir?: string;
+  readonly reset?: boolean;
+}
+
+/** The data directory and the engine of a start. `wanted` is the engine that the user named. */
+export function chooseDataDir(
+  wanted: Engine | undefined,
+  flags: Flags,
+  dependencies: Pick<Dependencies, 'env' | 'folder'>,
+): { dataDir: string; engine: Engine; isGiven: boolean } {
+  const given = givenDataDir(flags, dependencies);
+  const dataDir = given ?? resolve(dependencies.folder, USUAL);
+  const held = engineIn(dataDir);
+  const engine = wanted ?? (flags.reset ? undefined : held) ?? 'leveldb';
+  const fits = wanted === undefined || wanted === (held ?? 'leveldb');
+  if (given !== undefined || fits) return { dataDir, engine, isGiven: given !== undefined };
+  return { dataDir: resolve(dependencies.folder, OF_ENGINE[engine]), engine, isGiven: false };
+}
+
+/** The directories in which a demo may run that was started with the same `--data-dir`, or none. */
+export function possibleDataDirs(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): readonly string[] {
+  const given = givenDataDir(flags, dependencies);
+  return given ? [given] : [USUAL, ...Object.values(OF_ENGINE)].map((path) => resolve(dependencies.folder, path));
+}
+
+function givenDataDir(flags: Flags, dependencies: Pick<Dependencies, 'env' | 'folder'>): string | undefined {
+  const { dataDir } = readSettings(['dataDir'], { flags, env: dependencies.env, folder: dependencies.folder });
+  return flags.dataDir === undefined && dataDir === USUAL ? undefined : resolve(dependencies.folder, dataDir);
+}

@@ -1,0 +1,178 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MeridianClient } from '@meridian/client/client';
+import type { LayoutInfo, WantedLayout } from '@meridian/client/types';
+import { hint } from '@meridian/core/base/nearest';
+import type { ClusterFile, ClusterNode, ClusterRegion } from '../../config/cluster-file.ts';
+import { layoutOf } from '../../config/cluster-layout.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { clusterText } from './cluster-text.ts';
+import type { AddedNode } from './control.ts';
+import { checkOpenToFetch, checkPorts } from './free-ports.ts';
+import { basePortOf, nodesOf, portOf, withFurtherNode } from './nodes.ts';
+import { addressesOf, claimCluster, fixPorts, hasFiles, readDemoFile } from './plan.ts';
+import type { DemoProcesses } from './processes.ts';
+import type { Protection } from './protection.ts';
+import { redisAddresses } from './redis-ports.ts';
+import { deleteOrphanedDatabase } from './region-database.ts';
+import type { DemoSettings } from './settings.ts';
+
+export interface RunningDemo {
+  /** Replaced when a node is added. */
+  file: ClusterFile;
+  readonly settings: DemoSettings;
+  readonly protection: Protection;
+  readonly processes: DemoProcesses;
+  readonly redisListen: string | undefined;
+  /** Aborted when the demo stops. */
+  readonly signal: AbortSignal;
+}
+
+const REGION_NODES_MAX = 6;
+/** A further store of a region joins with 1% of its share, and leaves the rest to a rebalance. From less, one rebalance would not get there. */
+const JOINING_CORRECTION = 0.01;
+/** How long a rejected change is tried again. Stores report the end of the last change a moment after it. */
+const BEGIN_MS_MAX = { atStart: 60_000, whileRunning: 5_000 };
+const CHANGE_MS_MAX = 120_000;
+const POLL_MS = 250;
+
+/**
+ * Adds a node with its own store to a region, by default the first. Resolves when it is in the layout and ready.
+ * @throws CommandFailure. If the layout change could not begin, the demo stays as it was.
+ */
+export async function growDemo(demo: RunningDemo, regionName: string | undefined): Promise<AddedNode> {
+  const { settings, protection, processes, signal } = demo;
+  const { dataDir, basePort } = settings;
+  const before = readDemoFile(dataDir)?.text;
+  const planned = withFurtherNode(demo.file, regionOf(demo.file, regionName));
+  const { file, write } = claimCluster(clusterText(planned, settings, before), settings);
+  const node = nodesOf(file).at(-1) as ClusterNode;
+  await checkPorts(addressesOf([node], settings), 0, () => `The demo needs it for ${node.name}.`);
+  await checkOpenToFetch([node.http]);
+  const [redis] = await redisAddresses(demo.redisListen, basePort, 1, portOf(node.http) - basePortOf(file));
+  try {
+    if (settings.engine === 'postgres' && !hasFiles(node.name, dataDir))
+      await deleteOrphanedDatabase(node.name, dataDir);
+    await Promise.all([protection.add(node.name), processes.startDatabases([node])]);
+    // The file comes first. If the demo is killed now, its next start adds the node, whether or not the change has begun.
+    write();
+    await beginJoining(demo, file, BEGIN_MS_MAX.whileRunning);
+  } catch (error) {
+    if (before !== undefined && !signal.aborted) claimCluster(before, settings).write();
+    await processes.stopDatabase(node.name);
+    throw error;
+  }
+  demo.file = file;
+  processes.startNode(node, file, redis);
+  await processes.waitUntilReady([node], signal);
+  await waitUntilStable(demo, node);
+  const endpoint = protection.urlOf(firstAddressOf(file));
+  return { node: node.name, url: protection.urlOf(node.http), endpoint, isSecure: settings.isSecure };
+}
+
+/**
+ * At a start, waits for the nodes that were added after the first start. The cluster takes a new region from the cluster file only
+ * until its layout has been changed online, so from then on the demo must apply the change.
+ */
+export async function joinLateNodes(demo: RunningDemo, say: (text: string) => void): Promise<void> {
+  const late = nodesOf(demo.file).filter(({ joined }) => joined > 1);
+  if (late.length === 0) return;
+  try {
+    if (await beginJoining(demo, demo.file, BEGIN_MS_MAX.atStart)) {
+      say('adding the new nodes to the layout, which takes up to a minute');
+      await waitUntilStable(demo, late.at(-1) as ClusterNode);
+    }
+    await demo.processes.waitUntilReady(late, demo.signal);
+  } catch (error) {
+    if (!demo.signal.aborted) throw error;
+  }
+}
+
+function regionOf({ regions }: ClusterFile, name = regions[0]?.name ?? ''): ClusterRegion {
+  const region = regions.find((one) => one.name === name);
+  const names = regions.map((one) => one.name);
+  if (!region)
+    throw new CommandFailure(
+      EXIT.usage,
+      `The demo has no region '${name}'${hint(name, names) || `; it has ${names.join(', ')}`}`,
+    );
+  if (region.nodes.length >= REGION_NODES_MAX)
+    throw new CommandFailure(
+      EXIT.usage,
+      `${name} has ${REGION_NODES_MAX} nodes, which is the demo's limit for a region.`,
+    );
+  return region;
+}
+
+/** Begins the change that adds the nodes of `file` to the layout. Returns false if it lacks none. */
+async function beginJoining(demo: RunningDemo, file: ClusterFile, forMs: number): Promise<boolean> {
+  const client = clientOf(demo);
+  for (const deadlineMs = performance.now() + forMs; ; await pause(demo)) {
+    try {
+      const layout = await client.layout();
+      if (nodesOf(file).every(({ name }) => hasNode(layout, name))) return false;
+      // While the nodes are about to agree on the layout of their file, they reject the change.
+      await client.changeLayout(grownLayout(layout, file), layout.version);
+      fixPorts(demo.settings.dataDir);
+      return true;
+    } catch (error) {
+      if (performance.now() > deadlineMs)
+        throw new CommandFailure(EXIT.failed, `The layout cannot take a node now. ${(error as Error).message}`);
+    }
+  }
+}
+
+/** Only adds, because a user may have changed the layout in ways that the demo's file does not show. */
+function grownLayout(layout: LayoutInfo, file: ClusterFile): WantedLayout {
+  const ofFile = layoutOf(file).regions;
+  const names = new Set([...layout.regions, ...ofFile].map(({ name }) => name));
+  const regions = [...names].map((name) => {
+    const present = layout.regions.find((region) => region.name === name);
+    const wanted = ofFile.find((region) => region.name === name);
+    const stores = (wanted?.stores ?? [])
+      .filter((store) => !present?.stores.some((known) => known.name === store.name))
+      .map(({ name, capacity, joined = 1, zone }) => ({
+        ...{ name, capacity, joined },
+        ...(zone === undefined ? {} : { zone }),
+        ...(present ? { correction: JOINING_CORRECTION } : {}),
+      }));
+    const nodes = (wanted?.nodes ?? [])
+      .filter((node) => !hasNode(layout, node.name))
+      .map(({ name, store, http, peer }) => ({ name, store, http, peer }));
+    return {
+      name,
+      ...(wanted && { latitude: wanted.latitude, longitude: wanted.longitude }),
+      stores: [...(present?.stores ?? []), ...stores],
+      formerStores: present?.formerStores ?? [],
+      nodes: [...(present?.nodes ?? []), ...nodes],
+    };
+  });
+  return { regions };
+}
+
+async function waitUntilStable(demo: RunningDemo, { name }: ClusterNode): Promise<void> {
+  const client = clientOf(demo);
+  for (const deadlineMs = performance.now() + CHANGE_MS_MAX; performance.now() < deadlineMs; await pause(demo)) {
+    const layout = await client.layout().catch(() => undefined);
+    if (layout?.phase !== 'stable') continue;
+    if (hasNode(layout, name)) return;
+    throw new CommandFailure(EXIT.failed, `The layout change was cancelled. The demo's next start adds ${name} again.`);
+  }
+  throw new CommandFailure(EXIT.failed, `${name} is still joining. "meridian status" shows what the change waits for.`);
+}
+
+async function pause({ signal }: RunningDemo): Promise<void> {
+  await sleep(POLL_MS);
+  if (signal.aborted) throw new CommandFailure(EXIT.failed, 'The demo is stopping. Its next start adds the node.');
+}
+
+function hasNode({ regions }: LayoutInfo, name: string): boolean {
+  return regions.some(({ nodes }) => nodes.some((node) => node.name === name));
+}
+
+function clientOf({ file, protection }: RunningDemo): MeridianClient {
+  return protection.clientOf(firstAddressOf(file));
+}
+
+function firstAddressOf(file: ClusterFile): string {
+  return nodesOf(file)[0]?.http ?? '';
+}

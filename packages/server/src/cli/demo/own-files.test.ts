@@ -1,0 +1,130 @@
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { runCommand } from '../command-line.testing.ts';
+import { folderWith } from '../fixtures.testing.ts';
+import { chooseDataDir } from './data-dir.ts';
+import { placeOf, prepareDemo, resetDemo } from './plan.ts';
+import type { DemoSettings, Engine } from './settings.ts';
+
+let dataDir: string;
+beforeEach(() => {
+  dataDir = folderWith();
+});
+
+const start = (more?: Partial<DemoSettings>) =>
+  prepareDemo({
+    places: [placeOf('us-east')],
+    basePort: 7_001,
+    nodesPerRegion: 1,
+    dataDir,
+    engine: 'leveldb',
+    isSecure: false,
+    ...more,
+  });
+const read = (name: string) => readFileSync(join(dataDir, name), 'utf8');
+const entries = () => readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).sort();
+function write(name: string, text = 'mine'): void {
+  mkdirSync(dirname(join(dataDir, name)), { recursive: true });
+  writeFileSync(join(dataDir, name), text);
+}
+
+describe("a user's files in the directory of a demo", () => {
+  it.each(['cluster.yaml', 'demo.files', 'us-east-1.log', 'us-east-1.postgres/a', 'tls/ca.pem', 'cache.conf'])(
+    'stop the demo before it writes anything, if it needs the name: %s',
+    (name) => {
+      write(name);
+      const before = entries();
+      expect(() => {
+        resetDemo(dataDir);
+        start({ engine: 'postgres', hasCache: true, isSecure: true });
+      }).toThrow('does not belong to a demo');
+      expect([entries(), read(name)]).toEqual([before, 'mine']);
+    },
+  );
+
+  it('include a cluster that its user has named demo', async () => {
+    expect((await runCommand(['init', 'demo'], { folder: dataDir })).code).toBe(0);
+    dataDir = join(dataDir, 'demo');
+    const before = entries();
+    expect(() => resetDemo(dataDir)).toThrow('does not belong to a demo');
+    expect(() => start()).toThrow('does not belong to a demo');
+    expect(entries()).toEqual(before);
+  });
+
+  it('include secrets, which the demo reads, but neither deletes nor hides from git', () => {
+    for (const name of ['cluster.secret', 'admin.token']) write(name);
+    write('.gitignore', 'dist\n');
+    start({ isSecure: true });
+    expect(read('.gitignore')).toMatch(/^dist\n.*\/reader\.token/s);
+    expect(read('.gitignore')).not.toMatch(/cluster\.secret|admin\.token|gitignore/);
+    resetDemo(dataDir);
+    expect(entries()).toEqual(['.gitignore', 'admin.token', 'cluster.secret']);
+  });
+
+  it('are safe from an edited list, and an invalid cluster file does not prevent a reset', () => {
+    write('outside');
+    dataDir = join(dataDir, 'demo');
+    write('notes');
+    start();
+    appendFileSync(join(dataDir, 'demo.files'), '../outside\n*\n.\n');
+    appendFileSync(join(dataDir, 'cluster.yaml'), 'limits: [\n');
+    resetDemo(dataDir);
+    expect([entries(), read('../outside')]).toEqual([['.gitignore', 'notes'], 'mine']);
+  });
+});
+
+describe('the directory of a demo of release 0.9.0', () => {
+  beforeEach(() => {
+    start({ isSecure: true });
+    const heading =
+      '# Written by `meridian demo` at each start. Round-trip times are in milliseconds, from measurements.';
+    write('cluster.yaml', read('cluster.yaml').replace(/.*/, heading));
+    for (const name of ['demo.files', '.gitignore']) rmSync(join(dataDir, name));
+    for (const name of [
+      'us-east-1/data',
+      'us-east-1.log',
+      'tls/ca.pem',
+      'tls/us-east-1.pem',
+      'tls/us-east-1.key',
+      'notes',
+    ])
+      write(name);
+  });
+
+  it('starts with its secret, and is then known to a reset', () => {
+    const secret = read('cluster.secret');
+    start();
+    start({ isSecure: true });
+    expect(read('cluster.secret')).toBe(secret);
+    resetDemo(dataDir);
+    expect(entries()).toEqual(['.gitignore', 'notes']);
+  });
+
+  it('can be reset at once', () => {
+    resetDemo(dataDir);
+    expect(entries()).toEqual(['notes']);
+  });
+});
+
+describe('the directory and engine of a start', () => {
+  it.each<[held: Engine | undefined, wanted: Engine | undefined, directory: string, engine: Engine]>([
+    [undefined, undefined, 'demo', 'leveldb'],
+    [undefined, 'postgres', 'postgres', 'postgres'],
+    ['leveldb', 'postgres', 'postgres', 'postgres'],
+    ['postgres', 'postgres', 'demo', 'postgres'],
+    ['postgres', undefined, 'demo', 'postgres'],
+    ['postgres', 'leveldb', 'leveldb', 'leveldb'],
+  ])('with data of %s and --engine %s are %s and %s', (held, wanted, directory, engine) => {
+    const folder = dataDir;
+    dataDir = join(folder, '.meridian/demo');
+    mkdirSync(dataDir, { recursive: true });
+    if (held) {
+      start({ engine: held });
+      write('us-east-1.log');
+    }
+    const chosen = chooseDataDir(wanted, {}, { folder, env: {} });
+    expect(chosen).toMatchObject({ dataDir: join(folder, '.meridian', directory), engine });
+    expect(chooseDataDir(wanted, { dataDir }, { folder, env: {} })).toMatchObject({ dataDir, engine });
+  });
+});

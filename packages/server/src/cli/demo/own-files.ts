@@ -1,0 +1,97 @@
+import { appendFileSync, existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { orUndefined } from '@meridian/core/base/or-undefined';
+import { SettingError } from '../../config/setting-error.ts';
+import { keepOutOfGit } from '../setup/git-ignore.ts';
+
+export const LOCK_FILE = 'demo.lock';
+const LIST_FILE = 'demo.files';
+const HEADING = '# The files that `meridian demo` created here. It overwrites and deletes no others.';
+/** A name in the directory or in `tls`, so that an edited list cannot lead a reset elsewhere. A final `*` matches any text. */
+const ENTRY = /^(tls\/)?[a-z0-9][a-z0-9.-]*\*?$/;
+
+/** The files that demos have created in a data directory, which may hold a user's files too. */
+export class OwnFiles {
+  readonly #dataDir: string;
+  readonly #listed: Set<string>;
+  readonly #known: Set<string>;
+
+  /**
+   * Writes nothing. `inferred` are files that a demo of an earlier release created without listing them.
+   * @throws SettingError if another file has the name of the list
+   */
+  constructor(dataDir: string, inferred: readonly string[] = []) {
+    const path = join(dataDir, LIST_FILE);
+    const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [HEADING];
+    if (lines[0] !== HEADING) throw foreignFile(path);
+    this.#dataDir = dataDir;
+    this.#listed = new Set(lines.filter((line) => ENTRY.test(line)));
+    this.#known = new Set([...this.#listed, ...inferred]);
+  }
+
+  static isListed(dataDir: string): boolean {
+    return existsSync(join(dataDir, LIST_FILE));
+  }
+
+  /**
+   * Lists files before the demo creates them, and keeps them out of git.
+   * @throws SettingError, having written nothing, if one of them exists and is not the demo's
+   */
+  claim(names: readonly string[]): void {
+    const [foreign] = names.filter((name) => !this.#known.has(name)).flatMap((name) => this.#pathsOf(name));
+    if (foreign !== undefined) throw foreignFile(foreign);
+    for (const name of names) this.#known.add(name);
+    const added = [...this.#known].filter((name) => !this.#listed.has(name));
+    const lines = [...(OwnFiles.isListed(this.#dataDir) ? [] : [HEADING]), ...added];
+    appendFileSync(join(this.#dataDir, LIST_FILE), lines.map((line) => `${line}\n`).join(''));
+    for (const name of added) this.#listed.add(name);
+    const itself = existsSync(join(this.#dataDir, '.gitignore')) ? [] : ['.gitignore'];
+    const ignored = [...itself, LIST_FILE, LOCK_FILE, `${LOCK_FILE}-journal`, ...this.#known];
+    keepOutOfGit(
+      this.#dataDir,
+      ignored.map((name) => `/${name}`),
+    );
+  }
+
+  /** Deletes `last` and then the list after all others, so that an interrupted reset can be repeated. */
+  deleteAll(last: string): void {
+    const names = [...this.#known].sort((one, other) => Number(one === last) - Number(other === last));
+    for (const path of names.flatMap((name) => this.#pathsOf(name))) rmSync(path, { recursive: true, force: true });
+    // This fails if a user has files there.
+    if (names.some((name) => name.startsWith('tls/'))) orUndefined(() => rmdirSync(join(this.#dataDir, 'tls')));
+    rmSync(join(this.#dataDir, LIST_FILE), { force: true });
+  }
+
+  /** The existing files that an entry names, and links that lead nowhere. */
+  #pathsOf(name: string): readonly string[] {
+    const slash = name.indexOf('/');
+    const [directory, base] = [join(this.#dataDir, name.slice(0, slash + 1)), name.slice(slash + 1)];
+    const entries = orUndefined(() => readdirSync(directory)) ?? [];
+    return entries
+      .filter((entry) => (base.endsWith('*') ? entry.startsWith(base.slice(0, -1)) : entry === base))
+      .map((entry) => join(directory, entry));
+  }
+}
+
+export function foreignFile(path: string): SettingError {
+  return new SettingError(
+    path,
+    'does not belong to a demo, so nothing was deleted or overwritten; move it, or use another --data-dir',
+  );
+}
+
+/** A node's log, its store of either engine, and what a repair or a first start leaves beside the store. */
+export function filesOfNode(node: string): readonly string[] {
+  const endings = [
+    '',
+    '.log',
+    '.pid',
+    '-salvaging',
+    '-salvaged',
+    '-damaged*',
+    '.postgres',
+    '.postgres.log',
+    '.postgres.partial-*',
+  ];
+  return endings.map((ending) => node + ending);
+}

@@ -1,0 +1,161 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
+import { variableOf } from '../../config/settings.ts';
+import type { Dependencies } from '../dependencies.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { styles } from '../output/print.ts';
+import { CACHE, CACHE_READY, prepareCache } from './cache-server.ts';
+import { shownLogLine } from './log-line.ts';
+import { nodesOf, portOf } from './nodes.ts';
+import { hasOwnDatabase } from './plan.ts';
+import type { Protection } from './protection.ts';
+import { RegionDatabase } from './region-database.ts';
+import { RESTART_MS, RegionProcess } from './region-process.ts';
+import type { DemoSettings } from './settings.ts';
+import { waitUntilReady } from './wait-for-regions.ts';
+
+/** What all nodes of a demo are started with. */
+export interface NodeFlags {
+  readonly wan: boolean;
+  readonly verbose: boolean;
+  readonly console: 'on' | 'off';
+  readonly allowedHosts: readonly string[];
+  readonly corsOrigins: readonly string[];
+}
+
+const CACHE_START_MS_MAX = 10_000;
+const CACHE_POLL_MS = 20;
+/** The flags of a node's process set these, so its environment must not. */
+const DECIDED_BY_FLAGS = ['cluster', 'node', 'wanLab'].map(variableOf);
+
+/** The nodes, databases and cache of a demo. Each is restarted if it ends before `stop`. */
+export class DemoProcesses {
+  readonly #settings: DemoSettings;
+  readonly #protection: Protection;
+  readonly #flags: NodeFlags;
+  readonly #dependencies: Dependencies;
+  readonly #nodes = new Map<string, RegionProcess>();
+  readonly #databases = new Map<string, RegionDatabase>();
+  #cache: RegionProcess | undefined;
+
+  constructor(settings: DemoSettings, protection: Protection, flags: NodeFlags, dependencies: Dependencies) {
+    this.#settings = settings;
+    this.#protection = protection;
+    this.#flags = flags;
+    this.#dependencies = dependencies;
+  }
+
+  /** Starts the PostgreSQL servers of these nodes, if they have any. */
+  async startDatabases(nodes: readonly ClusterNode[]): Promise<void> {
+    const databases = nodes.filter(hasOwnDatabase).map(({ name: node, store }) => {
+      const place = { node, folder: this.#settings.dataDir, port: portOf(new URL(store).host) };
+      const database = new RegionDatabase({ ...place, ...this.#reportsOf(`${node} PostgreSQL`) });
+      this.#databases.set(node, database);
+      return database;
+    });
+    if (databases.length === 0) return;
+    this.#dependencies.stdout.write(
+      `starting ${databases.length} PostgreSQL server${databases.length > 1 ? 's' : ''}\n`,
+    );
+    // Wait for all of them, even if one fails: a server that is stopped while it creates its data would still start
+    // afterwards.
+    const outcomes = await Promise.allSettled(databases.map((database) => database.start()));
+    const failed = outcomes.find((outcome) => outcome.status === 'rejected');
+    if (failed) throw new CommandFailure(EXIT.failed, (failed.reason as Error).message);
+  }
+
+  async stopDatabase(node: string): Promise<void> {
+    await this.#databases.get(node)?.stop();
+    this.#databases.delete(node);
+  }
+
+  async startCache(program: string): Promise<void> {
+    const { dataDir, basePort } = this.#settings;
+    const state = { isReady: false };
+    const cache = new RegionProcess({
+      node: CACHE,
+      folder: dataDir,
+      command: prepareCache(program, dataDir, basePort),
+      env: { ...this.#dependencies.env, LC_ALL: 'C' },
+      onLine: (line) => {
+        state.isReady ||= CACHE_READY.test(line);
+      },
+      ...this.#reportsOf(CACHE),
+    });
+    this.#cache = cache;
+    this.#dependencies.stdout.write(`starting ${program}\n`);
+    cache.start();
+    for (const deadlineMs = performance.now() + CACHE_START_MS_MAX; !state.isReady; await sleep(CACHE_POLL_MS))
+      if (cache.deaths > 0 || performance.now() > deadlineMs)
+        throw new CommandFailure(EXIT.failed, `${program} did not start: ${cache.lastLine || 'it printed nothing'}`);
+  }
+
+  /** `redis` is where the node takes Redis clients. */
+  startNode({ name: node }: ClusterNode, file: ClusterFile, redis = 'off'): void {
+    const { self, env, stderr } = this.#dependencies;
+    const { wan, verbose, console, allowedHosts, corsOrigins } = this.#flags;
+    const child = new RegionProcess({
+      node,
+      folder: this.#settings.dataDir,
+      command: [
+        ...[...self, 'serve', '--cluster', file.path, '--node', node],
+        ...(wan ? ['--wan-lab'] : []),
+        ...['--redis-listen', redis, '--console', console, '--allowed-hosts', allowedHosts.join(',')],
+        ...['--cors-origins', [...corsOrigins, ...this.#originsOf(file)].join(',')],
+        ...this.#protection.flagsOf(node),
+      ],
+      env: childEnvironment(env),
+      onLine: (line) => {
+        const shown = shownLogLine(node, line, verbose, styles(this.#dependencies).err);
+        if (shown !== undefined) stderr.write(`${shown}\n`);
+      },
+      ...this.#reportsOf(node),
+    });
+    this.#nodes.set(node, child);
+    child.start();
+  }
+
+  /** Each node's console may use the other nodes, so that one page shows both sides of a network partition. */
+  #originsOf(file: ClusterFile): readonly string[] {
+    const addresses = nodesOf(file).flatMap(({ http }) => [http, `localhost:${portOf(http)}`]);
+    return addresses.map((address) => new URL(this.#protection.urlOf(address)).origin);
+  }
+
+  #reportsOf(name: string) {
+    const { out } = styles(this.#dependencies);
+    const say = (text: string) => void this.#dependencies.stdout.write(`${out('yellow', name)} ${text}\n`);
+    return {
+      onDeath: (how: string) => say(`ended (${how}), restarting in ${RESTART_MS / 1_000} s`),
+      onRestart: (pid: number | undefined) => say(`restarted as process ${pid}`),
+    };
+  }
+
+  /** @throws CommandFailure if one of these started nodes ends first, or takes too long */
+  async waitUntilReady(nodes: readonly ClusterNode[], signal: AbortSignal): Promise<void> {
+    await Promise.all(
+      nodes.map(({ name, http }) =>
+        waitUntilReady(this.#protection.clientOf(http), this.#nodes.get(name) as RegionProcess, signal),
+      ),
+    );
+  }
+
+  pidOf(node: string): number | undefined {
+    return this.#nodes.get(node)?.pid;
+  }
+
+  kill(): void {
+    for (const node of this.#nodes.values()) node.kill();
+  }
+
+  /** The databases stop last, because the nodes still write to them while they stop. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.#nodes.values()].map((node) => node.stop()));
+    await Promise.all([this.#cache?.stop(), ...[...this.#databases.values()].map((database) => database.stop())]);
+  }
+}
+
+/** The demo reads the log lines of its nodes, so they must be JSON. */
+function childEnvironment(env: Dependencies['env']): Record<string, string | undefined> {
+  const kept = Object.entries(env).filter(([variable]) => !DECIDED_BY_FLAGS.includes(variable));
+  return { ...Object.fromEntries(kept), [variableOf('logFormat')]: 'json' };
+}
