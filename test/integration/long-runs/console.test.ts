@@ -404,9 +404,34 @@ describe('the console of the demo', () => {
       route.fulfill({ json: { partitions: 1_024, regions: [{ name: 'us', stores }] } }),
     );
     await button(page, 'us-0 0.2% → 0%').waitFor();
+    const arcs = page.locator('.arcs', { hasText: /^us-1$/ });
+    expect((await arcs.getAttribute('d'))?.match(/M/g)).toHaveLength(1);
     await button(page, 'us-1 2.9% → 3.1%').click();
     await page.getByRole('img', { name: '32 partitions, 2 moving' }).waitFor();
+    expect((await arcs.getAttribute('d'))?.match(/M/g)).toHaveLength(32);
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
+  });
+
+  it('counts the keys that a layout change has copied', async () => {
+    const health = await demo.client('us-east').health();
+    const sizes = { copied: { keys: 500, bytes: 9 }, planned: { keys: 2_000, bytes: 36 } };
+    const json = { ...health, layout: { ...health.layout, phase: 'copying', step: 2, ...sizes } };
+    const page = await open(demo.urls['us-east']);
+    await page.route(/\/health\/?$/, (route) => route.fulfill({ json }));
+    await page.getByText('500 of about 2,000 keys copied.').waitFor();
+  });
+
+  it('shows no number but 0 in a chart without errors', async () => {
+    const history = await demo.client('us-east').history();
+    const period = { endMs: history.nowMs, lengthMs: 10_000, operations: 40, failed: 0, refused: 0, lagMs: {} };
+    const page = await open(demo.urls['us-east']);
+    await page.route('**/admin/history', (route) =>
+      route.fulfill({ json: { ...history, periods: [{ ...period, meanMs: 1, p99Ms: 1 }] } }),
+    );
+    await page.reload();
+    await page.getByRole('img', { name: 'Requests per second, from 0 to 5' }).waitFor();
+    const text = await page.getByRole('figure', { name: 'Errors per second' }).innerText();
+    expect(text.replace('5 min ago', '')).not.toMatch(/[1-9]/);
   });
 
   it('fits on a phone with 100 nodes', async () => {

@@ -30,7 +30,10 @@ interface ChartProps {
 
 export function Chart({ title, lines, textOf, timeline }: ChartProps): VNode {
   const { periods, fromMs, toMs, pointed, onPoint } = timeline;
-  const top = roundedUp(Math.max(0, ...lines.flatMap(({ valueIn }) => periods.map((period) => valueIn(period) ?? 0))));
+  const highest = Math.max(0, ...lines.flatMap(({ valueIn }) => periods.map((period) => valueIn(period) ?? 0)));
+  const top = roundedUp(highest);
+  // The top of the axis would be the only number above zero, and be taken for a measurement.
+  const isFlat = highest === 0;
   const shown = pointed ?? periods.at(-1);
   const pathFor = ({ valueIn }: Line): string =>
     pathOf(
@@ -42,27 +45,32 @@ export function Chart({ title, lines, textOf, timeline }: ChartProps): VNode {
   return (
     <figure class="chart">
       <figcaption>{title}</figcaption>
-      <div class="axis">{textOf(top)}</div>
-      <svg
-        viewBox="0 0 100 100"
-        preserveAspectRatio="none"
-        role="img"
-        aria-label={`${title}, from 0 to ${textOf(top)}`}
-        onPointerMove={({ currentTarget, clientX }) => {
-          const { left, width } = currentTarget.getBoundingClientRect();
-          onPoint(fromMs + ((toMs - fromMs) * (clientX - left)) / width);
-        }}
-        onPointerLeave={() => onPoint(undefined)}
-      >
-        <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
-        {pointed && <path class="pointer" d={`M${(100 * (pointed.endMs - fromMs)) / (toMs - fromMs)} 0V100`} />}
-        {lines.toReversed().map((line) => (
-          <path key={line.name} class={line.colour} d={pathFor(line)} />
-        ))}
-      </svg>
-      <div class="axis times">
-        <span>{Math.round((toMs - fromMs) / 60_000)} min ago</span>
-        <span>now</span>
+      <div class="plot">
+        <div class="axis values" aria-hidden="true">
+          <span>{isFlat ? '' : textOf(top)}</span>
+          <span>0</span>
+        </div>
+        <svg
+          viewBox="0 0 100 100"
+          preserveAspectRatio="none"
+          role="img"
+          aria-label={isFlat ? `${title}, nothing above 0` : `${title}, from 0 to ${textOf(top)}`}
+          onPointerMove={({ currentTarget, clientX }) => {
+            const { left, width } = currentTarget.getBoundingClientRect();
+            onPoint(fromMs + ((toMs - fromMs) * (clientX - left)) / width);
+          }}
+          onPointerLeave={() => onPoint(undefined)}
+        >
+          <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
+          {pointed && <path class="pointer" d={`M${(100 * (pointed.endMs - fromMs)) / (toMs - fromMs)} 0V100`} />}
+          {lines.toReversed().map((line) => (
+            <path key={line.name} class={line.colour} d={pathFor(line)} />
+          ))}
+        </svg>
+        <div class="axis times">
+          <span>{Math.round((toMs - fromMs) / 60_000)} min ago</span>
+          <span>now</span>
+        </div>
       </div>
       <ul>
         {lines.map(({ name, colour, valueIn }) => (

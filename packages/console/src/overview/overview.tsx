@@ -87,7 +87,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
         {failure !== '' && <p class="failure">{failure}</p>}
         {history && <Charts history={history} />}
         <Nodes regions={regions} node={health.node} />
-        <RingSection connection={connection} namespaces={namespaces} />
+        <RingSection connection={connection} namespaces={namespaces} layout={health.layout} />
         {history && <Events history={history} />}
         <Namespaces namespaces={namespaces} health={health} onOpen={onOpen} />
       </div>

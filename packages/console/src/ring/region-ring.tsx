@@ -3,9 +3,10 @@ import type { RegionRings } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { arcsOf, pointAt } from './arcs.ts';
+import { groupedPositions, labelsOf } from './grouping.ts';
 
 type Region = RegionRings['regions'][number];
-type Store = Region['stores'][number] & { readonly color: string };
+type Store = Region['stores'][number] & { readonly color: string; readonly label: string };
 
 interface Positions {
   /** The number of partitions on the ring. */
@@ -18,10 +19,17 @@ const [RADIUS, MOVING_RADIUS] = [80, 96];
 const STORES_IN_COLUMN = 8;
 /** The golden angle keeps the hues of neighbours apart, however many there are. */
 const HUE_STEP = 137.5;
+/** A smaller share of the ring has no room for a label. */
+const LABELLED_SHARE_MIN = 0.03;
 
 export function RegionRing({ region, ...positions }: Positions & { readonly region: Region }): VNode {
   const [chosenName, choose] = useState<string>();
-  const stores = region.stores.map((store, at) => ({ ...store, color: `oklch(0.66 0.13 ${185 + at * HUE_STEP})` }));
+  const labels = region.stores.length > 1 ? labelsOf(region.stores.map(({ name }) => name)) : [];
+  const stores = region.stores.map((store, at) => ({
+    ...store,
+    color: `oklch(0.72 0.12 ${185 + at * HUE_STEP})`,
+    label: labels[at] ?? '',
+  }));
   const heldMax = Math.max(1, ...stores.map(({ held }) => held.length));
   const chosen = stores.find(({ name }) => name === chosenName);
   return (
@@ -59,7 +67,8 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
     ...(partition === undefined ? [] : [{ look: 'marked', text: `partition ${partition}` }]),
     ...(moving.size === 0 ? [] : [{ look: 'moves', text: `${countText(moving.size)} moving` }]),
   ];
-  const turn = partition === undefined ? undefined : (partition + 0.5) / count;
+  const positionOf = chosen ? (real: number): number => real : groupedPositions(stores);
+  const turn = partition === undefined ? undefined : (positionOf(partition) + 0.5) / count;
   return (
     <svg class="circle" viewBox="-105 -105 210 210" role="img" aria-label={lines.map(({ text }) => text).join(', ')}>
       <circle class="track" r={RADIUS} />
@@ -68,12 +77,13 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
           key={store.name}
           class="arcs"
           stroke={store.color}
-          d={arcsOf(chosen ? store.held : store.owned, count, RADIUS)}
+          d={arcsOf((chosen ? store.held : store.owned).map(positionOf), count, RADIUS)}
         >
           <title>{store.name}</title>
         </path>
       ))}
-      <path class="moving" d={arcsOf(moving, count, MOVING_RADIUS)} />
+      {!chosen && stores.length > 1 && <ArcMarks stores={stores} count={count} />}
+      <path class="moving" d={arcsOf([...moving].map(positionOf), count, MOVING_RADIUS)} />
       {turn !== undefined && (
         <path class="position" d={`M${pointAt(turn, RADIUS - 18)}L${pointAt(turn, MOVING_RADIUS + 5)}`} />
       )}
@@ -86,6 +96,27 @@ function Circle({ stores, chosen, count, partition }: CircleProps): VNode {
   );
 }
 
+/** The gaps between the stores' arcs, and their labels. Hues alone do not tell many stores apart. */
+function ArcMarks({ stores, count }: Pick<CircleProps, 'stores' | 'count'>): VNode {
+  let end = 0;
+  const marks = stores.map(({ name, label, owned }) => {
+    const [start, share] = [end, owned.length / count];
+    end += share;
+    if (share === 0) return undefined;
+    return (
+      <g key={name} class="arc-marks">
+        <path d={`M${pointAt(start, RADIUS - 11)}L${pointAt(start, RADIUS + 11)}`} />
+        {share >= LABELLED_SHARE_MIN && (
+          <text class="arc-label" transform={`translate(${pointAt(start + share / 2, RADIUS)})`}>
+            {label}
+          </text>
+        )}
+      </g>
+    );
+  });
+  return <>{marks}</>;
+}
+
 interface ShareProps extends Positions {
   readonly store: Store;
   /** The partitions of the region's largest store, whose bar is full. */
@@ -93,7 +124,7 @@ interface ShareProps extends Positions {
 }
 
 function StoreShare({ store, heldMax, count, partition }: ShareProps): VNode {
-  const { name, color, held, arriving, leaving } = store;
+  const { name, color, label, held, arriving, leaving } = store;
   const percent = (partitions: number): string => `${Number(((100 * partitions) / count).toFixed(1))}%`;
   const before = held.length - arriving.length + leaving.length;
   const role = partition === undefined ? undefined : roleOf(store, partition);
@@ -103,7 +134,7 @@ function StoreShare({ store, heldMax, count, partition }: ShareProps): VNode {
         <rect width={`${(100 * held.length) / heldMax}%`} height="100%" fill={color} />
       </svg>
       <span class="store-name">
-        {name}
+        {name.endsWith(label) ? name : `${label}: ${name}`}
         {role && <span class={role === 'replica' ? 'badge good' : 'badge warn'}>{role}</span>}
       </span>
       <span class="figure">

@@ -1,4 +1,5 @@
-import type { NamespaceInfo } from '@meridian/client/types';
+import { countText, plural } from '@meridian/client/reports/figures';
+import type { Health, NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
@@ -7,16 +8,22 @@ import { Rings } from './rings.tsx';
 interface RingSectionProps {
   readonly connection: Connection;
   readonly namespaces: readonly NamespaceInfo[];
+  readonly layout: Health['layout'];
 }
 
 /** The rings on the overview, with a choice of the namespace. */
-export function RingSection({ connection, namespaces }: RingSectionProps): VNode {
+export function RingSection({ connection, namespaces, layout }: RingSectionProps): VNode {
   const [chosen, setChosen] = useState('default');
   const namespace = (namespaces.find(({ name }) => name === chosen) ?? namespaces[0])?.name;
+  const isChanging = layout.phase !== 'stable';
   return (
     <section>
       <h2>Rings</h2>
-      <p class="hint">The share of partitions that each store holds. Click a store to see its partitions.</p>
+      <p class="hint">
+        Arcs group the partitions by first replica, and percentages count all replicas. Click a store to see where its
+        partitions are on the hash ring.
+      </p>
+      {isChanging && <MovedKeys {...layout} />}
       {namespaces.length > 1 && (
         <select
           class="ring-choice"
@@ -29,7 +36,19 @@ export function RingSection({ connection, namespaces }: RingSectionProps): VNode
           ))}
         </select>
       )}
-      <Rings connection={connection} namespace={namespace} />
+      <Rings connection={connection} namespace={namespace} isChanging={isChanging} />
     </section>
+  );
+}
+
+/** It counts the keys of all namespaces. The plan is an estimate, so more keys may be copied. */
+function MovedKeys({ copied, planned }: Health['layout']): VNode {
+  const total = planned && planned.keys > 0 ? Math.max(planned.keys, copied.keys) : undefined;
+  return (
+    <p class="ring-change">
+      {total !== undefined && <progress aria-label="Copied keys" value={copied.keys} max={total} />}
+      {total === undefined ? plural(copied.keys, 'key') : `${countText(copied.keys)} of about ${plural(total, 'key')}`}{' '}
+      copied. Outer arcs mark the partitions that move.
+    </p>
   );
 }

@@ -6,18 +6,21 @@ import { useRepeated } from '../use-repeated.ts';
 import { RegionRing } from './region-ring.tsx';
 
 const EVERY_MS = 3_000;
+/** A small cluster moves its keys within a few seconds. */
+const CHANGING_EVERY_MS = 1_000;
 
 interface RingsProps {
   readonly connection: Connection;
   readonly namespace?: string | undefined;
   /** Marks this position on each ring, and the stores that hold it. */
   readonly partition?: number | undefined;
+  readonly isChanging?: boolean;
 }
 
 /** Loads and draws the ring of each region. Needs the `monitor` permission. */
-export function Rings({ connection, namespace, partition }: RingsProps): VNode {
+export function Rings({ connection, namespace, partition, isChanging }: RingsProps): VNode {
   const ask = useCallback(() => connection.client(namespace).rings(), [connection, namespace]);
-  const { value, error } = useRepeated(ask, EVERY_MS);
+  const { value, error } = useRepeated(ask, isChanging ? CHANGING_EVERY_MS : EVERY_MS);
   // The page around the rings renders more often, and they have thousands of arcs.
   const rings = useMemo(
     () =>
