@@ -7,10 +7,10 @@ const DRAIN_MS = 600;
 const LOOK_MS = 100;
 
 /** What a node does on SIGTERM. */
-export async function stopGracefully(cluster: SimulatedCluster, member: Member): Promise<void> {
+export async function stopGracefully(cluster: SimulatedCluster, member: Member, drainMs = DRAIN_MS): Promise<void> {
   const { node } = member.process!;
   node.drain();
-  await cluster.time.sleep(DRAIN_MS);
+  await cluster.time.sleep(drainMs);
   await node.stop();
   cluster.crash(member);
 }
@@ -20,9 +20,10 @@ export async function restartGracefully(
   cluster: SimulatedCluster,
   member: Member,
   whileDown: () => Promise<unknown>,
+  drainMs = DRAIN_MS,
 ): Promise<void> {
   const { time } = cluster;
-  await stopGracefully(cluster, member);
+  await stopGracefully(cluster, member, drainMs);
   await whileDown();
   await cluster.start(member);
   const endMs = time.nowMs + RECOVERY_MS;

@@ -8,7 +8,14 @@ const plans = (...names: readonly string[]) =>
 
 describe('the plan of a run', () => {
   it('has each part in some seed, and never two that exclude each other', () => {
-    const kinds = [[], ['large-cluster', 'outages'], ['promotions'], ['lost-rows'], ['client-availability']];
+    const kinds = [
+      [],
+      ['large-cluster', 'outages'],
+      ['promotions'],
+      ['lost-rows'],
+      ['client-availability'],
+      ['availability'],
+    ];
     const drawn = kinds.flatMap((names) => plans(...names));
     expect(new Set(drawn.flat())).toEqual(new Set(Object.keys(PARTS)));
     expect(drawn.flatMap((plan) => refusalOf(plan) ?? [])).toEqual([]);

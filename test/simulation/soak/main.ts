@@ -22,6 +22,7 @@ const KINDS = [
   'operators',
   'recoveries',
   'large-cluster+outages',
+  'large-cluster+availability',
   'promotions',
   'lost-rows',
   'client',

@@ -1,5 +1,6 @@
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Run, Spec, Workload } from '../runner/parts.ts';
+import { AvailabilityWorkload } from './availability/workload.ts';
 import { BoundedReadWorkload } from './bounded-reads.ts';
 import { BurstWorkload } from './bursts.ts';
 import { ClientAvailabilityWorkload } from './client/availability.ts';
@@ -119,6 +120,16 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     onlyWith: [],
     // A majority must be left without any one node.
     excludes: ['two-regions'],
+  },
+  availability: {
+    about: 'busy sessions and watchers must go on through graceful restarts, and soon after a crash',
+    create: (run, random) => new AvailabilityWorkload(run, random),
+    share: 0,
+    faultsMs: 4_000,
+    needs: ['wide-windows'],
+    onlyWith: [],
+    // It restarts the nodes of one region without a pause, and a crash must take a store with it.
+    excludes: ['one-region', 'two-regions', 'shared-store'],
   },
   bursts: {
     about: 'bursts of MULTI, scripts and updates on the same strong keys, which share commits',
