@@ -102,6 +102,14 @@ describe('the folder of a demo', () => {
     }
   });
 
+  it('accepts limits for roles at the first start with --secure, and rejects them without it', () => {
+    afterDemo();
+    const added = 'limits:\n  roles:\n    reader: { perSecond: 5 }\n';
+    writeFileSync(join(dataDir, 'cluster.yaml'), read('cluster.yaml') + added);
+    expect(() => prepareDemo(settings())).toThrow('limits.roles');
+    expect(prepareDemo(settings({ isSecure: true })).limits).toBeDefined();
+  });
+
   it('keeps access settings of its user, which need --secure', () => {
     afterDemo({ isSecure: true });
     writeFileSync(join(dataDir, 'cluster.yaml'), `${read('cluster.yaml')}  anonymous: [ reader ]\n`);

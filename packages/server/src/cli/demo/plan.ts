@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { join } from 'node:path';
 import { hint } from '@meridian/core/base/nearest';
 import { orUndefined } from '@meridian/core/base/or-undefined';
+import { parseDocument } from 'yaml';
 import { type ClusterFile, type ClusterNode, parseClusterFile } from '../../config/cluster-file.ts';
 import { makeSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -78,7 +79,14 @@ export function checkIsForDemo(dataDir: string): void {
 /** @throws SettingError if the cluster file is invalid, or not a demo's */
 export function readDemoFile(dataDir: string): { text: string; file: ClusterFile } | undefined {
   const text = demoTextIn(dataDir);
-  return text === undefined ? undefined : { text, file: parseClusterFile(join(dataDir, CLUSTER_FILE), text) };
+  if (text === undefined) return undefined;
+  return { text, file: parseClusterFile(join(dataDir, CLUSTER_FILE), withoutLimits(text)) };
+}
+
+/** A user's limits for tokens or roles become valid only when `--secure` has added the tokens. `claimCluster` checks them. */
+function withoutLimits(text: string): string {
+  const document = parseDocument(text);
+  return document.errors.length === 0 && document.has('limits') && document.delete('limits') ? String(document) : text;
 }
 
 /** The name alone proves nothing, because `meridian init demo` gives it too. */
