@@ -47,7 +47,11 @@ function findDemo(flags: Flags, dependencies: Dependencies): Control {
       `No demo runs in ${directories[0]}. Start one with "meridian demo", or name its directory with --data-dir.`,
     );
   const ready = running.flatMap((directory) => readControl(directory) ?? []);
-  if (ready.length === 0) throw new CommandFailure(EXIT.failed, 'The demo is not ready. Wait until it prints "ready".');
+  if (ready.length === 0)
+    throw new CommandFailure(
+      EXIT.failed,
+      'The demo is not ready. Wait until it prints "ready", or restart it if an earlier release started it.',
+    );
   const { basePort } = settingsFor(['basePort'], flags, dependencies);
   const [only] = ready.length === 1 && flags.basePort === undefined ? ready : [];
   const found = only ?? ready.find((control) => control.basePort === basePort);

@@ -15,7 +15,7 @@ export const CLUSTER = 'demo';
 export const SECRET_FILE = 'cluster.secret';
 /** The demos of all releases have begun their cluster files with this. */
 export const HEADING_START = '# Written by `meridian demo`';
-const HEADING = `${HEADING_START}. Each start rewrites \`regions\`, and keeps the sections that you add.\n`;
+const HEADING = `${HEADING_START}. Each start rewrites \`regions\`, and keeps the sections that you add. Keep this line.\n`;
 /** The peer port of a node is its HTTP port plus this. */
 export const PEER_PORT_OFFSET = 1_000;
 /** The port of a database is the HTTP port of its first node plus this. */

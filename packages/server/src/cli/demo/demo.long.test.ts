@@ -10,6 +10,7 @@ import { bundleInto } from '../../../../../test/support/bundle.ts';
 import { eventually } from '../../../../../test/support/eventually.ts';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
 import { folderFor, serverUser } from '../postgres/postgres-programs.ts';
+import { placeOf, prepareDemo } from './plan.ts';
 
 const MAIN = join(import.meta.dirname, 'fake-main.testing.ts');
 const CACHE = join(import.meta.dirname, '../../../../../node_modules/.cache');
@@ -217,6 +218,8 @@ describe('demo', () => {
   it('ends if one database cannot start, after the others have started or failed', async () => {
     // If this test runs as root, the servers run as another user, who must be able to enter this folder.
     chmodSync(folder, 0o755);
+    const places = ['us-east', 'eu-west'].map(placeOf);
+    prepareDemo({ places, basePort, nodesPerRegion: 1, dataDir: folder, engine: 'postgres', isSecure: false });
     mkdirSync(join(folder, 'us-east-1.postgres'));
     writeFileSync(join(folder, 'us-east-1.postgres', 'PG_VERSION'), 'none');
     const demo = new DemoProcess(['--regions', 'us-east,eu-west', '--engine', 'postgres']);
