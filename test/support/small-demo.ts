@@ -30,13 +30,13 @@ export async function demoProject() {
     basePort,
     untracked: () => git('status', '--porcelain', '--untracked-files=all'),
     /** Resolves when the demo is ready. */
-    async start(...flags: readonly string[]): Promise<MeridianProcess> {
+    start: async (...flags: readonly string[]): Promise<MeridianProcess> => {
       const usual = ['--regions', 'us-east', '--no-wan', '--redis-listen', 'off', '--base-port', String(basePort)];
       const demo = spawn(['demo', ...usual, ...flags]);
       await demo.waitFor('ready', () => demo.stdout.includes('ready'));
       return demo;
     },
-    async run(args: readonly string[], env?: Record<string, string>) {
+    run: async (args: readonly string[], env?: Record<string, string>) => {
       const command = spawn(args, env);
       const { code } = await command.ended;
       return { code, text: [...command.stdout, ...command.stderr].join('\n') };

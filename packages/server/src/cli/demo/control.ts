@@ -67,7 +67,7 @@ export function readControl(dataDir: string): Control | undefined {
 export async function askForNode({ port, token }: Control, region: string | undefined): Promise<AddedNode> {
   const query = new URLSearchParams(region === undefined ? {} : { region });
   const request = { method: 'POST', headers: { authorization: `Bearer ${token}` } };
-  const reply = await fetch(`http://127.0.0.1:${port}/?${query}`, request)
+  const reply = await fetch(`http://127.0.0.1:${port}/?${query.toString()}`, request)
     .then((response) => response.json() as Promise<Reply>)
     .catch((): Reply => ({ exitCode: EXIT.failed, message: 'The demo stopped before it had added the node.' }));
   if ('added' in reply) return reply.added;

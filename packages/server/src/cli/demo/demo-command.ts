@@ -19,7 +19,8 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
     )
     .option(
       '--engine <ENGINE>',
-      'the storage engine: leveldb (the default) or postgres. Each has its own default data directory, and a directory keeps its engine',
+      'the storage engine: leveldb or postgres. Each has its own default data directory, and an existing directory keeps its engine',
+      'leveldb',
     )
     .option(
       '--cache <CACHE>',
@@ -37,7 +38,11 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
         'meridian demo --regions us-east,eu-west --base-port 9001 --data-dir /tmp/two',
       ),
     )
-    .action(async (flags) => (await import('./demo.ts')).demo(flags, dependencies));
+    .action(async (flags) => {
+      // The default yields to the engine of an existing directory.
+      const engine = demo.getOptionValueSource('engine') === 'default' ? undefined : flags.engine;
+      await (await import('./demo.ts')).demo({ ...flags, engine }, dependencies);
+    });
 
   demo
     .command('add-node')

@@ -34,7 +34,7 @@ const read = (name: string) => readFileSync(join(dataDir, name), 'utf8');
 /** Leaves the folder as a demo does that has run. */
 function afterDemo(more?: Partial<DemoSettings>): void {
   prepareDemo(settings(more));
-  for (const name of ['us-east-1', 'eu-west-1.postgres', 'tls']) mkdirSync(join(dataDir, name));
+  for (const name of ['us-east-1', 'eu-west-1.postgres', 'tls']) mkdirSync(join(dataDir, name), { recursive: true });
 }
 
 describe('the folder of a demo', () => {
@@ -67,7 +67,7 @@ describe('the folder of a demo', () => {
       writeFileSync(join(dataDir, name), 'mine');
     resetDemo(dataDir);
     resetDemo(dataDir);
-    expect(readdirSync(dataDir, { recursive: true }).sort()).toEqual([
+    expect(readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).sort()).toEqual([
       '.gitignore',
       'notes.txt',
       'tls',
@@ -153,6 +153,12 @@ describe('meridian demo leaves the data alone', () => {
   it('and refuses other ports after it has changed its layout', async () => {
     fixPorts(dataDir);
     await expectRefusal('--regions us-east,eu-west', 'use --base-port 7001');
+  });
+
+  it('and takes the engine from the directory, if none is named', async () => {
+    resetDemo(dataDir);
+    afterDemo({ engine: 'postgres' });
+    await expectRefusal('--regions us-east', 'holds data of eu-west too');
   });
 
   it('of another cluster, despite --reset', async () => {
