@@ -13,7 +13,7 @@ const BASIC_ENDPOINTS = [
   ['GET', '/kv/{key}', '200', '"tea": 1'],
   ['PUT', '/kv/{key}', '200', '"key": "example:cart:ada"'],
   ['DELETE', '/kv/{key}', '204', 'meridian-session'],
-  ['POST', '/replicate/', '200', '"applied": 0'],
+  ['POST', '/replicate/', '200', '"applied": 1'],
   ['POST', '/replicate/sync', '200', '"partitionsCompared"'],
   ['GET', '/admin/metrics', '200', '"operationsPerSecond"'],
   ['POST', '/admin/rebalance', '200', 'No data would move'],
@@ -46,7 +46,7 @@ async function openPage(): Promise<Page> {
 }
 
 async function tryOut(page: Page, method: string, path: string): Promise<Locator> {
-  const call = page.locator(`.opblock-${method.toLowerCase()}`, { has: page.locator(`[data-path="${path}"]`) });
+  const call = page.locator(`.opblock-${method.toLowerCase()}`, { has: page.locator(`[data-path="${path}"]`) }).first();
   await call.locator('.opblock-summary-control').click();
   await call.getByRole('button', { name: 'Try it out' }).click();
   return call;
@@ -62,6 +62,9 @@ async function execute(call: Locator): Promise<{ status: string; shown: string }
 
 it('leads from / to the API page, where the ten basic examples work in order, and each fits two screens', async () => {
   const page = await openPage();
+  const firstGroup = page.locator('.opblock-tag-section').first();
+  await firstGroup.waitFor();
+  expect(await firstGroup.locator('.opblock').count()).toBe(BASIC_ENDPOINTS.length);
   for (const [method, path, status, part] of BASIC_ENDPOINTS) {
     const call = await tryOut(page, method, path);
     expect(await execute(call), `${method} ${path}`).toEqual({ status, shown: expect.stringContaining(part) });

@@ -56,7 +56,7 @@ describe('13,524 cities imported in us-east', () => {
     expect(imported.code).toBe(0);
     expect(JSON.parse(imported.stdout.join(''))).toMatchObject({ written: rows.length, failed: 0 });
     for (const region of ['eu-central', 'ap-northeast'] as const) {
-      const holdsAll = async () => Number((await demo.client(region).health()).store.keys) >= rows.length;
+      const holdsAll = async () => Number((await demo.client(region).health()).store.records) >= rows.length;
       await eventually(holdsAll, { what: `all cities in ${region}` });
     }
     const convergedMs = performance.now();

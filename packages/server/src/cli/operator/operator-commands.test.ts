@@ -29,6 +29,8 @@ function nodeStatus(name: string, http: string, more: Partial<NodeStatus> = {}):
     unreachable: [],
     troubledLinks: [],
     load: null,
+    engine: null,
+    cache: null,
     ...figures,
     ...more,
   };

@@ -49,7 +49,12 @@ it('reports the engine of each node, but not to a node of 0.9.0', () =>
     const nodes = (await node.service.status.regions()).flatMap((region) => region.nodes);
     expect(nodes).toMatchObject(Array(3).fill({ engine: 'simulated', cache: null }));
     const request = withExtras<Request>([REQUEST, 7, 'r', 1_000, [STATUS]], [[EXTRA.wantsLoad, true]]);
-    const result = await (node.service.status as Status).calls[STATUS]([STATUS], 'eu-1' as NodeName, request);
+    const result = await (node.service.status as Status).calls[STATUS](
+      [STATUS],
+      'eu-1' as NodeName,
+      request,
+      {} as never,
+    );
     expect(result).toHaveLength(4);
     expect(loadedStatusResult.check(result)).toBe(true);
   }));
