@@ -3,6 +3,7 @@ import { openSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PostgresServer, SUPERUSER } from '@meridian/server/cli/postgres/postgres-server';
+import { requireSystemPackage } from '../support/system-packages.ts';
 import { freeBasePort } from './ports.ts';
 import type { Session } from './session.ts';
 
@@ -13,6 +14,7 @@ const CONNECTIONS = 330;
 
 export interface Database {
   readonly url: string;
+  readonly pid: number;
   stop(): Promise<void>;
 }
 
@@ -29,11 +31,16 @@ export async function startPostgres(session: Session): Promise<Database> {
     isTemporary: true,
   });
   await server.start();
-  return { url: `postgres://${SUPERUSER}:${password}@127.0.0.1:${port}/postgres`, stop: () => server.stop() };
+  return {
+    url: `postgres://${SUPERUSER}:${password}@127.0.0.1:${port}/postgres`,
+    pid: server.pid ?? 0,
+    stop: () => server.stop(),
+  };
 }
 
 /** A Redis without persistence, as a cache. */
 export async function startRedis(session: Session): Promise<Database> {
+  requireSystemPackage('redis-server');
   const port = await freeBasePort(1);
   const log = openSync(join(session.folder, 'redis.log'), 'a');
   const child = session.start(
@@ -53,6 +60,7 @@ export async function startRedis(session: Session): Promise<Database> {
   }
   return {
     url: `redis://127.0.0.1:${port}`,
+    pid: child.pid ?? 0,
     stop: () => session.stop(child),
   };
 }

@@ -26,6 +26,7 @@ import { mergingPart } from './parts/merging.ts';
 import { overloadPart } from './parts/overload.ts';
 import type { Part } from './parts/part.ts';
 import { postgresPart } from './parts/postgres.ts';
+import { postgresCachePart } from './parts/postgres-cache.ts';
 import { putPart } from './parts/put.ts';
 import { quorumPart } from './parts/quorum.ts';
 import { redisPart } from './parts/redis.ts';
@@ -77,6 +78,7 @@ const PART: Readonly<Record<PartName, Part>> = {
   ycsb: ycsbPart,
   expiry: expiryPart,
   postgres: postgresPart,
+  'postgres-cache': postgresCachePart,
   growth: growthPart,
   size: sizePart,
   backup: backupPart,

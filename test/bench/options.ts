@@ -33,6 +33,7 @@ export const PARTS = [
   'ycsb',
   'expiry',
   'postgres',
+  'postgres-cache',
   'growth',
   'size',
   'backup',
