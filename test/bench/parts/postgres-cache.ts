@@ -139,7 +139,7 @@ async function empty({ url }: Database): Promise<void> {
   const client = new RespClient(Number(new URL(url).port));
   const reply = await client.send('FLUSHALL');
   await client.send('QUIT');
-  if (reply !== '+OK') throw new Error(`Redis was not emptied: ${reply}`);
+  if (reply !== '+OK') throw new Error(`Redis was not emptied: ${JSON.stringify(reply)}`);
 }
 
 function figuresOf({ what, kind }: Workload, rounds: Readonly<Record<Side, readonly Round[]>>): readonly Figure[] {

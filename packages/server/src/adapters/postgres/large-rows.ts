@@ -25,9 +25,9 @@ export interface Recalled {
   /** The last parameters of a statement that omits confirmed records. `undefined` if there is no copy to confirm. */
   readonly parameters: readonly Buffer[] | undefined;
   /** Parses the rows that the statement has found in the state `found`, and fills in the omitted records. */
-  complete(found: TransactionRef, answer: readonly Cells[]): Map<RecordKey, StoredRow>;
+  readonly complete: (found: TransactionRef, answer: readonly Cells[]) => Map<RecordKey, StoredRow>;
   /** Call it if the statement's transaction has committed. */
-  onCommit(after: TransactionRef, changes: CommitChanges): void;
+  readonly onCommit: (after: TransactionRef, changes: CommitChanges) => void;
 }
 
 /**
