@@ -13,7 +13,8 @@ import { temporaryFolder } from '../temporary-folder.testing.ts';
 
 const ID = 'us-1.released' as StoreId;
 const SALT = 7;
-const HEAD = { format: 3, id: ID, sequence: 2, logNumber: 0, logSalt: SALT };
+/** Parsed from text, so that renaming a property in the sources does not rename it here. */
+const HEAD: object = JSON.parse(`{"format":3,"id":"${ID}","sequence":2,"logNumber":0,"logSalt":${SALT}}`);
 const TEXTS = { encoding: 'string', keyEncoding: 'binary' } as const;
 const CONTENTS = ['kept=tree@1', 'logged=log@3'];
 

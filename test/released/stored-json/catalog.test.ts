@@ -1,0 +1,89 @@
+import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
+import { VERBS } from '@meridian/core/cluster/access/grants';
+import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
+import { type LayoutDefinition, retirementOf } from '@meridian/core/cluster/definitions/layout-definition';
+import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
+import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
+import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
+import { KnownDefinitions } from '@meridian/server/node/store/catalog/known-definitions';
+import { definitionBody } from '@meridian/server/node/store/catalog/stored-definition';
+import { stub } from '@meridian/server/node/store/context.testing';
+import { expect, it } from 'vitest';
+import { complete, expectText, textOf } from './fixtures.ts';
+
+const SHOP = 'shop.1' as NamespaceId;
+
+function catalogWith(key: string, fixture: string): KnownDefinitions {
+  const catalog = new KnownDefinitions(xxh3Hashes);
+  catalog.learn(key, stub({ siblings: [{ dot: { sequence: 1 }, body: Buffer.from(textOf(fixture)) }] }));
+  return catalog;
+}
+
+it('a namespace with a restorable predecessor is read and written', () => {
+  const settings = {
+    placement: { eu: 2 },
+    movingFrom: 'all',
+    defaultTtlSeconds: 60,
+    ledgerKeepSeconds: 3600,
+    quotaBytes: 4096,
+    keepDeletedSeconds: 90,
+    atomicOnly: true,
+    versionBase: 900,
+    formerIds: ['cart.1'],
+  } as const;
+  const live = { ...settings, mode: 'strong', conflict: 'lww', partitionBy: 'tag', localReads: 'home' } as const;
+  const drop = { droppedAtMs: 1000, keptUntilMs: 2000, isFilling: true };
+  const former = { mode: 'eventual', conflict: 'siblings', partitionBy: 'namespace', localReads: ['eu'] } as const;
+  const kept = [{ ...settings, ...former, ...drop, generation: 1 }];
+  const definition = complete<Definition>({ ...live, generation: 2, isDropped: false, lastGeneration: 3, kept });
+  expectText(definitionBody(definition), 'namespace');
+
+  const catalog = catalogWith('shop', 'namespace');
+  // Only the layout says whether a namespace is moving.
+  expect(catalog.get('shop')).toEqual({ ...live, id: 'shop.2', name: 'shop', movingFrom: undefined });
+  expect(catalog.restorable()).toEqual([{ id: SHOP, name: 'shop', ...drop }]);
+  expect(catalog.dropped()).toEqual(['shop.3']);
+});
+
+it('a layout in the middle of a change is read and written', () => {
+  const store = { name: 'eu-1', region: 'eu', capacity: 2, correction: 1.5, joined: 3, zone: 'a' };
+  const region = { name: 'eu', stores: [store], formerStores: [{ ...store, name: 'eu-0', joined: 1, left: 3 }] };
+  const nodes = [{ name: 'eu-1', region: 'eu', store: 'eu-1', http: 'eu-1:7000', peer: 'eu-1:7001' }];
+  const layout = complete<LayoutDefinition>({
+    version: 7,
+    phase: 'stable',
+    lossesAcceptedBelow: 900,
+    clusterId: 'c1',
+    regions: [region],
+    retired: [{ store: 'us-1', since: 5, ids: ['us-1.a'], retiredAtMs: 1000, returnedAs: 'us-1.b' }],
+    running: {
+      epoch: 4,
+      phase: 'copying',
+      since: 3,
+      isPaused: true,
+      isCancelled: true,
+      reason: 'full',
+      planned: { keys: 10, bytes: 200 },
+      placements: { before: { [SHOP]: 'all' }, after: { [SHOP]: { eu: 1 } } },
+      before: [],
+      after: [{ ...region, latitude: 50, longitude: 8, nodes }],
+    },
+  });
+  expectText(definitionBody(layout), 'layout');
+  expectText(JSON.stringify(Object.keys(PHASE_RULES)), 'layout-phases');
+
+  const known = catalogWith('_layout', 'layout').layout;
+  expect(known.latest).toEqual(layout);
+  expect([known.epoch, known.isChanging]).toEqual([4, true]);
+  const retired = ['us-1.a', 'us-1.b'].filter((id) => retirementOf(known.latest, id as StoreId));
+  expect(retired).toEqual(['us-1.a']);
+});
+
+it('tokens and roles are read and written', () => {
+  const access = complete<AccessDefinition>({
+    tokens: [{ id: 't1', name: 'app', sha256: 'ab12', roles: ['shopper'], expiresAtMs: 1000 }],
+    roles: [{ name: 'shopper', grants: [{ verbs: VERBS, namespace: 'shop', prefix: 'cart:' }] }],
+  });
+  expectText(definitionBody(access), 'access');
+  expect(catalogWith('_access', 'access').access).toEqual(access);
+});

@@ -1,0 +1,177 @@
+import type { NamespaceId, NodeName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
+import type { SegmentName } from '@meridian/core/protocol/backup-names';
+import { END_LEASE, LEASE, type LeaseCall } from '@meridian/core/protocol/calls';
+import {
+  asOwn,
+  type CopyPlace,
+  isAheadOfDisk,
+  remember,
+  unfinishedCopies,
+} from '@meridian/server/node/backup/own-segments';
+import { Upgrade } from '@meridian/server/node/cluster/upgrade';
+import { noteOwnWrites, ownWritesOf } from '@meridian/server/node/store/bootstrap/own-writes';
+import { type SavedNamespace, saveChunks, savedChunks } from '@meridian/server/node/store/chunks/saved-chunks';
+import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
+import { isFenced, Losses } from '@meridian/server/node/store/losses/losses';
+import { type Removed, RemovedNotes } from '@meridian/server/node/store/notes/removed-notes';
+import { onStore } from '@meridian/server/node/store/store.testing';
+import { SharedGrants } from '@meridian/server/node/strong/registers/leases/shared-grants';
+import { SALVAGE_NOTE, type Salvage, type Store, salvageIn } from '@meridian/server/ports/store';
+import { describe, expect, it } from 'vitest';
+import { complete, expectNote, expectText, noteNameOf, putNote, textOf } from './fixtures.ts';
+
+const SHOP = 'shop.1' as NamespaceId;
+const DISK = 'us-1.a' as StoreId;
+
+describe('a stored loss', () => {
+  const loss = complete<Loss>({
+    stores: ['eu-1', 'us-1'],
+    namespaces: [SHOP],
+    mark: 900,
+    placedBy: 4,
+    shutOut: [DISK],
+    isRollback: true,
+  });
+
+  /** The only replica of each key is one that was not lost. */
+  function lossesOf(store: Store, epoch = 4, versionBase = 0): Losses {
+    const catalog = { layout: { epoch }, byId: () => ({ versionBase }), replicas: () => [{ store: 'ap-1' }] };
+    return new Losses(stub({ store, catalog }));
+  }
+
+  it('is written', () =>
+    onStore(async ({ store }) => {
+      await lossesOf(store).learn([loss]);
+      expectNote(store, 'losses');
+    }));
+
+  it('fences its disks, also after it was accepted', () =>
+    onStore(async ({ store }) => {
+      await putNote(store, 'losses');
+      const accepted = lossesOf(store, 4, 901);
+      expect(accepted.known).toEqual([loss]);
+      expect(accepted.open).toEqual([]);
+      expect([DISK, store.id].map((id) => accepted.shutsOut(id))).toEqual([true, false]);
+      expect(isFenced(stub({ id: DISK, note: (name: string) => store.note(name) }))).toBe(true);
+    }));
+
+  it('stays a rollback, and blocks the keys of other replicas only in another layout', () =>
+    onStore(async ({ store }) => {
+      await putNote(store, 'losses');
+      expect(rollbackMarks(lossesOf(store).known)).toEqual([900]);
+      expect([4, 5].map((epoch) => lossesOf(store, epoch).of(storedKey('a', 'shop')))).toEqual([undefined, loss]);
+    }));
+});
+
+it('the evidence of a rollback is read and written', () =>
+  onStore(async ({ store }) => {
+    const own = complete<ReturnType<typeof ownWritesOf>>({ rollback: 'proven', held: [[DISK, 7]] });
+    await putNote(store, 'own-writes');
+    expect(ownWritesOf(store, 'suspected', true)).toEqual(own);
+    await noteOwnWrites(store, ownWritesOf(store, 'suspected', false));
+    expectNote(store, 'own-writes-suspected');
+    await noteOwnWrites(store, own);
+    expectNote(store, 'own-writes');
+  }));
+
+it('the summary of removed records is read and written', () =>
+  onStore(async ({ store }) => {
+    const removed: Required<Removed> = {
+      upTo: 9 as Sequence,
+      seen: new Map([[DISK, 7 as Sequence]]),
+      expiredUpToMs: 1000,
+      unshownAtMs: 2000,
+      scope: { by: 'tag', partitions: new Map([[DISK, 8n]]) },
+    };
+    expectText(new RemovedNotes().after(store, new Map([[SHOP, removed]])).get(noteNameOf('removed')), 'removed');
+    await putNote(store, 'removed');
+    expect(new RemovedNotes().of(store, SHOP)).toEqual(removed);
+  }));
+
+it('the chunks of a namespace are read and written', () =>
+  onStore(async ({ store }) => {
+    const saved = complete<SavedNamespace>({
+      id: SHOP,
+      rules: '1f',
+      holders: [['us-1', 'eu-1']],
+      chunks: [[storedKey('m', 'shop'), 3, 40, 1, 5000, 1000, 0, [[0, 'ff']]]],
+    });
+    await store.setNote(noteNameOf('chunks'), `${store.id} ${store.sequence}\n${textOf('chunks')}`);
+    expect(savedChunks(store).get(SHOP)).toEqual(saved);
+    await store.setNote(noteNameOf('chunks'), '');
+    await saveChunks(store, [saved]);
+    expectText(store.note(noteNameOf('chunks'))?.split('\n')[1], 'chunks');
+  }));
+
+describe('the protocol versions of a store', () => {
+  async function start(store: Store): Promise<{ upgrade: Upgrade; required: number[] }> {
+    const required: number[] = [];
+    const transport = { newestVersion: 17, requireVersion: (version: number) => void required.push(version) };
+    const upgrade = new Upgrade(stub({ store, transport, peers: { all: () => [] }, log: SILENT_LOG }));
+    await upgrade.start();
+    return { upgrade, required };
+  }
+
+  it('say which peers may connect, which features are on, and which release made the cluster', () =>
+    onStore(async ({ store }) => {
+      await putNote(store, 'protocol');
+      const { upgrade, required } = await start(store);
+      expect(required).toEqual([16]);
+      expect([15, 16].map((version) => upgrade.isOn(version))).toEqual([true, false]);
+      expect([14, 15].map((version) => upgrade.mayBeMadeSince(version))).toEqual([true, false]);
+    }));
+
+  it('are written', () =>
+    onStore(async ({ store }) => {
+      await start(store);
+      expectNote(store, 'protocol-of-new-store');
+    }));
+});
+
+it('a salvage is read and written', () =>
+  onStore(async ({ store }) => {
+    const lost = [{ from: storedKey('a', 'shop'), to: storedKey('m', 'shop') }];
+    const salvage = complete<Salvage>({ stage: 'filling', files: ['000007.ldb'], lost, formerIds: [DISK] });
+    await putNote(store, 'salvage');
+    expect(salvageIn(store.note(SALVAGE_NOTE))).toEqual(salvage);
+    expectText(JSON.stringify(salvage), 'salvage');
+    const stages: Record<Salvage['stage'], true> = { salvaged: true, filling: true, filled: true };
+    expectText(JSON.stringify(Object.keys(stages)), 'salvage-stages');
+  }));
+
+it('the leases of a shared store are read and written', () =>
+  onStore(async ({ store, clock }) => {
+    const [reader, scope] = ['eu-1.b' as StoreId, ['eu-1' as StoreName]];
+    const start = () =>
+      new SharedGrants(stub({ store, clock }), stub({ mayGrant: () => true }), stub({ id: () => 'n1' }));
+    const call = [LEASE, reader, 0, 0, [SHOP]] as unknown as LeaseCall;
+    const grants = start();
+    for (let count = 0; count < 2; count++) await grants.onLease('eu-1' as NodeName, call, scope);
+    await grants.onEnd([END_LEASE, reader, SHOP]);
+    expectNote(store, 'shared-leases');
+
+    await putNote(store, 'shared-leases');
+    expect(start().readersIn(SHOP)).toEqual([{ id: reader, scope }]);
+    expect(await start().onLease('eu-1' as NodeName, call, scope), 'an ending lease is not renewed').toEqual([]);
+  }));
+
+describe("a store's own backup segments", () => {
+  const segment = stub<SegmentName>({ copy: 2, upTo: 9 as Sequence, atMs: 1000, isEnd: true });
+  const own = { ...segment, ...complete<CopyPlace>({ beganAt: 5, landmarks: [6, 8] }) };
+
+  it('are recognized', () =>
+    onStore(async ({ store }) => {
+      await putNote(store, 'backup-segments');
+      expect(asOwn(store, segment)).toEqual(own);
+      expect(unfinishedCopies(store)).toEqual([]);
+      const older = { ...segment, atMs: 999 };
+      expect(['nightly', 'other'].map((target) => isAheadOfDisk(store, target, older))).toEqual([false, true]);
+    }));
+
+  it('are written', () =>
+    onStore(async ({ store }) => {
+      await remember(store, 'nightly', [own]);
+      expectNote(store, 'backup-segments');
+    }));
+});
