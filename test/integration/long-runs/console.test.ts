@@ -114,7 +114,7 @@ describe('the console of the demo', () => {
       await page.getByText('ap-northeast is not responding.', { exact: true }).waitFor();
       await page.getByText('Quorum and strong requests work.').waitFor();
       expect(await page.locator('.region', { hasText: 'ap-northeast' }).textContent()).not.toContain('up to date');
-      await page.getByRole('row', { name: 'ap-northeast-1 does not answer.' }).first().waitFor();
+      await page.getByRole('row', { name: 'ap-northeast-1 is unreachable.' }).first().waitFor();
       await demo.client('us-east').put('majority', 1, { consistency: 'quorum' });
     } finally {
       process.kill(pid, 'SIGCONT');

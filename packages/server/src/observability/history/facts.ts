@@ -32,41 +32,41 @@ export function factsOf(figures: WatchedFigures): Facts {
   for (const { node, reachable, version } of peers) {
     // Skip a peer that has never been reached, so that a node that has just started does not report all its peers as down.
     if (version === null && !reachable) continue;
-    const text = reachable ? `${node} answers.` : `${node} does not answer.`;
+    const text = reachable ? `${node} is reachable.` : `${node} is unreachable.`;
     facts.set(`peer ${node}`, { kind: reachable ? 'recovery' : 'problem', text, isExpected: false });
     if (version !== null)
       facts.set(`version ${node}`, { kind: 'change', text: `${node} runs version ${version}.`, isExpected: true });
   }
-  check('writes', figures.isWritable, 'This store takes no writes.', 'This store takes writes again.');
-  check('damage', !figures.isDamaged, 'Files of this store are damaged.', 'This store is mended.');
+  check('writes', figures.isWritable, 'This store cannot accept writes.', 'This store accepts writes again.');
+  check('damage', !figures.isDamaged, 'Store files are corrupt.', 'The corrupt store was repaired.');
   check(
     'clock',
     figures.clockAheadMs === 0,
-    'The clock of this node is wrong.',
-    'The clock of this node is right again.',
+    "This node's clock is out of sync.",
+    "This node's clock is in sync again.",
   );
-  const filling = figures.isFilled ? 'This store is filled.' : 'This store is being filled from the others.';
+  const filling = figures.isFilled ? 'Bootstrap complete.' : 'Bootstrapping: copying data from other replicas.';
   facts.set('filling', { kind: 'change', text: filling, isExpected: figures.isFilled });
   const isStable = layout.phase === 'stable';
-  const change = isStable ? 'The change of the layout has ended.' : 'The layout is changing.';
+  const change = isStable ? 'The layout change has ended.' : 'A layout change is in progress.';
   facts.set('layout', { kind: 'change', text: change, isExpected: isStable });
   for (const { name } of namespaces) {
-    const [text, endText] = [`The namespace ${name} was added.`, `The namespace ${name} was dropped.`];
+    const [text, endText] = [`The namespace ${name} was created.`, `The namespace ${name} was dropped.`];
     facts.set(`namespace ${name}`, { kind: 'change', text, endText, isExpected: false });
   }
   for (const { name, bytes, quotaBytes } of quotas)
     check(
       `quota ${name}`,
       bytes < quotaBytes,
-      `The namespace ${name} is full.`,
-      `The namespace ${name} has room again.`,
+      `The namespace ${name} has reached its quota.`,
+      `The namespace ${name} is below its quota again.`,
     );
   for (const { target, problem } of backups)
     check(
       `backup ${target}`,
       problem === null,
-      `The backup to ${target} fails.`,
-      `The backup to ${target} works again.`,
+      `The backup to ${target} is failing.`,
+      `The backup to ${target} is working again.`,
     );
   return facts;
 }

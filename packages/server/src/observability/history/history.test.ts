@@ -104,13 +104,13 @@ describe('the history of a node', () => {
     pass(3, { isWritable: true, namespaces: [{ name: 'default' }] });
     expect(texts().toReversed()).toEqual([
       'This node has started.',
-      'eu-1 answers.',
-      'eu-1 does not answer.',
-      'eu-1 answers.',
+      'eu-1 is reachable.',
+      'eu-1 is unreachable.',
+      'eu-1 is reachable.',
       'eu-1 runs version 0.4.0.',
-      'This store takes no writes.',
-      'The namespace carts was added.',
-      'This store takes writes again.',
+      'This store cannot accept writes.',
+      'The namespace carts was created.',
+      'This store accepts writes again.',
       'The namespace carts was dropped.',
     ]);
   });
@@ -127,16 +127,16 @@ describe('the history of a node', () => {
 });
 
 it.each([
-  ['problem', 'Files of this store are damaged.', { isDamaged: true }],
-  ['problem', 'The clock of this node is wrong.', { clockAheadMs: -2_000 }],
+  ['problem', 'Store files are corrupt.', { isDamaged: true }],
+  ['problem', "This node's clock is out of sync.", { clockAheadMs: -2_000 }],
   [
     'problem',
-    'The namespace n9 is full.',
+    'The namespace n9 has reached its quota.',
     { quotas: [8, 9].map((bytes) => ({ name: `n${bytes}`, bytes, quotaBytes: 9 })) },
   ],
-  ['problem', 'The backup to b fails.', { backups: [{ target: 'b', problem: 'refused' }] }],
-  ['change', 'This store is being filled from the others.', { isFilled: false }],
-  ['change', 'The layout is changing.', { layout: { phase: 'copying' } }],
+  ['problem', 'The backup to b is failing.', { backups: [{ target: 'b', problem: 'refused' }] }],
+  ['change', 'Bootstrapping: copying data from other replicas.', { isFilled: false }],
+  ['change', 'A layout change is in progress.', { layout: { phase: 'copying' } }],
 ])('tells of a %s, and of a problem also if the node starts with it: %s', (kind, text, change) => {
   const [running, starting] = [started(), started()];
   running.pass(1);
